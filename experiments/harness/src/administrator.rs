@@ -1,8 +1,9 @@
-//! Asks for membership changes as an administrator does (Dynamo §4.8.1): one at a time, in order. It does no I/O: the back-ends
-//! send its questions and hand it the answers.
+//! Asks for membership changes as an administrator does (Dynamo §4.8.1): one at a time, in order. It does no I/O: the back-ends send its
+//! requests and hand it the answers.
 //!
-//! No network rule affects its messages. It repeats a request, to the same node or another, until the change has begun, so that a
-//! change is not lost because a node is down or another change is under way.
+//! It polls a node for the membership configuration. If no change is in progress and the wanted one has not happened, it asks the
+//! registrar to begin it. It repeats this until the change is done, so that a change is not lost because a node is down or another change
+//! is under way. No network rule affects its messages.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -13,10 +14,10 @@ use tidemark_plan::Plan;
 use tidemark_plan::members::{ScheduledChange, steps};
 use tidemark_replica::partitioner::MembershipChange;
 
-/// A question to a node.
+/// A request of the administrator to a node: to begin a membership change, or to report the members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MembershipRequest {
-    /// The number that identifies its answer.
+    /// The request's number, to be passed back with its answer.
     pub number: u64,
     /// The node to ask.
     pub node: NodeId,
@@ -24,39 +25,42 @@ pub struct MembershipRequest {
     pub change: Option<MembershipChange>,
 }
 
-/// The membership changes to ask for, and how far they are.
+/// Carries out a list of membership changes, one after another.
 pub struct MembershipAdmin {
+    /// The nodes that can be asked, including spares.
     nodes: Vec<NodeId>,
+    /// The changes that have not begun, in order.
     waiting: VecDeque<ScheduledChange>,
     current: Option<ActiveChange>,
     /// The greatest configuration number seen; answers with a smaller one are ignored.
     members_version: u64,
-    /// The greatest number that it had seen when the previous change ended.
+    /// The value of `members_version` when the previous change ended.
     ended_at_version: u64,
     /// The nodes that did not answer when they were last asked for the members.
     silent: BTreeSet<NodeId>,
-    /// How many answers in a row had a smaller configuration number.
-    behind: usize,
+    /// How many answers in a row had a configuration number below `members_version`.
+    outdated_answers: usize,
     /// The index in `nodes` of the node to ask next.
-    place: usize,
-    asked: u64,
+    next_node: usize,
+    requests_sent: u64,
     /// How long to wait for an answer.
     retry: Duration,
     /// Changes that have begun or ended and were not reported yet.
     news: Vec<FaultSpan>,
 }
 
+/// The change that the administrator is working on.
 struct ActiveChange {
     step: ScheduledChange,
-    since: Duration,
+    began_at: Duration,
     /// How many times the administrator has asked for the members.
-    looks: u32,
+    polls: u32,
     /// When to ask again.
     due: Duration,
-    /// The question that awaits an answer.
-    open: Option<MembershipRequest>,
-    /// Why the last question failed.
-    refused: String,
+    /// The request that awaits an answer.
+    open_request: Option<MembershipRequest>,
+    /// Why the last request failed; empty if none has.
+    last_error: String,
 }
 
 impl MembershipAdmin {
@@ -77,15 +81,15 @@ impl MembershipAdmin {
             members_version: 0,
             ended_at_version: 0,
             silent: BTreeSet::new(),
-            behind: 0,
-            place: 0,
-            asked: 0,
+            outdated_answers: 0,
+            next_node: 0,
+            requests_sent: 0,
             retry,
             news: Vec::new(),
         }
     }
 
-    /// Adds a change to ask for.
+    /// Adds a change to the end of the list.
     pub fn want(&mut self, step: ScheduledChange) {
         self.waiting.push_back(step);
     }
@@ -99,30 +103,31 @@ impl MembershipAdmin {
         }
     }
 
-    /// Does what is due by `now`; returns the question to send, if there is one.
+    /// Begins the next change or polls a node, if that is due by `now`. Returns the request to send, if there is one.
     pub fn act(&mut self, now: Duration) -> Option<MembershipRequest> {
-        if self.current.is_none() && self.waiting.front().is_some_and(|step| step.at <= now) {
-            self.current = self.waiting.pop_front().map(|step| ActiveChange {
+        if self.current.is_none()
+            && let Some(step) = self.waiting.pop_front_if(|step| step.at <= now)
+        {
+            self.news
+                .push(change_span(&step, now, FaultSpan::OPEN, None));
+            self.current = Some(ActiveChange {
                 step,
-                since: now,
-                looks: 0,
+                began_at: now,
+                polls: 0,
                 due: now,
-                open: None,
-                refused: String::new(),
+                open_request: None,
+                last_error: String::new(),
             });
-            let begun = self.current.as_ref();
-            let begun = begun.map(|current| span(&current.step, (now, FaultSpan::OPEN), None));
-            self.news.extend(begun);
         }
         let current = self.current.as_mut().filter(|current| current.due <= now)?;
-        if let Some(unanswered) = current.open {
-            // The last question was not answered: try another node.
+        if let Some(unanswered) = current.open_request {
+            // The last request was not answered: try another node.
             self.silent.insert(unanswered.node);
-            self.place += 1;
-            self.behind = 0;
+            self.next_node += 1;
+            self.outdated_answers = 0;
         }
-        current.looks += 1;
-        let node = self.nodes[self.place % self.nodes.len()];
+        current.polls += 1;
+        let node = self.nodes[self.next_node % self.nodes.len()];
         Some(self.ask(now, node, None))
     }
 
@@ -131,146 +136,168 @@ impl MembershipAdmin {
         std::mem::take(&mut self.news)
     }
 
-    /// Takes the answer to a question; returns the next question, if there is one.
+    /// Handles the answer to the request with this number. Returns the next request to send, if there is one. An answer to any request but
+    /// the latest is ignored.
     pub fn answered(
         &mut self,
         now: Duration,
         number: u64,
         answer: Result<RollReply, String>,
     ) -> Option<MembershipRequest> {
-        let members_version = self.members_version;
-        let open =
-            |current: &&mut ActiveChange| current.open.is_some_and(|ask| ask.number == number);
-        let current = self.current.as_mut().filter(open)?;
+        let current = self.current.as_mut()?;
+        let request = current
+            .open_request
+            .take_if(|request| request.number == number)?;
         let change = current.step.change;
-        let question = current.open.take()?;
-        let asked = question.change;
-        if answer.is_ok() {
-            self.silent.remove(&question.node);
-        } else if asked.is_none() {
-            self.silent.insert(question.node);
-        }
-        current.due = now + self.retry / LOOKS_A_RETRY;
+        let was_poll = request.change.is_none();
+        current.due = now + self.retry / POLLS_PER_RETRY;
+
         let reply = match answer {
-            Ok(reply) if reply.number >= members_version => {
-                self.behind = 0;
-                reply
-            }
-            Ok(_) => {
-                self.place += 1;
-                self.behind += 1;
-                if self.behind >= ROUNDS * self.nodes.len() {
-                    // Every node answers, but none knows the configuration any more: their storage is gone.
-                    (self.members_version, self.behind) = (0, 0);
-                }
-                return None;
-            }
+            Ok(reply) => reply,
             Err(reason) => {
-                self.behind = 0;
-                current.refused = reason;
-                self.place += usize::from(asked.is_none());
-                self.give_up(now);
+                current.last_error = reason;
+                self.outdated_answers = 0;
+                // A failed poll counts as silence. A request for a change may also fail because the node refuses it.
+                if was_poll {
+                    self.silent.insert(request.node);
+                    self.next_node += 1;
+                }
+                self.give_up_after_max_polls(now);
                 return None;
             }
         };
-        self.members_version = reply.number;
-        if asked.is_some() {
-            current.refused.clear();
+        self.silent.remove(&request.node);
+        if reply.number < self.members_version {
+            self.on_outdated_answer();
+            return None;
         }
-        // An earlier attempt at the same change may have been cancelled too.
+        self.outdated_answers = 0;
+        self.members_version = reply.number;
+        if !was_poll {
+            current.last_error.clear();
+        }
+        self.on_configuration(now, change, request.node, &reply)
+    }
+
+    /// Moves on to another node, after one has answered with an older configuration than the newest known.
+    fn on_outdated_answer(&mut self) {
+        self.next_node += 1;
+        self.outdated_answers += 1;
+        if self.outdated_answers >= MAX_OUTDATED_ANSWERS_PER_NODE * self.nodes.len() {
+            // Every node answers, but none knows the newest configuration any more: their storage is gone.
+            self.members_version = 0;
+            self.outdated_answers = 0;
+        }
+    }
+
+    /// Decides how to go on with `change`, given the newest configuration, which `sender` has reported. Returns the request that begins
+    /// the change, if it has yet to begin.
+    fn on_configuration(
+        &mut self,
+        now: Duration,
+        change: MembershipChange,
+        sender: NodeId,
+        reply: &RollReply,
+    ) -> Option<MembershipRequest> {
+        // Only a newer configuration counts, because an earlier attempt at the same change may have been cancelled too.
         if reply.cancelled.contains(&change.to_string()) && reply.number > self.ended_at_version {
             self.end(now, Some("cancelled"));
             return None;
         }
         if !reply.change.is_empty() {
             // This change is under way, or another one that comes first.
-            self.give_up(now);
+            self.give_up_after_max_polls(now);
             return None;
         }
         if is_done(change, &reply.members) {
             self.end(now, None);
             return None;
         }
+
         let mut registrar = reply.registrar.parse().ok();
-        // Without a failure detector, a dead registrar stays in office. Any other node can begin its replacement.
+        // Without a failure detector, a dead registrar stays in office. Any other member can begin its replacement.
         if let MembershipChange::Replace { old, .. } = change
             && registrar == Some(old)
             && self.silent.contains(&old)
-            && reply.members.contains(&question.node.to_string())
+            && reply.members.contains(&sender.to_string())
         {
-            registrar = Some(question.node);
+            registrar = Some(sender);
         }
-        let known = registrar.and_then(|id| self.nodes.iter().position(|node| *node == id));
-        let Some(index) = known else {
-            self.place += 1;
+        let registrar_index =
+            registrar.and_then(|id| self.nodes.iter().position(|node| *node == id));
+        let Some(index) = registrar_index else {
+            self.next_node += 1;
             return None;
         };
-        self.place = index;
-        let node = self.nodes[index];
-        Some(self.ask(now, node, Some(change)))
+        self.next_node = index;
+        Some(self.ask(now, self.nodes[index], Some(change)))
     }
 
     /// Ends the run: reports every change that was due by `now` and is not done.
     pub fn abandon(&mut self, now: Duration) {
         self.end(now, Some("still under way when the run ended"));
-        let wanted = std::mem::take(&mut self.waiting).into_iter();
-        let wanted = wanted.filter(|step| step.at <= now);
-        self.news.extend(wanted.map(|step| {
-            let why = Some("not begun when the run ended");
-            span(&step, (step.at, now), why)
-        }));
+        for step in std::mem::take(&mut self.waiting) {
+            if step.at <= now {
+                let failure = Some("not begun when the run ended");
+                self.news.push(change_span(&step, step.at, now, failure));
+            }
+        }
     }
 
+    /// Numbers a request to a node, and starts waiting for its answer.
     fn ask(
         &mut self,
         now: Duration,
         node: NodeId,
         change: Option<MembershipChange>,
     ) -> MembershipRequest {
-        self.asked += 1;
-        let ask = MembershipRequest {
-            number: self.asked,
+        self.requests_sent += 1;
+        let request = MembershipRequest {
+            number: self.requests_sent,
             node,
             change,
         };
         if let Some(current) = &mut self.current {
-            current.open = Some(ask);
+            current.open_request = Some(request);
             current.due = now + self.retry;
         }
-        ask
+        request
     }
 
-    fn give_up(&mut self, now: Duration) {
-        let is_hopeless = |current: &ActiveChange| current.looks >= MOST_LOOKS;
+    /// Ends the current change as failed, if it has been polled [`MAX_POLLS`] times.
+    fn give_up_after_max_polls(&mut self, now: Duration) {
+        let is_hopeless = |current: &ActiveChange| current.polls >= MAX_POLLS;
         if self.current.as_ref().is_some_and(is_hopeless) {
             self.end(now, Some("given up"));
         }
     }
 
-    /// Ends the current change, if there is one. `failed` says why it did not succeed.
-    fn end(&mut self, now: Duration, failed: Option<&str>) {
+    /// Ends the current change, if there is one. `failure` says why it did not succeed.
+    fn end(&mut self, now: Duration, failure: Option<&str>) {
         let Some(ActiveChange {
             step,
-            since,
-            refused,
+            began_at,
+            last_error,
             ..
         }) = self.current.take()
         else {
             return;
         };
         self.ended_at_version = self.members_version;
-        let why = failed.map(|what| match &refused[..] {
-            "" => what.to_owned(),
-            reason => format!("{what}: {reason}"),
+        let failure_text = failure.map(|outcome| match &last_error[..] {
+            "" => outcome.to_owned(),
+            reason => format!("{outcome}: {reason}"),
         });
-        let over = span(&step, (since, now), why.as_deref());
-        self.news.push(over);
+        self.news
+            .push(change_span(&step, began_at, now, failure_text.as_deref()));
     }
 }
 
-fn span(
+/// The history's record of a membership change. `failure` says why the change did not succeed.
+fn change_span(
     step: &ScheduledChange,
-    (from, until): (Duration, Duration),
+    from: Duration,
+    until: Duration,
     failure: Option<&str>,
 ) -> FaultSpan {
     let (kind, nodes) = match step.change {
@@ -296,6 +323,7 @@ fn span(
     }
 }
 
+/// True if the member list shows the result of the change.
 fn is_done(change: MembershipChange, members: &[String]) -> bool {
     let is_member = |node: NodeId| members.contains(&node.to_string());
     match change {
@@ -305,9 +333,9 @@ fn is_done(change: MembershipChange, members: &[String]) -> bool {
     }
 }
 
-/// How often it checks on a change within one `retry`; the end of a change is known no more precisely.
-const LOOKS_A_RETRY: u32 = 20;
-/// After this many smaller configuration numbers per node, the greatest one counts as forgotten.
-const ROUNDS: usize = 100;
-/// How often it checks on one change before it gives up: about ten minutes with the default `retry` of 200 ms.
-const MOST_LOOKS: u32 = 60_000;
+/// How often the administrator polls within one `retry` interval. This sets how precisely the end of a change is known.
+const POLLS_PER_RETRY: u32 = 20;
+/// After this many outdated answers in a row per node, the administrator assumes that the newest configuration is lost.
+const MAX_OUTDATED_ANSWERS_PER_NODE: usize = 100;
+/// How often the administrator polls for one change before it gives up: about ten minutes with the default `retry` of 200 ms.
+const MAX_POLLS: u32 = 60_000;

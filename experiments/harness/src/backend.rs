@@ -19,17 +19,20 @@ use tidemark_plan::{Fault, Plan};
 pub trait FaultTarget {
     /// The time since the run's epoch.
     fn now(&self) -> Duration;
-    /// Every node and gateway with its life, and its process id if it is up.
+    /// Every node and gateway, as its id, its current life, and its process id (`None` while it is down).
     fn processes(&self) -> Vec<(NodeId, u32, Option<u32>)>;
-    /// How many messages the network has seen and lost, and how many it holds.
+    /// Three counts of messages: all that the network has seen, those that it has lost, and those that it is still delaying.
     fn messages(&self) -> anyhow::Result<(u64, u64, u64)>;
+    /// Begins a machine fault on these nodes.
     fn inject(&mut self, nodes: &[NodeId], effect: FaultEffect) -> anyhow::Result<()>;
+    /// Ends a machine fault on these nodes.
     fn recover(&mut self, nodes: &[NodeId], effect: FaultEffect) -> anyhow::Result<()>;
-    /// Replaces all network faults with these.
+    /// Replaces all network faults with `faults`.
     fn set_faults(&mut self, faults: Vec<Fault>) -> anyhow::Result<()>;
+    /// Adds an event to the run's history.
     fn note(&mut self, event: Event);
 
-    /// What each node and gateway that answers knows of members, hints and partitions. Only Tidemark's own nodes answer.
+    /// Asks each node and gateway for its membership configuration, hints and partitions. Only Tidemark's own nodes answer.
     fn rolls(&self) -> BTreeMap<NodeId, RollReply> {
         BTreeMap::new()
     }
@@ -43,17 +46,17 @@ pub trait FaultTarget {
     }
 }
 
-/// Adds faults to a run in real time. The run calls it; `()` adds none.
+/// Adds faults to a run while it goes on in real time. The run calls these methods. `()` implements the trait and adds no faults.
 pub trait LiveFaultInjector {
-    /// The nodes are up, and clients reach them at these addresses.
+    /// Called once the nodes are up, with the addresses at which clients reach them.
     fn begin(&mut self, _clock: Clock, _nodes: BTreeMap<NodeId, String>) -> anyhow::Result<()> {
         Ok(())
     }
-    /// Called many times a second.
+    /// Called many times a second during the run, so that the injector can begin and end faults.
     fn steer(&mut self, _run: &RunContext, _target: &mut dyn FaultTarget) -> anyhow::Result<()> {
         Ok(())
     }
-    /// The run is over.
+    /// Called once when the run is over.
     fn end(&mut self, _target: &mut dyn FaultTarget) -> anyhow::Result<()> {
         Ok(())
     }
@@ -78,7 +81,7 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Progress of another run, which stops when this one does.
+    /// Creates the progress of another run. Asking either run to stop stops both.
     #[must_use]
     pub fn another(&self) -> Self {
         Self {
@@ -98,7 +101,7 @@ impl Progress {
         self.operations.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// How far the run has come, and how many operations have returned.
+    /// Returns the run's elapsed time, and the number of operations that have returned.
     pub fn read(&self) -> (Duration, u64) {
         let elapsed = Duration::from_nanos(self.elapsed_ns.load(Ordering::Relaxed));
         (elapsed, self.operations.load(Ordering::Relaxed))
@@ -109,17 +112,17 @@ impl Progress {
         self.stop.store(true, Ordering::Relaxed);
     }
 
-    /// Whether the run was asked to stop.
+    /// True if the run was asked to stop.
     pub fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
     }
 }
 
-/// How many runs to carry out at a time: as many as asked for, or one per core, but only one if they run on real processes.
+/// How many runs to carry out at a time. The simulator uses the `requested` number, or one per core. Other back-ends always use one.
 #[must_use]
-pub fn jobs(backend: &str, asked: Option<NonZeroUsize>) -> usize {
+pub fn jobs(backend: &str, requested: Option<NonZeroUsize>) -> usize {
     match backend {
-        "sim" => asked.map_or_else(
+        "sim" => requested.map_or_else(
             || thread::available_parallelism().map_or(1, usize::from),
             NonZeroUsize::get,
         ),
@@ -127,7 +130,7 @@ pub fn jobs(backend: &str, asked: Option<NonZeroUsize>) -> usize {
     }
 }
 
-/// How many simulated runs of these plans fit into this many bytes of memory at once: at least one, and at most `jobs`.
+/// How many simulated runs of these plans fit into `free` bytes of memory at once: at least one, and at most `jobs`.
 pub fn fitting_jobs<'a>(
     jobs: usize,
     plans: impl IntoIterator<Item = &'a Plan>,
@@ -141,36 +144,40 @@ pub fn fitting_jobs<'a>(
     jobs.min((free / largest).max(1) as usize)
 }
 
-/// The bytes of memory that are available, within the limits of the process's control groups. A machine that does not say may have enough.
+/// The available memory in bytes, within the limits of the process's control groups. `u64::MAX` if the machine does not tell.
 #[must_use]
 pub fn free_memory() -> u64 {
-    let read = |path: &Path| std::fs::read_to_string(path).unwrap_or_default();
-    let (about, groups) = (
-        read("/proc/meminfo".as_ref()),
-        read("/proc/self/cgroup".as_ref()),
-    );
-    let kilobytes = about.lines().find_map(|line| {
-        line.strip_prefix("MemAvailable:")?
-            .trim()
-            .strip_suffix(" kB")?
-            .parse::<u64>()
-            .ok()
-    });
-    let own = Path::new("/sys/fs/cgroup").join(
-        groups
-            .lines()
-            .find_map(|it| it.strip_prefix("0::/"))
-            .unwrap_or_default(),
-    );
-    let limits = own.ancestors().flat_map(|it| {
+    let limits = [available_memory(), control_group_limit()];
+    limits.into_iter().flatten().min().unwrap_or(u64::MAX)
+}
+
+/// The bytes of memory that Linux reports as available.
+fn available_memory() -> Option<u64> {
+    let meminfo = read_or_empty(Path::new("/proc/meminfo"));
+    let kilobytes: u64 = meminfo.lines().find_map(|line| {
+        let amount = line.strip_prefix("MemAvailable:")?.trim();
+        amount.strip_suffix(" kB")?.parse().ok()
+    })?;
+    Some(kilobytes.saturating_mul(1024))
+}
+
+/// The smallest memory limit, in bytes, of the process's control group and the groups above it.
+fn control_group_limit() -> Option<u64> {
+    let groups = read_or_empty(Path::new("/proc/self/cgroup"));
+    let own_group = groups.lines().find_map(|line| line.strip_prefix("0::/"));
+    let own_folder = Path::new("/sys/fs/cgroup").join(own_group.unwrap_or_default());
+    // Version 2 of control groups has the first file, and version 1 the second.
+    let limit_files = own_folder.ancestors().flat_map(|folder| {
         [
-            it.join("memory.max"),
-            it.join("memory/memory.limit_in_bytes"),
+            folder.join("memory.max"),
+            folder.join("memory/memory.limit_in_bytes"),
         ]
     });
-    limits
-        .filter_map(|it| read(&it).trim().parse().ok())
-        .chain(kilobytes.map(|it| it.saturating_mul(1024)))
+    limit_files
+        .filter_map(|file| read_or_empty(&file).trim().parse().ok())
         .min()
-        .unwrap_or(u64::MAX)
+}
+
+fn read_or_empty(path: &Path) -> String {
+    std::fs::read_to_string(path).unwrap_or_default()
 }

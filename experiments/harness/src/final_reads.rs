@@ -1,4 +1,4 @@
-//! Which writes each node was last found to hold of each key, for stores that report nothing themselves.
+//! Tracks which writes each node holds of each key, by reading them. This is for stores that do not report their own writes.
 
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -8,12 +8,16 @@ use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use xxhash_rust::xxh3::xxh3_64;
 
+/// The result of the latest read of each key at each node.
 #[derive(Default)]
-pub struct FinalReads(BTreeMap<(Bytes, NodeId), Vec<OperationId>>);
+pub struct FinalReads {
+    /// The sorted writes that were found, by key and node.
+    writes: BTreeMap<(Bytes, NodeId), Vec<OperationId>>,
+}
 
 impl FinalReads {
-    /// Takes the result of a read: the writes that the node holds, or [`OperationId::NONE`] if it is not known what it has.
-    /// Returns an event if that has changed.
+    /// Records the writes that a read of `key` found at `node`. [`OperationId::NONE`] stands for an unknown write. Returns a `Stored`
+    /// event if the result differs from that of the previous read.
     pub fn find(
         &mut self,
         at: Duration,
@@ -23,17 +27,13 @@ impl FinalReads {
     ) -> Option<Event> {
         let mut versions = Vec::from_iter(writes);
         versions.sort();
-        if self
-            .0
-            .insert((key.clone(), node), versions.clone())
-            .as_ref()
-            == Some(&versions)
-        {
+        let previous = self.writes.insert((key.clone(), node), versions.clone());
+        if previous.as_ref() == Some(&versions) {
             return None;
         }
         let bytes: Vec<_> = versions
             .iter()
-            .flat_map(|it| it.bits().to_be_bytes())
+            .flat_map(|write| write.bits().to_be_bytes())
             .collect();
         Some(Event::Stored(Box::new(StoreEvent {
             at,
@@ -48,13 +48,16 @@ impl FinalReads {
 
     /// The writes that any node was last found to hold.
     pub fn writes(&self) -> impl Iterator<Item = &OperationId> {
-        self.0.values().flatten()
+        self.writes.values().flatten()
     }
 
-    /// Whether all nodes were last found to hold the same.
+    /// True if, for every key, the latest reads found the same writes on all nodes.
     pub fn is_equal(&self) -> bool {
-        let mut neighbours = self.0.iter().zip(self.0.iter().skip(1));
-        neighbours.all(|(((key, _), write), ((next, _), other))| key != next || write == other)
+        // The map is sorted by key, so the copies of one key are neighbours.
+        let mut neighbours = self.writes.iter().zip(self.writes.iter().skip(1));
+        neighbours.all(|(((key, _), writes), ((next_key, _), next_writes))| {
+            key != next_key || writes == next_writes
+        })
     }
 }
 
@@ -64,18 +67,19 @@ mod tests {
 
     #[test]
     fn nodes_are_equal_once_each_key_has_the_same_write_everywhere() {
-        let mut census = FinalReads::default();
+        let mut reads = FinalReads::default();
         let [n1, n2] = [1, 2].map(NodeId::node);
-        let [one, two] = [1, 2].map(|number| Some(OperationId::new(NodeId::client(1), number)));
+        let [first, second] =
+            [1, 2].map(|number| Some(OperationId::new(NodeId::client(1), number)));
         let mut find = |key: &'static str, node, write| {
-            let event = census.find(Duration::ZERO, key.into(), node, write);
-            (event.is_some(), census.is_equal())
+            let event = reads.find(Duration::ZERO, key.into(), node, write);
+            (event.is_some(), reads.is_equal())
         };
-        assert_eq!(find("x", n1, one), (true, true));
+        assert_eq!(find("x", n1, first), (true, true));
         assert_eq!(find("x", n2, None), (true, false));
-        assert_eq!(find("y", n1, two), (true, false));
-        assert_eq!(find("y", n2, two), (true, false));
-        assert_eq!(find("x", n2, one), (true, true));
-        assert_eq!(find("x", n2, one), (false, true));
+        assert_eq!(find("y", n1, second), (true, false));
+        assert_eq!(find("y", n2, second), (true, false));
+        assert_eq!(find("x", n2, first), (true, true));
+        assert_eq!(find("x", n2, first), (false, true));
     }
 }

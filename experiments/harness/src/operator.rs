@@ -6,7 +6,7 @@ use tidemark_core::id::{NodeId, Role};
 use tidemark_core::wire::RollReply;
 use tidemark_replica::membership_order::{MembershipOrder, OrderAction};
 
-/// What each node and gateway says about the members. Those that did not answer are left out.
+/// The membership configuration that each node and gateway reports. Processes that did not answer are left out.
 pub type Answers = BTreeMap<NodeId, RollReply>;
 
 /// An order, and the node to send it to.
@@ -29,31 +29,37 @@ pub enum RoutingError {
     SilentRegistrar(NodeId),
 }
 
-/// The newest state of the members, with every node that blocks the change under way. `None` if no node answers.
+/// The newest membership configuration among the answers, with every node that blocks its change in progress. `None` if no node answers.
 #[must_use]
 pub fn overview(answers: &Answers) -> Option<RollReply> {
-    // The registrar knows which nodes it waits for.
-    let registrar = newest(answers).find(|(node, roll)| roll.registrar == node.to_string());
-    let (_, roll) = registrar.or_else(|| newest(answers).next())?;
-    let mut overview = roll.clone();
+    // The registrar's own answer is preferred, because only it knows which nodes it waits for.
+    let registrar =
+        newest_answers(answers).find(|(node, reply)| reply.registrar == node.to_string());
+    let (_, reply) = registrar.or_else(|| newest_answers(answers).next())?;
+    let mut overview = reply.clone();
     if overview.change.is_empty() {
         return Some(overview);
     }
 
     // Without a failure detector, nodes need a while to notice silence, and none of them watches the registrar.
     let is_silent = |name: &&String| name.parse().is_ok_and(|node| !answers.contains_key(&node));
-    let needed = roll.awaited.iter().chain([&roll.registrar]);
-    let reported = newest(answers).flat_map(|(_, roll)| &roll.blocked_by);
-    overview.blocked_by = reported.chain(needed.filter(is_silent)).cloned().collect();
-    (overview.blocked_by).sort_by_key(|name| name.parse::<NodeId>().ok());
+    let needed_nodes = reply.awaited.iter().chain([&reply.registrar]);
+    let reported_blockers = newest_answers(answers).flat_map(|(_, reply)| &reply.blocked_by);
+    overview.blocked_by = reported_blockers
+        .chain(needed_nodes.filter(is_silent))
+        .cloned()
+        .collect();
+    overview
+        .blocked_by
+        .sort_by_key(|name| name.parse::<NodeId>().ok());
     overview.blocked_by.dedup();
     Some(overview)
 }
 
-/// Finds the node that takes an order: the registrar or, if the order does without that one, another member.
+/// Finds the node to send an order to: the registrar or, if the order excludes the registrar, another member.
 ///
 /// # Errors
-/// That node does not answer.
+/// No suitable node answers.
 pub fn route(answers: &Answers, mut order: MembershipOrder) -> Result<RoutedOrder, RoutingError> {
     let overview = overview(answers).ok_or(RoutingError::NoAnswer)?;
     if let Ok(registrar) = overview.registrar.parse::<NodeId>() {
@@ -61,7 +67,7 @@ pub fn route(answers: &Answers, mut order: MembershipOrder) -> Result<RoutedOrde
             let node = registrar;
             return Ok(RoutedOrder { node, order });
         }
-        // Cancelling gives up no write, so it needs no consent.
+        // Cancelling loses no write, so it may bypass a silent registrar without the operator's consent.
         if order.action == OrderAction::Cancel {
             order.without.insert(registrar);
         }
@@ -69,7 +75,8 @@ pub fn route(answers: &Answers, mut order: MembershipOrder) -> Result<RoutedOrde
             return Err(RoutingError::SilentRegistrar(registrar));
         }
     }
-    let candidates = newest(answers).map(|(node, _)| node);
+    // Members are preferred to spare nodes: `false` sorts first.
+    let candidates = newest_answers(answers).map(|(node, _)| node);
     let node = candidates
         .filter(|node| !order.excludes(*node))
         .min_by_key(|node| !overview.members.contains(&node.to_string()))
@@ -78,10 +85,10 @@ pub fn route(answers: &Answers, mut order: MembershipOrder) -> Result<RoutedOrde
 }
 
 /// The answers of the nodes that have the newest configuration. Gateways are left out.
-fn newest(answers: &Answers) -> impl Iterator<Item = (NodeId, &RollReply)> {
-    let of_nodes = answers.iter().filter(|(node, _)| node.role() == Role::Node);
-    let number = of_nodes.clone().map(|(_, roll)| roll.number).max();
-    of_nodes
-        .filter(move |(_, roll)| Some(roll.number) == number)
-        .map(|(node, roll)| (*node, roll))
+fn newest_answers(answers: &Answers) -> impl Iterator<Item = (NodeId, &RollReply)> {
+    let node_answers = answers.iter().filter(|(node, _)| node.role() == Role::Node);
+    let number = node_answers.clone().map(|(_, reply)| reply.number).max();
+    node_answers
+        .filter(move |(_, reply)| Some(reply.number) == number)
+        .map(|(node, reply)| (*node, reply))
 }

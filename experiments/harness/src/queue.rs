@@ -5,11 +5,13 @@ use std::collections::BinaryHeap;
 use std::time::Duration;
 use tidemark_core::time::nanoseconds;
 
+/// A priority queue of events by time. Events at the same time come out in the order in which they were pushed.
 pub struct EventQueue<T> {
     heap: BinaryHeap<Reverse<HeapEntry>>,
-    /// The heap moves only numbers; the events stay in their slots.
+    /// The events. They stay in place, so that the heap only has to move small entries.
     slots: Vec<Option<T>>,
-    free: Vec<u32>,
+    free_slots: Vec<u32>,
+    /// The number of events pushed so far. It orders events of the same time.
     pushed: u64,
 }
 
@@ -18,15 +20,16 @@ impl<T> Default for EventQueue<T> {
         Self {
             heap: BinaryHeap::new(),
             slots: Vec::new(),
-            free: Vec::new(),
+            free_slots: Vec::new(),
             pushed: 0,
         }
     }
 }
 
 impl<T> EventQueue<T> {
+    /// Adds an event that is due at `at`.
     pub fn push(&mut self, at: Duration, event: T) {
-        let slot = match self.free.pop() {
+        let slot = match self.free_slots.pop() {
             Some(slot) => {
                 self.slots[slot as usize] = Some(event);
                 slot
@@ -41,20 +44,22 @@ impl<T> EventQueue<T> {
         self.heap.push(Reverse(HeapEntry { order, slot }));
     }
 
+    /// The time of the earliest event; `None` if the queue is empty.
     pub fn next_due(&self) -> Option<Duration> {
         self.heap.peek().map(|Reverse(first)| first.at())
     }
 
+    /// Removes the earliest event, and returns it with its time.
     pub fn pop(&mut self) -> Option<(Duration, T)> {
         let Reverse(first) = self.heap.pop()?;
-        self.free.push(first.slot);
+        self.free_slots.push(first.slot);
         Some((first.at(), self.slots[first.slot as usize].take()?))
     }
 }
 
-/// An event's place in the queue. It is compared as one number, which takes no branches.
+/// An event's place in the queue. Time and order of arrival share one number, so that comparing two entries needs no branch.
 struct HeapEntry {
-    /// Its time, and then how many were pushed before it.
+    /// The event's time in nanoseconds in the upper 64 bits, and its number of arrival in the lower 64.
     order: u128,
     slot: u32,
 }

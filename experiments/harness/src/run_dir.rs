@@ -26,7 +26,7 @@ use tidemark_support::limited::{OF_RESULTS, read_at_most};
 pub struct RunManifest {
     /// The plan's short name.
     pub name: String,
-    /// The back-end that carried it out.
+    /// The name of the back-end that carried out the run.
     pub backend: String,
     /// The plan with every default filled in. Times are as written.
     pub plan: Plan,
@@ -60,24 +60,25 @@ pub struct RunDir {
 
 #[doc(hidden)]
 impl RunDir {
+    /// Refers to the run's folder at `path`, without touching the disk.
     pub fn at(path: PathBuf) -> Self {
         Self { path }
     }
 
-    /// Keeps sentences about how the run was carried out, for its report.
+    /// Saves remarks on how the run was carried out, for its report. Writes no file if there are none.
     pub fn write_notes(&self, notes: &[String]) -> anyhow::Result<()> {
-        match notes {
-            [] => Ok(()),
-            _ => self.write_json(NOTES, &notes),
+        if notes.is_empty() {
+            return Ok(());
         }
+        self.write_json(NOTES, &notes)
     }
 
-    /// What [`Self::write_notes`] has kept.
+    /// The remarks that [`Self::write_notes`] saved; empty if there are none.
     pub fn notes(&self) -> anyhow::Result<Vec<String>> {
-        match self.path.join(NOTES).exists() {
-            true => self.read_json(NOTES),
-            false => Ok(Vec::new()),
+        if !self.path.join(NOTES).exists() {
+            return Ok(Vec::new());
         }
+        self.read_json(NOTES)
     }
 
     /// The folder's path.
@@ -88,12 +89,13 @@ impl RunDir {
 
     /// The number of operations written so far.
     pub fn operations(&self) -> anyhow::Result<u64> {
-        let path = self.path.join(FILES[0]);
+        let path = self.path.join(OPERATIONS_TABLE);
         let mut file = File::open(&path).with_context(|| path.display().to_string())?;
         let mut lines = 0u64;
         let mut buffer = vec![0; 1 << 16];
         loop {
             match file.read(&mut buffer)? {
+                // The first line is the table's header.
                 0 => return Ok(lines.saturating_sub(1)),
                 read => {
                     lines += buffer[..read].iter().filter(|byte| **byte == b'\n').count() as u64
@@ -102,33 +104,36 @@ impl RunDir {
         }
     }
 
-    /// How the times of processes with other clocks were corrected; empty if all of them ran on one machine.
+    /// The corrections that were applied to the times of processes on other machines' clocks; empty if the run used one machine.
     pub fn corrections(&self) -> anyhow::Result<Vec<Correction>> {
         let path = self.path.join(CLOCKS);
-        match path.exists() {
-            true => {
-                Correction::read(&self.read(CLOCKS)?).with_context(|| path.display().to_string())
-            }
-            false => Ok(Vec::new()),
+        if !path.exists() {
+            return Ok(Vec::new());
         }
+        Correction::read(&self.read(CLOCKS)?).with_context(|| path.display().to_string())
     }
 
-    pub fn history(&self, record: &RunManifest) -> anyhow::Result<[File; FILES.len()]> {
-        // A sweep removes it only after the figures are computed.
-        if record.history == HistoryRetention::Removed && !self.path.join(FILES[0]).exists() {
-            let detail = match record.plan.events {
+    /// Opens the tables of the run's history. If they were not kept, the error says how to recreate them.
+    pub fn history(&self, manifest: &RunManifest) -> anyhow::Result<[File; FILES.len()]> {
+        // Even a history that is not kept exists until the figures are computed.
+        if manifest.history == HistoryRetention::Removed
+            && !self.path.join(OPERATIONS_TABLE).exists()
+        {
+            let detail = match manifest.plan.events {
                 DetailLevel::All => "",
                 _ => " --set events=all",
             };
-            let (path, replay) = (self.path.display(), &record.manifest.replay);
+            let path = self.path.display();
+            let replay = &manifest.manifest.replay;
             bail!("the history of {path} was not kept; to recreate it, run:\n{replay}{detail}");
         }
-        every(|name| {
+        open_tables(|name| {
             let path = self.path.join(name);
             File::open(&path).with_context(|| path.display().to_string())
         })
     }
 
+    /// Writes rows to a CSV file in the folder. Cells are escaped, so that a spreadsheet does not take them for formulas.
     pub fn write_csv<R: Serialize>(
         &self,
         name: &str,
@@ -141,6 +146,7 @@ impl RunDir {
         let plain = csv
             .into_inner()
             .map_err(|error| anyhow::anyhow!("{name}: {error}"))?;
+        // Only serializing turns a row into cells, so the cells are read back to be escaped.
         let mut rows = csv::ReaderBuilder::new()
             .has_headers(false)
             .from_reader(&plain[..]);
@@ -152,28 +158,35 @@ impl RunDir {
         self.write(name, csv.get_ref())
     }
 
+    /// Writes a value to a file in the folder, as indented JSON.
     pub fn write_json(&self, name: &str, value: &impl Serialize) -> anyhow::Result<()> {
         self.write(name, serde_json::to_string_pretty(value)? + "\n")
     }
 
+    /// Reads a JSON file of the folder. Fails if the file exceeds the size limit for results.
     pub fn read_json<T: DeserializeOwned>(&self, name: &str) -> anyhow::Result<T> {
         let path = self.path.join(name);
         let bytes = read_at_most(&path, OF_RESULTS).with_context(|| path.display().to_string())?;
         serde_json::from_slice(&bytes).with_context(|| path.display().to_string())
     }
 
+    /// Reads a text file of the folder.
     pub fn read(&self, name: &str) -> anyhow::Result<String> {
         let path = self.path.join(name);
         fs::read_to_string(&path).with_context(|| path.display().to_string())
     }
 
+    /// Creates or replaces a file in the folder.
     pub fn write(&self, name: &str, text: impl AsRef<[u8]>) -> anyhow::Result<()> {
         let path = self.path.join(name);
         fs::write(&path, text).with_context(|| path.display().to_string())
     }
 }
 
-fn every<T>(open: impl FnMut(&&str) -> anyhow::Result<T>) -> anyhow::Result<[T; FILES.len()]> {
+/// Calls `open` with the file name of each table of a history, and returns the results in that order.
+fn open_tables<T>(
+    open: impl FnMut(&&str) -> anyhow::Result<T>,
+) -> anyhow::Result<[T; FILES.len()]> {
     let files = FILES.iter().map(open).collect::<anyhow::Result<Vec<_>>>()?;
     let files = files.try_into().ok();
     Ok(files.expect("as many files as there are names"))
@@ -181,6 +194,8 @@ fn every<T>(open: impl FnMut(&&str) -> anyhow::Result<T>) -> anyhow::Result<[T; 
 
 /// The file with the incidents that only the runner can know of.
 pub const INCIDENTS: &str = "incidents.json";
-/// The file with the servers that did not answer after a restart, each with the second of that restart.
+/// The file that lists the servers that did not answer after a restart, each with the time of that restart in seconds.
 pub const HANGS: &str = "hangs.json";
 const NOTES: &str = "notes.json";
+/// The table of the history that has one row for each operation.
+const OPERATIONS_TABLE: &str = FILES[0];

@@ -6,44 +6,61 @@ use std::time::Duration;
 use tidemark_plan::client::{ArrivalProcess, ClientOptions};
 use tidemark_plan::stages::RateCurve;
 
+/// Draws the times at which operations begin.
 #[derive(Clone)]
 pub(super) struct ArrivalTimes {
     spacing: ArrivalProcess,
     /// Arrivals per second.
     rate: f64,
-    /// With stages: their rates, when they begin, and how many arrivals they expect until the last one.
-    stages: Option<(RateCurve, Duration, f64)>,
+    /// Set if the rate changes over time. It then replaces `rate`.
+    stages: Option<StagedLoad>,
     /// Every arrival is before this time.
     end: Duration,
-    chance: Xoshiro256PlusPlus,
+    rng: Xoshiro256PlusPlus,
+}
+
+/// A load whose rate changes in stages. Gaps are drawn in expected arrivals, which the curve turns into times.
+#[derive(Clone)]
+struct StagedLoad {
+    rates: RateCurve,
+    /// When the first stage begins.
+    start: Duration,
+    /// The number of arrivals that the curve expects between `start` and the latest arrival.
+    expected_arrivals: f64,
 }
 
 impl ArrivalTimes {
     pub(super) fn new(
         options: &ClientOptions,
-        first: Duration,
+        start: Duration,
         end: Duration,
-        chance: Xoshiro256PlusPlus,
+        rng: Xoshiro256PlusPlus,
     ) -> Self {
         Self {
             spacing: options.arrivals,
             rate: options.rate,
-            stages: (!options.stages.is_empty()).then(|| (options.rates(), first, 0.0)),
+            stages: (!options.stages.is_empty()).then(|| StagedLoad {
+                rates: options.rates(),
+                start,
+                expected_arrivals: 0.0,
+            }),
             end,
-            chance,
+            rng,
         }
     }
 
     /// The next arrival after `last`; `None` if there are no more.
     pub(super) fn after(&mut self, last: Duration) -> Option<Duration> {
+        // The gap to the next arrival, as a multiple of the mean gap.
         let gap = match self.spacing {
             ArrivalProcess::Fixed => 1.0,
-            ArrivalProcess::Poisson => exponential(&mut self.chance),
+            ArrivalProcess::Poisson => exponential(&mut self.rng),
         };
         let next = match &mut self.stages {
-            Some((rates, first, arrivals)) => {
-                *arrivals += gap.max(f64::EPSILON);
-                first.checked_add(rates.time_of(*arrivals)?)?.max(last)
+            Some(stages) => {
+                stages.expected_arrivals += gap.max(f64::EPSILON);
+                let offset = stages.rates.time_of(stages.expected_arrivals)?;
+                stages.start.checked_add(offset)?.max(last)
             }
             None => last + Duration::from_nanos((gap / self.rate * 1e9).round() as u64),
         };
@@ -52,8 +69,8 @@ impl ArrivalTimes {
 }
 
 /// Draws from the exponential distribution with mean 1.
-pub(super) fn exponential(chance: &mut Xoshiro256PlusPlus) -> f64 {
-    // Above 0, so that the logarithm is finite.
-    let unit = ((chance.next_u64() >> 11) + 1) as f64 / (1u64 << 53) as f64;
+pub(super) fn exponential(rng: &mut Xoshiro256PlusPlus) -> f64 {
+    // A uniform number from 53 random bits, the precision of an `f64`. It is above 0, so that the logarithm is finite.
+    let unit = ((rng.next_u64() >> 11) + 1) as f64 / (1u64 << 53) as f64;
     -libm::log(unit)
 }

@@ -13,127 +13,126 @@ use tidemark_replica::datatype::{self, Value};
 use tidemark_replica::request::{Answer, Update, UpdateResult, WriteQuorumOptions};
 
 impl Clients {
-    /// Plans the reads that end the workload. Each key is read several times, because a read may fail.
-    pub(super) fn plan_closing(&mut self, end: Duration) {
-        let (quiet, keys) = self.workload.closing();
+    /// Schedules the reads that end the workload, in the quiet time before `end`. Each key is read four times, because a read may fail.
+    pub(super) fn schedule_closing_reads(&mut self, end: Duration) {
+        let (quiet_time, keys) = self.workload.closing();
         let mut clients = (1..=self.options.count).cycle().map(NodeId::client);
         for tenths_left in [5, 4, 3, 2] {
-            let at = end.saturating_sub(quiet * tenths_left / 10);
+            let at = end.saturating_sub(quiet_time * tenths_left / 10);
             for (key, client) in keys.iter().cloned().zip(&mut clients) {
-                self.plan(at, ScheduledTask::ProbeRead { client, key });
+                self.schedule(at, ScheduledTask::ProbeRead { client, key });
             }
         }
     }
 
     /// Begins a change that the workload asked for, with a read first if the change needs one.
-    pub(super) fn change(
+    pub(super) fn begin_change(
         &mut self,
-        first: OperationStart,
+        start: OperationStart,
         change: ConditionalWrite,
         actions: &mut Vec<ClientAction>,
     ) {
-        if self.workload.records() == 0 && self.begun.insert(first.key.clone()) {
-            actions.push(self.placed(&first.key));
+        // A workload without records has preloaded nothing, so the key's replicas may not have been reported yet.
+        if self.workload.records() == 0 {
+            self.report_placement_once(&start.key, actions);
         }
         match change {
             ConditionalWrite::CompareAndSet
             | ConditionalWrite::Increment(
                 IncrementMethod::Register | IncrementMethod::CompareAndSet,
             ) => {
-                let (purpose, then) = (Purpose::ReadFirst, FollowUp::Change(change));
-                self.get(
-                    OperationStart {
-                        purpose,
-                        then,
-                        ..first
-                    },
-                    actions,
-                );
+                let read = OperationStart {
+                    purpose: Purpose::ReadFirst,
+                    then: FollowUp::Change(change),
+                    ..start
+                };
+                self.get(read, actions);
             }
             ConditionalWrite::Take
             | ConditionalWrite::Expire(_)
             | ConditionalWrite::Increment(IncrementMethod::Counter) => {
-                let flight = self.changing(first, change, None, WriteQuorumOptions::default());
-                self.begin(flight, actions);
+                let pending = self.build_change(start, change, None, WriteQuorumOptions::default());
+                self.begin(pending, actions);
             }
         }
     }
 
     /// Sends a command of the workload's data type.
-    pub(super) fn command(
+    pub(super) fn begin_command(
         &mut self,
-        first: OperationStart,
+        start: OperationStart,
         command: Update,
         actions: &mut Vec<ClientAction>,
     ) {
-        if self.begun.insert(first.key.clone()) {
-            actions.push(self.placed(&first.key));
-        }
-        let flight = PendingOperation::update(first, command, WriteQuorumOptions::default());
-        self.begin(flight, actions);
+        self.report_placement_once(&start.key, actions);
+        let pending = PendingOperation::update(start, command, WriteQuorumOptions::default());
+        self.begin(pending, actions);
     }
 
-    /// Builds the write for a change, based on the read result `seen`.
-    pub(super) fn changing(
+    /// Builds the write that makes a change. `last_read` is the read on which the change is based, if it needs one.
+    pub(super) fn build_change(
         &mut self,
-        beginning: OperationStart,
+        start: OperationStart,
         change: ConditionalWrite,
-        seen: Option<LastRead>,
+        last_read: Option<LastRead>,
         needs: WriteQuorumOptions,
     ) -> PendingOperation {
-        let held = seen.as_ref().and_then(|seen| seen.value.clone());
-        let read = seen.as_ref().map(|seen| seen.from);
-        let total = held.as_deref().and_then(total_of).unwrap_or_default();
-        let higher = value_with_total(beginning.id, total.saturating_add(1));
+        let old_value = last_read
+            .as_ref()
+            .and_then(|last_read| last_read.value.clone());
+        let read_id = last_read.as_ref().map(|last_read| last_read.from);
+        let total = old_value.as_deref().and_then(total_of).unwrap_or_default();
+        let incremented = value_with_total(start.id, total.saturating_add(1));
         let update = match change {
             ConditionalWrite::CompareAndSet => {
-                let length = usize::try_from(self.value_bytes()).unwrap_or(usize::MAX);
+                let length = usize::try_from(self.draw_value_bytes()).unwrap_or(usize::MAX);
                 Some(Update::compare_and_set(
-                    held,
-                    value_of(beginning.id, length),
+                    old_value,
+                    value_of(start.id, length),
                 ))
             }
             ConditionalWrite::Take => Some(Update::Take),
             ConditionalWrite::Expire(time) => Some(Update::Expire(time)),
+            // This increment is no update: it is a plain put of the new total, with the context of the read.
             ConditionalWrite::Increment(IncrementMethod::Register) => None,
             ConditionalWrite::Increment(IncrementMethod::CompareAndSet) => {
-                Some(Update::compare_and_set(held, higher.clone()))
+                Some(Update::compare_and_set(old_value, incremented.clone()))
             }
             ConditionalWrite::Increment(IncrementMethod::Counter) => Some(Update::Increment(1)),
         };
-        let mut flight = match update {
-            Some(update) => PendingOperation::update(beginning, update, needs),
-            None => PendingOperation::put_value(beginning, seen, higher, needs),
+        let mut pending = match update {
+            Some(update) => PendingOperation::update(start, update, needs),
+            None => PendingOperation::put_value(start, last_read, incremented, needs),
         };
         if self.object == ObjectKind::CasRegister {
-            // If it applies, it replaces what that read found, even if no answer says so.
-            flight.operation.context_from = read;
+            // If the write applies, it replaces what the read found. The history needs to know that even if the write gets no answer.
+            pending.operation.context_from = read_id;
         }
         if matches!(change, ConditionalWrite::Increment(_)) && self.workload.counts() {
-            flight.operation.count = Some(1);
+            pending.operation.count = Some(1);
         }
-        flight
+        pending
     }
 }
 
 /// The history's record of an update that was answered.
-pub(super) fn updated(
+pub(super) fn record_update(
     now: Duration,
-    flight: PendingOperation,
-    updated: &UpdateResult,
+    pending: PendingOperation,
+    result: &UpdateResult,
 ) -> Operation {
-    let mut operation = flight.operation;
+    let mut operation = pending.operation;
     operation.returned = now;
-    updated.record(&mut operation);
+    result.record(&mut operation);
     operation
 }
 
 /// The string that a client uses after a read. Among siblings, it picks the one with the highest total, or else the last.
-pub(super) fn chosen(answer: &Answer) -> Option<Bytes> {
+pub(super) fn choose_string(answer: &Answer) -> Option<Bytes> {
     let values = answer.versions.iter().map(|version| &version.value);
     // The coordinator has already dropped expired values.
-    let held = datatype::read(values, Timestamp(0)).into_iter();
-    let strings = held.filter_map(|held| match held.value {
+    let siblings = datatype::read(values, Timestamp(0)).into_iter();
+    let strings = siblings.filter_map(|sibling| match sibling.value {
         Value::String(text) => Some(text),
         Value::Set(_) | Value::Map(_) | Value::List(_) => None,
     });

@@ -1,8 +1,8 @@
 //! What clients do when an attempt ends: record it, retry it, or start the operation that follows it.
 
-use super::change::{chosen, updated};
+use super::change::{choose_string, record_update};
 use super::pending_operation::{
-    FollowUp, OperationStart, PendingOperation, never_written, succeeded,
+    FollowUp, LastRead, OperationStart, PendingOperation, record_success, unsent_write,
 };
 use super::value::total_of;
 use super::{ClientAction, Clients, ScheduledTask, returned};
@@ -14,175 +14,229 @@ use tidemark_replica::request::{
 };
 
 impl Clients {
+    /// Handles the end of an attempt, by a reply or a timeout. The operation is recorded or retried, and its follow-up begins.
     pub(super) fn conclude(
         &mut self,
         now: Duration,
-        mut flight: Box<PendingOperation>,
+        mut pending: Box<PendingOperation>,
         reply: Reply,
         actions: &mut Vec<ClientAction>,
     ) {
-        // In a history, an operation that returns no later than its client begins another one was over first. This one was not, and
-        // the other lacks its token.
-        let (id, has_token) = (flight.operation.id, !flight.token.is_empty());
-        if let Some((begun, later)) = self.session(id.issuer()).latest
-            && (begun == now || begun > now && has_token)
-            && later.sequence() > id.sequence()
-        {
-            let task = ScheduledTask::Conclude(flight, Box::new(reply));
-            return self.plan(begun + Duration::from_nanos(1), task);
+        if let Some(later_start) = self.overlapping_start(now, &pending) {
+            let task = ScheduledTask::Conclude(pending, Box::new(reply));
+            self.schedule(later_start + Duration::from_nanos(1), task);
+            return;
         }
-        self.keep_token(&mut flight);
-        if let Some(failover) = &mut self.router.failover {
-            let (client, node) = (id.issuer(), flight.operation.asked);
-            match &reply {
-                Reply::Refused(it)
-                    if it.code == StatusCode::Unavailable || now >= flight.deadline =>
-                {
-                    failover.on_unreachable(now, client, node)
-                }
-                _ => failover.on_answer(client, node),
-            }
-        }
+        self.keep_token(&mut pending);
+        self.update_failover(now, &pending, &reply);
         match reply {
             Reply::Got(answer) | Reply::Written(answer) => {
-                self.succeed(now, *flight, answer, actions);
+                self.succeed(now, *pending, answer, actions);
             }
-            Reply::Updated(reply) => actions.push(returned(updated(now, *flight, &reply))),
-            Reply::Scanned(page) => self.scanned(now, &flight, page, actions),
+            Reply::Updated(reply) => actions.push(returned(record_update(now, *pending, &reply))),
+            Reply::Scanned(page) => self.on_scan_page(now, &pending, page, actions),
             Reply::Changes(_) | Reply::Watched(_) => {
                 let refusal =
                     Refusal::new(StatusCode::Unavailable, "the reply is for another method");
-                self.fail(now, flight, &refusal, actions);
+                self.fail(now, pending, &refusal, actions);
             }
-            Reply::Refused(refusal) => self.fail(now, flight, &refusal, actions),
+            Reply::Refused(refusal) => self.fail(now, pending, &refusal, actions),
         }
     }
 
-    fn succeed(
-        &mut self,
+    /// Returns the start of a later operation of the same client, if `pending` must be recorded as returning after that start.
+    ///
+    /// In a history, an operation that returns no later than its client begins another one counts as having finished first. But the later
+    /// operation has already begun without this reply and its session token, so it must not be judged as if it had seen them.
+    fn overlapping_start(&mut self, now: Duration, pending: &PendingOperation) -> Option<Duration> {
+        let id = pending.operation.id;
+        let latest = self.session(id.issuer()).latest?;
+        let has_token = !pending.reply_token.is_empty();
+        let seems_finished_first = latest.invoked == now || (latest.invoked > now && has_token);
+        let is_later_operation = latest.id.sequence() > id.sequence();
+        (seems_finished_first && is_later_operation).then_some(latest.invoked)
+    }
+
+    /// If clients fail over, notes whether the node that was asked could be reached.
+    fn update_failover(&mut self, now: Duration, pending: &PendingOperation, reply: &Reply) {
+        let Some(failover) = &mut self.router.failover else {
+            return;
+        };
+        let client = pending.operation.id.issuer();
+        let node = pending.operation.asked;
+        let is_unreachable = match reply {
+            Reply::Refused(refusal) => {
+                refusal.code == StatusCode::Unavailable || now >= pending.deadline
+            }
+            _ => false,
+        };
+        if is_unreachable {
+            failover.on_unreachable(now, client, node);
+        } else {
+            failover.on_answer(client, node);
+        }
+    }
+
+    /// Builds the history's record of a successful read or write, and the context that a later write can be based on.
+    fn record_answer(
+        &self,
         now: Duration,
-        flight: PendingOperation,
+        pending: PendingOperation,
         answer: Answer,
-        actions: &mut Vec<ClientAction>,
-    ) {
-        let (then, value_bytes) = (flight.then, flight.value_bytes);
-        let is_total = flight.operation.kind == OperationKind::Get && self.workload.counts();
-        let is_needed =
-            is_total || matches!(then, FollowUp::Change(_)) || self.workload.script().is_some();
-        let value = is_needed.then(|| chosen(&answer)).flatten();
-        let wants_siblings = matches!(
-            flight.request.call,
+    ) -> (Operation, LastRead) {
+        let reads_total = pending.operation.kind == OperationKind::Get && self.workload.counts();
+        let needs_value = reads_total
+            || matches!(pending.then, FollowUp::Change(_))
+            || self.workload.script().is_some();
+        let value = if needs_value {
+            choose_string(&answer)
+        } else {
+            None
+        };
+
+        // A put that asks for the siblings has also read them, so its record names them.
+        let asked_for_siblings = matches!(
+            pending.request.call,
             RequestKind::Put {
                 siblings: ReturnSiblings::Returned,
                 ..
             }
         );
-        let siblings = Vec::from_iter(
-            answer
-                .versions
-                .iter()
-                .filter(|_| wants_siblings)
-                .map(|it| it.operation),
-        );
-        let (mut operation, mut seen) = succeeded(flight.operation, now, answer);
+        let mut siblings = Vec::new();
+        if asked_for_siblings {
+            siblings.extend(answer.versions.iter().map(|version| version.operation));
+        }
+
+        let (mut operation, mut last_read) = record_success(pending.operation, now, answer);
         operation.versions.extend(siblings);
-        if is_total {
+        if reads_total {
             operation.count = value.as_deref().map_or(Some(0), total_of);
         }
-        seen.value = value;
+        last_read.value = value;
+        (operation, last_read)
+    }
+
+    /// Records a successful read or write, and begins or schedules whatever follows it.
+    fn succeed(
+        &mut self,
+        now: Duration,
+        pending: PendingOperation,
+        answer: Answer,
+        actions: &mut Vec<ClientAction>,
+    ) {
+        let then = pending.then;
+        let value_bytes = pending.value_bytes;
+        let (operation, last_read) = self.record_answer(now, pending, answer);
         if let Some(trace) = &mut self.trace {
-            trace.remember(&seen);
+            trace.remember(&last_read);
         }
-        let (client, key) = (operation.id.issuer(), operation.key.clone());
+
+        let client = operation.id.issuer();
+        let key = operation.key.clone();
         let intended = operation.intended;
-        let has_siblings =
-            operation.kind == OperationKind::Get && operation.versions.len() > 1 && !is_total;
-        let is_remembered = self.options.update == ContextPolicy::Remembered
-            || operation.purpose == Purpose::Preload && self.workload.lead() > Duration::ZERO
+        let read_siblings = operation.kind == OperationKind::Get
+            && operation.versions.len() > 1
+            && !self.workload.counts();
+        let writes_back =
+            read_siblings && self.options.reconcile == SiblingReconciliation::WriteBack;
+        // A probe's measured write needs the context of its preload, and any step of a script may refer to an earlier answer.
+        let is_probe_preload =
+            operation.purpose == Purpose::Preload && self.workload.lead() > Duration::ZERO;
+        let remembers_context = self.options.update == ContextPolicy::Remembered
+            || is_probe_preload
             || self.workload.script().is_some();
-        let is_of_load = operation.purpose == Purpose::Load;
-        let follow_up = is_of_load.then(|| self.workload.follow_up(operation.kind, &key));
+        let workload_follow_up = if operation.purpose == Purpose::Load {
+            self.workload.follow_up(operation.kind, &key)
+        } else {
+            None
+        };
         actions.push(returned(operation));
+
         match then {
             FollowUp::Write(kind) => {
-                // The workload asked for the write, so its latency includes the read before it.
-                let write = self.beginning(now, intended, client, key);
-                self.write(
-                    OperationStart {
-                        value_bytes,
-                        ..write
-                    },
-                    kind,
-                    Some(seen),
-                    actions,
-                );
+                // The write keeps the read's intended time: the workload asked for the write, so its latency includes the read.
+                let write = OperationStart {
+                    value_bytes,
+                    ..self.new_operation(now, intended, client, key)
+                };
+                self.write(write, kind, Some(last_read), actions);
             }
             FollowUp::Change(change) => {
-                let write = self.beginning(now, intended, client, key);
-                let flight =
-                    self.changing(write, change, Some(seen), WriteQuorumOptions::default());
-                self.begin(flight, actions);
+                let write = self.new_operation(now, intended, client, key);
+                let pending = self.build_change(
+                    write,
+                    change,
+                    Some(last_read),
+                    WriteQuorumOptions::default(),
+                );
+                self.begin(pending, actions);
             }
-            FollowUp::Read(wait) => self.plan(now + wait, ScheduledTask::ProbeRead { client, key }),
-            FollowUp::Nothing
-                if has_siblings && self.options.reconcile == SiblingReconciliation::WriteBack =>
-            {
-                let write = self.beginning(now, now, client, key);
-                let purpose = Purpose::Reconcile;
-                let needs = WriteQuorumOptions::default();
+            FollowUp::Read(wait) => {
+                self.schedule(now + wait, ScheduledTask::ProbeRead { client, key })
+            }
+            FollowUp::Nothing if writes_back => {
+                let write = OperationStart {
+                    purpose: Purpose::Reconcile,
+                    ..self.new_operation(now, now, client, key)
+                };
                 self.put(
-                    OperationStart { purpose, ..write },
-                    Some(seen),
-                    needs,
+                    write,
+                    Some(last_read),
+                    WriteQuorumOptions::default(),
                     actions,
                 );
             }
-            FollowUp::Nothing if is_remembered => {
-                self.session(client).seen.insert(key, seen);
+            FollowUp::Nothing if remembers_context => {
+                self.session(client).last_read.insert(key, last_read);
             }
             FollowUp::Nothing => {}
         }
-        if let Some(intent) = follow_up.flatten() {
-            self.pursue((now, now), client, intent, actions);
+        if let Some(intent) = workload_follow_up {
+            self.begin_planned(now, now, client, intent, actions);
         }
     }
 
+    /// Handles a refused or timed-out attempt: fails over to another node, retries after a backoff, or records the failure.
     fn fail(
         &mut self,
         now: Duration,
-        mut flight: Box<PendingOperation>,
+        mut pending: Box<PendingOperation>,
         refusal: &Refusal,
         actions: &mut Vec<ClientAction>,
     ) {
-        flight.refused(refusal);
-        let is_passing = refusal.code.leaves_unknown() && !flight.is_update()
+        pending.refused(refusal);
+        // An update whose outcome is unknown is never sent again, because another coordinator would apply it a second time.
+        let is_retryable = (refusal.code.leaves_unknown() && !pending.is_update())
             || refusal.code == StatusCode::ResourceExhausted;
-        let may_move = flight.node.is_none() && flight.failovers < self.failovers;
-        if is_passing && may_move && refusal.code == StatusCode::Unavailable {
-            flight.failovers += 1;
-            return self.send(now, flight, actions);
+        let may_fail_over = pending.node.is_none() && pending.failovers < self.max_failovers;
+        if is_retryable && may_fail_over && refusal.code == StatusCode::Unavailable {
+            pending.failovers += 1;
+            self.send(now, pending, actions);
+            return;
         }
-        if is_passing && flight.sent - flight.failovers <= self.options.retries {
-            if !flight.retry_at.is_empty() {
-                flight.node = Some(flight.retry_at.remove(0));
+        let has_retries_left = pending.sent - pending.failovers <= self.options.retries;
+        if is_retryable && has_retries_left {
+            if !pending.retry_at.is_empty() {
+                pending.node = Some(pending.retry_at.remove(0));
             }
-            self.plan(now + self.options.backoff.0, ScheduledTask::Retry(flight));
+            self.schedule(now + self.options.backoff.0, ScheduledTask::Retry(pending));
             return;
         }
         let operation = Operation {
             returned: now,
-            ..flight.operation.clone()
+            ..pending.operation.clone()
         };
-        let kind = match flight.then {
-            FollowUp::Write(kind) => Some(kind),
+        // If this was the read before a write, the workload's write has failed too, and is recorded as such.
+        let write_kind = match pending.then {
+            FollowUp::Write(write_kind) => Some(write_kind),
             FollowUp::Change(change) => Some(change.kind()),
             FollowUp::Read(_) | FollowUp::Nothing => None,
         };
-        let never = kind.map(|kind| {
+        let unsent = write_kind.map(|write_kind| {
             let id = self.next_operation(operation.id.issuer());
-            never_written(id, kind, &operation)
+            unsent_write(id, write_kind, &operation)
         });
-        let operations = flight.operations(operation).into_iter();
-        actions.extend(operations.chain(never).map(returned));
+        let operations = pending.operations(operation).into_iter();
+        actions.extend(operations.chain(unsent).map(returned));
     }
 }

@@ -7,15 +7,18 @@ use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_plan::client::ClientOptions;
 
+/// The circuit breakers of all clients, one for each node that a client could not reach.
 pub(super) struct Failover {
+    /// How long a client avoids a node that it could not reach.
     pause: Duration,
+    /// The clients' request timeout.
     timeout: Duration,
-    /// Until when a client avoids a node.
+    /// For each pair of a client and a node, until when the client avoids the node.
     avoided: BTreeMap<(NodeId, NodeId), Duration>,
 }
 
 impl Failover {
-    /// `None` if clients do not fail over.
+    /// Creates the circuit breakers; `None` if clients do not fail over.
     pub(super) fn of(options: &ClientOptions) -> Option<Self> {
         Some(Self {
             pause: options.avoids_for()?.0,
@@ -24,19 +27,20 @@ impl Failover {
         })
     }
 
-    /// Whether the client sends its next request to this node.
+    /// True if the client may send its next request to this node. After a pause, it is true for one trial request only.
     pub(super) fn admits(&mut self, now: Duration, client: NodeId, node: NodeId) -> bool {
         match self.avoided.get_mut(&(client, node)) {
             None => true,
             Some(until) if now <= *until => false,
             Some(until) => {
+                // This request is the trial. Other requests keep away until it is answered or has timed out.
                 *until = now + self.timeout;
                 true
             }
         }
     }
 
-    /// When the client would try the node again.
+    /// When the client would try the node again; `None` if it does not avoid the node.
     pub(super) fn avoided_until(&self, client: NodeId, node: NodeId) -> Option<Duration> {
         self.avoided.get(&(client, node)).copied()
     }

@@ -12,11 +12,13 @@ use tidemark_plan::workload::{ConditionalWrite, ObjectKind, PlannedOperation};
 use tidemark_plan::{Plan, workload};
 use tidemark_replica::request::WriteQuorumOptions;
 
+/// A key that exists before the load begins, for a back-end to store directly.
 pub struct InitialKey {
     pub key: Bytes,
     pub value: Bytes,
+    /// The nodes that hold the key. The first coordinates its write.
     pub replicas: Vec<NodeId>,
-    /// Its write for the history; `None` if the load never touches the key.
+    /// The write to record in the history; `None` if the load never touches the key.
     pub write: Option<Box<Operation>>,
 }
 
@@ -27,112 +29,127 @@ impl Clients {
         plan: &Plan,
         store: &mut dyn FnMut(InitialKey),
     ) -> anyhow::Result<BTreeSet<Bytes>> {
-        let (touched, mut fillers) = (self.touched_keys(plan)?, BTreeMap::new());
+        let touched = self.touched_keys(plan)?;
+        // No client reads an untouched key, so all untouched keys of one size can share a value.
+        let mut filler_values = BTreeMap::new();
         for key in self.initial_keys() {
-            let (replicas, length) = (
-                self.router.replicas(&key),
-                self.recorded_size(&key)
-                    .unwrap_or_else(|| self.value_bytes()) as usize,
-            );
-            if !touched.contains(&key) {
-                let value = fillers
+            let replicas = self.router.replicas(&key);
+            let length = self
+                .recorded_size(&key)
+                .unwrap_or_else(|| self.draw_value_bytes()) as usize;
+            if touched.contains(&key) {
+                store(self.initial_key_with_write(key, replicas, length));
+            } else {
+                let filler = filler_values
                     .entry(length)
-                    .or_insert_with(|| value_of(OperationId::NONE, length))
-                    .clone();
+                    .or_insert_with(|| value_of(OperationId::NONE, length));
                 store(InitialKey {
                     key,
-                    value,
+                    value: filler.clone(),
                     replicas,
                     write: None,
                 });
-                continue;
             }
-            let client = self.next_loader();
-            let start = self.beginning(Duration::ZERO, Duration::ZERO, client, key.clone());
-            let value = value_of(start.id, length);
-            let write = Operation {
-                purpose: Purpose::Preload,
-                returned: Duration::from_nanos(1),
-                outcome: Outcome::Ok,
-                asked: replicas[0],
-                coordinator: Some(replicas[0]),
-                answered: replicas.clone(),
-                attempts: 1,
-                ..PendingOperation::put_value(
-                    start,
-                    None,
-                    value.clone(),
-                    WriteQuorumOptions::default(),
-                )
-                .operation
-            };
-            store(InitialKey {
-                key,
-                value,
-                replicas,
-                write: Some(Box::new(write)),
-            });
         }
         Ok(touched)
     }
 
-    /// Draws the whole load in advance. In an open loop, its keys do not depend on replies.
+    /// An initial key with a value of `length` bytes, and the record of a write that all replicas acknowledged at the start of the run.
+    fn initial_key_with_write(
+        &mut self,
+        key: Bytes,
+        replicas: Vec<NodeId>,
+        length: usize,
+    ) -> InitialKey {
+        let client = self.next_loader();
+        let start = self.new_operation(Duration::ZERO, Duration::ZERO, client, key.clone());
+        let value = value_of(start.id, length);
+        let put =
+            PendingOperation::put_value(start, None, value.clone(), WriteQuorumOptions::default());
+        let write = Operation {
+            purpose: Purpose::Preload,
+            returned: Duration::from_nanos(1),
+            outcome: Outcome::Ok,
+            asked: replicas[0],
+            coordinator: Some(replicas[0]),
+            answered: replicas.clone(),
+            attempts: 1,
+            ..put.operation
+        };
+        InitialKey {
+            key,
+            value,
+            replicas,
+            write: Some(Box::new(write)),
+        }
+    }
+
+    /// Returns every key that the load may touch, by drawing the whole load in advance. In an open loop, keys do not depend on replies.
     fn touched_keys(&self, plan: &Plan) -> anyhow::Result<BTreeSet<Bytes>> {
-        let (mut workload, mut arrivals, mut intents) = (
-            workload::of(&plan.workload)?,
-            self.arrivals.clone(),
-            self.intents.clone(),
-        );
-        let mut keys = BTreeSet::from_iter(
-            self.trace
-                .iter()
-                .flat_map(|it| it.scan.keys.keys().cloned()),
-        );
-        for _ in std::iter::successors(self.arrival, |last| arrivals.after(*last)) {
-            for key in workload.next(&mut intents).into_iter().flat_map(keys_of) {
-                let next = [
+        // These are copies, so that the run itself draws the same operations again.
+        let mut workload = workload::of(&plan.workload)?;
+        let mut arrivals = self.arrivals.clone();
+        let mut workload_rng = self.workload_rng.clone();
+
+        let mut keys = BTreeSet::new();
+        if let Some(trace) = &self.trace {
+            keys.extend(trace.scan.keys.keys().cloned());
+        }
+        for _arrival in std::iter::successors(self.next_arrival, |last| arrivals.after(*last)) {
+            let Some(operation) = workload.next(&mut workload_rng) else {
+                continue;
+            };
+            for key in keys_of(operation) {
+                for kind in [
                     OperationKind::Get,
                     OperationKind::Put,
                     OperationKind::Delete,
-                ]
-                .map(|kind| workload.follow_up(kind, &key));
-                keys.extend(next.into_iter().flatten().flat_map(keys_of).chain([key]));
+                ] {
+                    if let Some(follow_up) = workload.follow_up(kind, &key) {
+                        keys.extend(keys_of(follow_up));
+                    }
+                }
+                keys.insert(key);
             }
         }
         Ok(keys)
     }
 
+    /// The keys that must exist before the load begins.
     fn initial_keys(&self) -> Vec<Bytes> {
         match &self.trace {
             Some(trace) => trace
                 .scan
                 .keys
                 .iter()
-                .filter(|it| it.1.is_initial)
-                .map(|it| it.0.clone())
+                .filter(|(_, scanned)| scanned.is_initial)
+                .map(|(key, _)| key.clone())
                 .collect(),
             None => self.workload.preload(),
         }
     }
 
+    /// The size in bytes that the trace gives for a key's value; `None` without a trace, or if it gives none.
     fn recorded_size(&self, key: &Bytes) -> Option<u64> {
         self.trace.as_ref()?.scan.keys.get(key)?.value_bytes
     }
 
+    /// The client that writes the next initial key. Clients take turns.
     pub(super) fn next_loader(&mut self) -> NodeId {
-        self.preloads += 1;
-        NodeId::client(1 + (self.preloads % u64::from(self.options.count)) as u16)
+        self.preloaded_keys += 1;
+        NodeId::client(1 + (self.preloaded_keys % u64::from(self.options.count)) as u16)
     }
 
-    /// Spreads the writes over the first half of the warm-up, so that the store can settle in the second half.
-    pub(super) fn plan_preload(&mut self, warmup: Duration) {
+    /// Schedules the writes of the initial keys over the first half of the warm-up, so that the store can settle in the second half.
+    pub(super) fn schedule_preload(&mut self, warmup: Duration) {
         let keys = self.initial_keys();
-        let pace = warmup.div_f64(2.0 * keys.len().max(1) as f64);
+        let interval = warmup.div_f64(2.0 * keys.len().max(1) as f64);
         for (key, index) in keys.into_iter().zip(0u32..) {
-            self.plan(pace.saturating_mul(index), ScheduledTask::Preload(key));
+            self.schedule(interval.saturating_mul(index), ScheduledTask::Preload(key));
         }
     }
 
+    /// Writes a key for the first time, and waits for all its replicas.
     pub(super) fn preload(
         &mut self,
         now: Duration,
@@ -141,8 +158,8 @@ impl Clients {
         key: Bytes,
         actions: &mut Vec<ClientAction>,
     ) {
-        actions.push(self.placed(&key));
-        let write = self.beginning(now, intended, client, key);
+        actions.push(self.placement_event(&key));
+        let write = self.new_operation(now, intended, client, key);
         let purpose = Purpose::Preload;
         let needs = WriteQuorumOptions {
             quorum: Some(self.all_replicas),
@@ -153,16 +170,16 @@ impl Clients {
             value_bytes: self.recorded_size(&write.key),
             ..write
         };
-        // A blind write that arrives late would replace what it had not read.
+        // A compare-and-set register is created by compare-and-set too: a blind write that arrives late would replace later values.
         if self.object == ObjectKind::CasRegister {
-            let flight = self.changing(write, ConditionalWrite::CompareAndSet, None, needs);
-            return self.begin(flight, actions);
+            let pending = self.build_change(write, ConditionalWrite::CompareAndSet, None, needs);
+            return self.begin(pending, actions);
         }
         self.put(write, None, needs, actions);
     }
 
-    /// Reports which nodes replicate a key, when it is first written.
-    pub(super) fn placed(&self, key: &Bytes) -> ClientAction {
+    /// The action that tells the observer which nodes replicate a key.
+    pub(super) fn placement_event(&self, key: &Bytes) -> ClientAction {
         ClientAction::Note(Event::Placed {
             key: key.clone(),
             nodes: self.router.replicas(key),
@@ -170,6 +187,7 @@ impl Clients {
     }
 }
 
+/// The keys that an operation reads or writes.
 fn keys_of(operation: PlannedOperation) -> Vec<Bytes> {
     match operation {
         PlannedOperation::Scan(keys) | PlannedOperation::Range(keys) => keys,

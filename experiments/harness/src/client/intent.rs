@@ -20,117 +20,123 @@ impl Clients {
         key: Bytes,
         actions: &mut Vec<ClientAction>,
     ) {
-        self.pursue(
-            (now, now),
+        self.begin_planned(
+            now,
+            now,
             client,
             PlannedOperation::ReadModifyWrite(key),
             actions,
         );
     }
 
+    /// Picks one of the clients, each with the same probability.
     pub(super) fn random_client(&mut self) -> NodeId {
-        let index = (u128::from(self.choices.next_u64()) * u128::from(self.options.count)) >> 64;
+        // Scales 64 random bits to the number of clients.
+        let index = (u128::from(self.client_rng.next_u64()) * u128::from(self.options.count)) >> 64;
         NodeId::client(1 + index as u16)
     }
 
-    pub(super) fn arrive(
+    /// Has a random client begin the workload's next operation, which was due at `intended`.
+    pub(super) fn on_arrival(
         &mut self,
         now: Duration,
         intended: Duration,
         actions: &mut Vec<ClientAction>,
     ) {
         let client = self.random_client();
-        if let Some(intent) = self.workload.next(&mut self.intents) {
-            self.pursue((now, intended), client, intent, actions);
+        if let Some(intent) = self.workload.next(&mut self.workload_rng) {
+            self.begin_planned(now, intended, client, intent, actions);
         }
     }
 
-    pub(super) fn pursue(
+    /// Has a client begin the requests for an operation of the workload, which was due at `intended`.
+    pub(super) fn begin_planned(
         &mut self,
-        (now, intended): (Duration, Duration),
+        now: Duration,
+        intended: Duration,
         client: NodeId,
         intent: PlannedOperation,
         actions: &mut Vec<ClientAction>,
     ) {
         match intent {
             PlannedOperation::Read(key) => {
-                let read = self.beginning(now, intended, client, key);
+                let read = self.new_operation(now, intended, client, key);
                 self.get(read, actions);
             }
             PlannedOperation::Update(key) => {
-                let first = self.beginning(now, intended, client, key);
-                match self.workload.command(&mut self.intents) {
-                    Some(command) => self.command(first, command, actions),
-                    None => self.update(first, OperationKind::Put, actions),
+                let start = self.new_operation(now, intended, client, key);
+                match self.workload.command(&mut self.workload_rng) {
+                    Some(command) => self.begin_command(start, command, actions),
+                    None => self.update(start, OperationKind::Put, actions),
                 }
             }
             PlannedOperation::Delete(key) => {
-                let first = self.beginning(now, intended, client, key);
-                self.update(first, OperationKind::Delete, actions);
+                let start = self.new_operation(now, intended, client, key);
+                self.update(start, OperationKind::Delete, actions);
             }
             PlannedOperation::ReadModifyWrite(key) => {
-                let first = self.beginning(now, intended, client, key);
-                self.read_first(first, OperationKind::Put, actions);
+                let start = self.new_operation(now, intended, client, key);
+                self.read_first(start, OperationKind::Put, actions);
             }
             PlannedOperation::Change(key, change) => {
-                let first = self.beginning(now, intended, client, key);
-                self.change(first, change, actions);
+                let start = self.new_operation(now, intended, client, key);
+                self.begin_change(start, change, actions);
             }
             PlannedOperation::Insert(key) => {
-                actions.push(self.placed(&key));
-                let write = self.beginning(now, intended, client, key);
+                actions.push(self.placement_event(&key));
+                let write = self.new_operation(now, intended, client, key);
                 self.put(write, None, WriteQuorumOptions::default(), actions);
             }
             PlannedOperation::Scan(keys) => {
                 for key in keys {
-                    let read = self.beginning(now, intended, client, key);
+                    let read = self.new_operation(now, intended, client, key);
                     self.get(read, actions);
                 }
             }
             PlannedOperation::Range(keys) => {
-                let read = |key| self.beginning(now, intended, client, key);
+                let read = |key| self.new_operation(now, intended, client, key);
                 let reads = keys.into_iter().map(read).collect();
                 self.scan(reads, actions);
             }
             PlannedOperation::Probe { .. } if self.is_held => self.left_out += 1,
             PlannedOperation::Probe { key, wait } => {
+                // A probe creates its key first. The write that is measured follows `lead` later.
                 self.preload(now, intended, client, key.clone(), actions);
                 let task = ScheduledTask::ProbeWrite { client, key, wait };
-                self.plan(intended + self.workload.lead(), task);
+                self.schedule(intended + self.workload.lead(), task);
             }
         }
     }
 
+    /// Begins a put or a delete, with the context that the plan's policy asks for: freshly read, remembered, or none.
     pub(super) fn update(
         &mut self,
-        first: OperationStart,
+        start: OperationStart,
         kind: OperationKind,
         actions: &mut Vec<ClientAction>,
     ) {
         match self.options.update {
-            ContextPolicy::ReadFirst => self.read_first(first, kind, actions),
+            ContextPolicy::ReadFirst => self.read_first(start, kind, actions),
             ContextPolicy::Remembered => {
-                let seen = self.seen(first.id.issuer(), &first.key);
-                self.write(first, kind, seen, actions);
+                let last_read = self.last_read(start.id.issuer(), &start.key);
+                self.write(start, kind, last_read, actions);
             }
-            ContextPolicy::Blind => self.write(first, kind, None, actions),
+            ContextPolicy::Blind => self.write(start, kind, None, actions),
         }
     }
 
+    /// Begins the read whose context a following put or delete will carry.
     fn read_first(
         &mut self,
-        first: OperationStart,
+        start: OperationStart,
         kind: OperationKind,
         actions: &mut Vec<ClientAction>,
     ) {
-        let (purpose, then) = (Purpose::ReadFirst, FollowUp::Write(kind));
-        self.get(
-            OperationStart {
-                purpose,
-                then,
-                ..first
-            },
-            actions,
-        );
+        let read = OperationStart {
+            purpose: Purpose::ReadFirst,
+            then: FollowUp::Write(kind),
+            ..start
+        };
+        self.get(read, actions);
     }
 }

@@ -1,5 +1,10 @@
-//! All clients of a run as one state machine: open-loop arrivals, probes, reconciliation and retries. It does no I/O: the back-ends
-//! carry out its requests and return the replies, so all of them see the same load.
+//! All clients of a run as one state machine. It does no I/O: the back-ends carry out its requests and return the replies, so all of them
+//! see the same load.
+//!
+//! A back-end calls [`Clients::act`] at the time that [`Clients::next_due`] gives, and [`Clients::answered`] for each reply. An operation
+//! begins at an arrival time, whether or not earlier ones have ended (an open loop). The workload chooses what it does (`intent.rs`), and
+//! the router chooses the node (`route.rs`). When an attempt ends, the operation is recorded, retried, or followed by another one, such as
+//! the write after a read (`completion.rs`).
 
 mod arrivals;
 mod change;
@@ -12,6 +17,7 @@ mod request_options;
 mod route;
 mod scan;
 mod script;
+mod sending;
 mod trace;
 mod value;
 
@@ -29,15 +35,13 @@ use scan::ScanMethod;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::time::Duration;
-use tidemark_core::event::{Event, MachineChange, Operation, OperationKind, Purpose};
+use tidemark_core::event::{Event, MachineChange, Operation};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_plan::workload::trace::TraceOperation;
 use tidemark_plan::workload::{ObjectKind, ScheduledStep, Workload};
 use tidemark_plan::{Plan, workload};
 use tidemark_replica::random;
-use tidemark_replica::request::{
-    ReadQuorumOptions, Refusal, Reply, Request, StatusCode, WriteQuorumOptions,
-};
+use tidemark_replica::request::{Refusal, Reply, Request, StatusCode, WriteQuorumOptions};
 
 /// What the clients ask the back-end to do.
 #[derive(Debug)]
@@ -62,67 +66,113 @@ pub struct Clients {
     seed: u64,
     options: ClientOptions,
     workload: Box<dyn Workload>,
+    /// The kind of object that the workload's keys hold.
     object: ObjectKind,
     router: Router,
-    /// How often one operation may fail over.
-    failovers: u32,
+    /// How often one operation may fail over to another node.
+    max_failovers: u32,
     /// Picks the client of each arrival.
-    choices: Xoshiro256PlusPlus,
-    intents: Xoshiro256PlusPlus,
+    client_rng: Xoshiro256PlusPlus,
+    /// Drives the workload's choice of operations and keys.
+    workload_rng: Xoshiro256PlusPlus,
     arrivals: ArrivalTimes,
-    lengths: Xoshiro256PlusPlus,
+    value_length_rng: Xoshiro256PlusPlus,
+    /// N, the number of replicas of a key. The write of an initial key waits for all of them.
     all_replicas: u32,
-    scanning: ScanMethod,
+    scan_method: ScanMethod,
     /// The clients' clocks; `None` if writes carry no timestamps.
-    watches: Option<ClientClocks>,
+    clocks: Option<ClientClocks>,
     /// When the next arrival is due; `None` if there are no more.
-    arrival: Option<Duration>,
+    next_arrival: Option<Duration>,
+    /// Set if the workload replays a recorded trace.
     trace: Option<trace::TraceReplay>,
+    /// The state of each client, starting with `c1`.
     sessions: Vec<Session>,
-    /// When each task is due. Tasks due at the same time keep the order in which they were planned.
-    due: BinaryHeap<Reverse<(Duration, u64)>>,
+    /// When each task is due, earliest first.
+    task_queue: BinaryHeap<Reverse<TaskDeadline>>,
+    /// The scheduled tasks, by their numbers.
     tasks: BTreeMap<u64, ScheduledTask>,
-    planned: u64,
-    preloads: u64,
-    /// Keys that were not preloaded. The observer has been told which nodes hold them.
-    begun: BTreeSet<Bytes>,
-    /// Attempts in flight. All have the same timeout, so the oldest expires first.
-    flights: BTreeMap<u64, Box<PendingOperation>>,
+    tasks_scheduled: u64,
+    /// The number of initial keys written so far. Clients take turns in writing them.
+    preloaded_keys: u64,
+    /// The keys that were not preloaded, and whose replicas have been reported to the observer.
+    placed_keys: BTreeSet<Bytes>,
+    /// The attempts in flight, by their numbers. All have the same timeout, so the first expires first.
+    in_flight: BTreeMap<u64, Box<PendingOperation>>,
+    /// The number of attempts sent so far.
     attempts: u64,
-    /// Whether new probes are left out, and how many were.
+    /// True while the clients skip the probes that would write.
     is_held: bool,
+    /// The number of probes skipped for that reason.
     left_out: u64,
 }
 
+/// What one client remembers between its operations.
 #[derive(Default)]
 struct Session {
+    /// The number of the client's latest operation.
     operations: u64,
-    /// The operation that began last, and when.
-    latest: Option<(Duration, OperationId)>,
+    /// The operation that the client began last.
+    latest: Option<LatestOperation>,
     /// The last context received for each key, if the client has to remember it.
-    seen: BTreeMap<Bytes, LastRead>,
-    /// The tokens of the replies that no later request has included yet.
+    last_read: BTreeMap<Bytes, LastRead>,
+    /// The session tokens to send with the next request. The token of a reply replaces those that its request carried.
     tokens: Vec<Bytes>,
-    /// The last timestamp of a write.
-    stamped: u64,
+    /// The timestamp of the client's latest write, in nanoseconds.
+    last_timestamp: u64,
 }
 
+#[derive(Clone, Copy)]
+struct LatestOperation {
+    id: OperationId,
+    invoked: Duration,
+}
+
+/// A task's place in the queue. Tasks that are due at the same time keep the order in which they were scheduled.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct TaskDeadline {
+    due: Duration,
+    /// The task's key in `Clients::tasks`.
+    number: u64,
+}
+
+/// Something that the clients do at a set time, apart from the arrivals of the load.
 enum ScheduledTask {
+    /// Writes an initial key.
     Preload(Bytes),
+    /// Writes a probe's key, and reads it `wait` after the write has returned.
     ProbeWrite {
         client: NodeId,
         key: Bytes,
         wait: Duration,
     },
-    ProbeRead {
-        client: NodeId,
-        key: Bytes,
-    },
+    /// Reads a key, after a probe's write or at the end of the workload.
+    ProbeRead { client: NodeId, key: Bytes },
+    /// Runs a step of a script.
     Step(Box<ScheduledStep>),
+    /// Replays a row of a trace.
     TraceRow(Box<TraceOperation>),
+    /// Sends an operation again after its backoff.
     Retry(Box<PendingOperation>),
-    Clock(NodeId, MachineChange),
+    /// Records that a client's clock has become wrong, or right again.
+    ClockChange(NodeId, MachineChange),
+    /// Handles a reply that was put off; see [`Clients::conclude`].
     Conclude(Box<PendingOperation>, Box<Reply>),
+}
+
+impl ScheduledTask {
+    /// The unfinished operation that the task holds, if any.
+    fn pending_operation(&self) -> Option<&PendingOperation> {
+        match self {
+            Self::Retry(pending) | Self::Conclude(pending, _) => Some(pending),
+            Self::Preload(_)
+            | Self::ProbeWrite { .. }
+            | Self::ProbeRead { .. }
+            | Self::Step(_)
+            | Self::TraceRow(_)
+            | Self::ClockChange(..) => None,
+        }
+    }
 }
 
 impl Clients {
@@ -131,60 +181,64 @@ impl Clients {
         Self::create(plan, true)
     }
 
-    /// The same, but the back-end stores the initial keys itself; see [`Clients::bulk_load`].
+    /// Creates the plan's clients for a back-end that stores the initial keys itself; see [`Clients::bulk_load`].
     pub fn without_preload(plan: &Plan) -> anyhow::Result<Self> {
         Self::create(plan, false)
     }
 
-    fn create(plan: &Plan, writes_keys: bool) -> anyhow::Result<Self> {
+    fn create(plan: &Plan, writes_initial_keys: bool) -> anyhow::Result<Self> {
         let workload = workload::of(&plan.workload)?;
-        let first = plan.warmup.0.saturating_sub(workload.lead());
+        // A probe writes its key `lead` before the write that is measured, so arrivals begin and end earlier by that time. They also stop
+        // before the quiet time in which the closing reads are made.
+        let arrivals_start = plan.warmup.0.saturating_sub(workload.lead());
+        let (quiet_time, _) = workload.closing();
+        let arrivals_end = plan.duration.0.saturating_sub(workload.lead() + quiet_time);
         let stream = |purpose| random::stream(plan.seed, purpose, NodeId::client(1));
         let mut clients = Self {
             seed: plan.seed,
             options: plan.client.clone(),
             object: plan.object(),
             router: Router::new(plan)?,
-            failovers: plan.client.failovers(plan.coordinators().len()),
-            choices: stream("clients"),
-            intents: stream("intents"),
+            max_failovers: plan.client.failovers(plan.coordinators().len()),
+            client_rng: stream("clients"),
+            workload_rng: stream("intents"),
             arrivals: ArrivalTimes::new(
                 &plan.client,
-                first,
-                plan.duration
-                    .0
-                    .saturating_sub(workload.lead() + workload.closing().0),
+                arrivals_start,
+                arrivals_end,
                 stream("arrivals"),
             ),
             all_replicas: u32::try_from(plan.replicas())?,
-            scanning: ScanMethod::of(plan),
-            watches: ClientClocks::of(plan),
-            lengths: stream("value lengths"),
-            arrival: None,
+            scan_method: ScanMethod::of(plan),
+            clocks: ClientClocks::of(plan),
+            value_length_rng: stream("value lengths"),
+            next_arrival: None,
             trace: workload
                 .trace()
-                .map(|it| trace::TraceReplay::new(it, plan))
+                .map(|trace| trace::TraceReplay::new(trace, plan))
                 .transpose()?,
             sessions: plan.clients().iter().map(|_| Session::default()).collect(),
-            due: BinaryHeap::new(),
+            task_queue: BinaryHeap::new(),
             tasks: BTreeMap::new(),
-            planned: 0,
-            preloads: 0,
-            begun: BTreeSet::new(),
-            flights: BTreeMap::new(),
+            tasks_scheduled: 0,
+            preloaded_keys: 0,
+            placed_keys: BTreeSet::new(),
+            in_flight: BTreeMap::new(),
             attempts: 0,
             is_held: false,
             left_out: 0,
             workload,
         };
-        if writes_keys {
-            clients.plan_preload(plan.warmup.0);
+        if writes_initial_keys {
+            clients.schedule_preload(plan.warmup.0);
         }
-        clients.plan_clock_faults();
-        clients.plan_closing(plan.duration.0);
-        clients.plan_trace();
-        if !clients.plan_script()? && clients.trace.is_none() {
-            clients.arrival = clients.arrivals.after(first);
+        clients.schedule_clock_faults();
+        clients.schedule_closing_reads(plan.duration.0);
+        clients.schedule_next_trace_row();
+        let has_script = clients.schedule_script()?;
+        // A script or a trace brings its own times, and replaces the arrivals.
+        if !has_script && clients.trace.is_none() {
+            clients.next_arrival = clients.arrivals.after(arrivals_start);
         }
         Ok(clients)
     }
@@ -192,46 +246,50 @@ impl Clients {
     /// When [`Clients::act`] is due next if no reply arrives before; `None` if nothing is planned.
     #[must_use]
     pub fn next_due(&self) -> Option<Duration> {
-        let planned = self.due.peek().map(|Reverse((time, _))| *time);
-        let given_up = self
-            .flights
+        let next_task = self.task_queue.peek().map(|Reverse(task)| task.due);
+        let next_timeout = self
+            .in_flight
             .first_key_value()
-            .map(|(_, flight)| flight.deadline);
-        [self.arrival, planned, given_up]
+            .map(|(_, pending)| pending.deadline);
+        [self.next_arrival, next_task, next_timeout]
             .into_iter()
             .flatten()
             .min()
     }
 
-    /// While clients are held, they leave out the probes that would write.
+    /// Holds or releases the clients. While they are held, they skip the probes that would write.
     pub fn hold(&mut self, is_held: bool) {
         self.is_held = is_held;
     }
 
+    /// The number of probes that were skipped while the clients were [held](Self::hold).
     pub fn left_out(&self) -> u64 {
         self.left_out
     }
 
-    /// Does everything that is due by now.
+    /// Does everything that is due by `now`: begins the operations that have arrived, runs scheduled tasks, and times out attempts.
     pub fn act(&mut self, now: Duration, actions: &mut Vec<ClientAction>) {
-        while let Some(intended) = self.arrival.filter(|arrival| *arrival <= now) {
-            self.arrive(now, intended, actions);
-            self.arrival = self.arrivals.after(intended);
+        while let Some(intended) = self.next_arrival.filter(|arrival| *arrival <= now) {
+            self.on_arrival(now, intended, actions);
+            self.next_arrival = self.arrivals.after(intended);
         }
-        while let Some(Reverse((intended, number))) = self.due.peek().copied()
+        while let Some(Reverse(TaskDeadline {
+            due: intended,
+            number,
+        })) = self.task_queue.peek().copied()
             && intended <= now
         {
-            self.due.pop();
+            self.task_queue.pop();
             if let Some(task) = self.tasks.remove(&number) {
                 self.execute(now, intended, task, actions);
             }
         }
-        while let Some(entry) = self.flights.first_entry()
+        while let Some(entry) = self.in_flight.first_entry()
             && entry.get().deadline <= now
         {
-            let flight = entry.remove();
+            let pending = entry.remove();
             let refusal = Refusal::new(StatusCode::DeadlineExceeded, "the client gave up");
-            self.conclude(now, flight, Reply::Refused(refusal), actions);
+            self.conclude(now, pending, Reply::Refused(refusal), actions);
         }
     }
 
@@ -243,38 +301,29 @@ impl Clients {
         mut reply: Reply,
         actions: &mut Vec<ClientAction>,
     ) {
-        if let Some(mut flight) = self.flights.remove(&attempt) {
+        if let Some(mut pending) = self.in_flight.remove(&attempt) {
             let token = reply.take_session();
             if !token.is_empty() {
-                flight.token = token;
+                pending.reply_token = token;
             }
-            self.conclude(now, flight, reply, actions);
+            self.conclude(now, pending, reply, actions);
         }
     }
 
     /// Ends the run: operations still in flight return with an unknown outcome.
     pub fn abandon(&mut self, now: Duration, actions: &mut Vec<ClientAction>) {
-        let tasks = std::mem::take(&mut self.tasks).into_values();
-        let waiting = tasks.filter_map(|task| match task {
-            ScheduledTask::Retry(flight) | ScheduledTask::Conclude(flight, _) => Some(flight),
-            ScheduledTask::Preload(_)
-            | ScheduledTask::ProbeWrite { .. }
-            | ScheduledTask::ProbeRead { .. }
-            | ScheduledTask::Step(_)
-            | ScheduledTask::TraceRow(_)
-            | ScheduledTask::Clock(..) => None,
-        });
-        let under_way = std::mem::take(&mut self.flights).into_values();
-        actions.extend(
-            under_way
-                .chain(waiting)
-                .flat_map(|flight| flight.abandoned(now))
-                .map(returned),
-        );
-        self.arrival = None;
-        self.due.clear();
+        let tasks = std::mem::take(&mut self.tasks);
+        let in_flight = std::mem::take(&mut self.in_flight);
+        let sent = in_flight.values().map(Box::as_ref);
+        let waiting = tasks.values().filter_map(ScheduledTask::pending_operation);
+        for pending in sent.chain(waiting) {
+            actions.extend(pending.abandoned(now).into_iter().map(returned));
+        }
+        self.next_arrival = None;
+        self.task_queue.clear();
     }
 
+    /// Runs a task that was due at `intended`. With real processes, `now` may be later.
     fn execute(
         &mut self,
         now: Duration,
@@ -289,148 +338,53 @@ impl Clients {
             }
             ScheduledTask::ProbeWrite { .. } if self.is_held => self.left_out += 1,
             ScheduledTask::ProbeWrite { client, key, wait } => {
-                let seen = self.session(client).seen.remove(&key);
-                let write = self.beginning(now, intended, client, key);
+                let last_read = self.session(client).last_read.remove(&key);
+                let write = self.new_operation(now, intended, client, key);
                 let then = FollowUp::Read(wait);
                 self.put(
                     OperationStart { then, ..write },
-                    seen,
+                    last_read,
                     WriteQuorumOptions::default(),
                     actions,
                 );
             }
             ScheduledTask::ProbeRead { client, key } => {
-                let read = self.beginning(now, intended, client, key);
+                let read = self.new_operation(now, intended, client, key);
                 self.get(read, actions);
             }
             ScheduledTask::TraceRow(operation) => self.replay(now, *operation, actions),
-            ScheduledTask::Step(scheduled) => self.step(now, intended, *scheduled, actions),
-            ScheduledTask::Clock(node, change) => {
+            ScheduledTask::Step(scheduled) => self.run_step(now, intended, *scheduled, actions),
+            ScheduledTask::ClockChange(node, change) => {
                 actions.push(ClientAction::Note(Event::Machine {
                     at: now,
                     node,
                     change,
                 }))
             }
-            ScheduledTask::Retry(flight) => self.send(now, flight, actions),
-            ScheduledTask::Conclude(flight, reply) => self.conclude(now, flight, *reply, actions),
+            ScheduledTask::Retry(pending) => self.send(now, pending, actions),
+            ScheduledTask::Conclude(pending, reply) => self.conclude(now, pending, *reply, actions),
         }
     }
 
-    fn get(&mut self, beginning: OperationStart, actions: &mut Vec<ClientAction>) {
-        self.begin(
-            PendingOperation::get(beginning, ReadQuorumOptions::default()),
-            actions,
-        );
+    fn schedule(&mut self, at: Duration, task: ScheduledTask) {
+        self.tasks_scheduled += 1;
+        self.task_queue.push(Reverse(TaskDeadline {
+            due: at,
+            number: self.tasks_scheduled,
+        }));
+        self.tasks.insert(self.tasks_scheduled, task);
     }
 
-    fn write(
-        &mut self,
-        beginning: OperationStart,
-        kind: OperationKind,
-        seen: Option<LastRead>,
-        actions: &mut Vec<ClientAction>,
-    ) {
-        let needs = WriteQuorumOptions::default();
-        if kind == OperationKind::Delete {
-            self.begin(PendingOperation::delete(beginning, seen, needs), actions);
-        } else {
-            self.put(beginning, seen, needs, actions);
+    /// The context that a client remembers for a key, if any.
+    fn last_read(&mut self, client: NodeId, key: &Bytes) -> Option<LastRead> {
+        self.session(client).last_read.get(key).cloned()
+    }
+
+    /// Reports which nodes replicate a key, unless that has been done before.
+    fn report_placement_once(&mut self, key: &Bytes, actions: &mut Vec<ClientAction>) {
+        if self.placed_keys.insert(key.clone()) {
+            actions.push(self.placement_event(key));
         }
-    }
-
-    fn put(
-        &mut self,
-        beginning: OperationStart,
-        seen: Option<LastRead>,
-        needs: WriteQuorumOptions,
-        actions: &mut Vec<ClientAction>,
-    ) {
-        let value_bytes = beginning.value_bytes.unwrap_or_else(|| self.value_bytes());
-        self.begin(
-            PendingOperation::put(beginning, seen, value_bytes, needs),
-            actions,
-        );
-    }
-
-    fn value_bytes(&mut self) -> u64 {
-        self.workload.value_bytes().draw(&mut self.lengths)
-    }
-
-    fn begin(&mut self, mut flight: PendingOperation, actions: &mut Vec<ClientAction>) {
-        let (invoked, id) = (flight.operation.invoked, flight.operation.id);
-        self.session(id.issuer()).latest = Some((invoked, id));
-        self.set_options(&mut flight);
-        if flight.operation.kind != OperationKind::Get {
-            // Clients never resend an update, so failover alone is no reason for its key to remember it. Plans set `retries` to have
-            // keys remember every write, which also protects against copies that the network makes.
-            let failovers = if flight.is_update() {
-                0
-            } else {
-                self.failovers
-            };
-            flight.request.may_repeat = self.options.retries + failovers > 0;
-            actions.push(ClientAction::Note(Event::Invoked(Box::new(
-                flight.operation.invocation(),
-            ))));
-        }
-        self.send(invoked, Box::new(flight), actions);
-    }
-
-    /// Begins an operation of the load that nothing follows. Callers override what differs.
-    fn beginning(
-        &mut self,
-        now: Duration,
-        intended: Duration,
-        client: NodeId,
-        key: Bytes,
-    ) -> OperationStart {
-        let id = self.next_operation(client);
-        let (purpose, then) = (Purpose::Load, FollowUp::Nothing);
-        OperationStart {
-            id,
-            key,
-            purpose,
-            intended,
-            invoked: now,
-            then,
-            value_bytes: None,
-        }
-    }
-
-    fn send(
-        &mut self,
-        now: Duration,
-        mut flight: Box<PendingOperation>,
-        actions: &mut Vec<ClientAction>,
-    ) {
-        let client = flight.operation.id.issuer();
-        let (key, kind) = (&flight.operation.key, flight.operation.kind);
-        let routed = || self.router.choose(now, client, key, kind);
-        let node = flight.node.unwrap_or_else(routed);
-        self.attempts += 1;
-        flight.sent += 1;
-        flight.deadline = now + self.options.timeout.0;
-        flight.operation.asked = node;
-        flight.operation.attempts = flight.sent;
-        let (attempt, request) = (self.attempts, flight.request.clone());
-        actions.push(ClientAction::Send {
-            attempt,
-            client,
-            node,
-            request,
-        });
-        self.flights.insert(attempt, flight);
-    }
-
-    fn plan(&mut self, at: Duration, task: ScheduledTask) {
-        self.planned += 1;
-        self.due.push(Reverse((at, self.planned)));
-        self.tasks.insert(self.planned, task);
-    }
-
-    fn seen(&mut self, client: NodeId, key: &Bytes) -> Option<LastRead> {
-        self.session(client).seen.get(key).cloned()
     }
 
     fn session(&mut self, client: NodeId) -> &mut Session {
@@ -444,6 +398,7 @@ impl Clients {
     }
 }
 
+/// The action that records a finished operation.
 fn returned(operation: Operation) -> ClientAction {
     ClientAction::Note(Event::Returned(Box::new(operation)))
 }

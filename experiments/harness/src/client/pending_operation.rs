@@ -13,27 +13,39 @@ use tidemark_replica::request::{
 };
 use xxhash_rust::xxh3::xxh3_64;
 
+/// An operation that has begun and has not been recorded yet.
 pub(super) struct PendingOperation {
+    /// The operation's record for the history, as far as it is known.
     pub(super) operation: Operation,
     pub(super) request: Request,
-    /// The tokens that its request has joined.
-    pub(super) tokens: Vec<Bytes>,
-    /// The token of its reply.
-    pub(super) token: Bytes,
+    /// The session tokens that were merged into the request.
+    pub(super) request_tokens: Vec<Bytes>,
+    /// The session token of the reply; empty if there is none.
+    pub(super) reply_token: Bytes,
     pub(super) then: FollowUp,
+    /// The size of the value for the write that follows this read; `None` to draw one.
     pub(super) value_bytes: Option<u64>,
-    /// The node to ask; `None` to follow the route.
+    /// The node to ask; `None` to let the router choose.
     pub(super) node: Option<NodeId>,
     /// The nodes for the retries that are still to come.
     pub(super) retry_at: Vec<NodeId>,
+    /// When the current attempt times out.
     pub(super) deadline: Duration,
+    /// The number of attempts sent so far.
     pub(super) sent: u32,
-    /// How many of these attempts were failovers.
+    /// How many of the attempts were failovers. They do not count as retries.
     pub(super) failovers: u32,
-    /// For a scan: the reads that are recorded besides the first.
-    pub(super) others: Vec<(OperationId, Bytes)>,
+    /// For a scan, the keys after the first. Each is recorded as a read of its own.
+    pub(super) other_reads: Vec<ScannedKey>,
 }
 
+/// A key in the range of a scan, and the id under which its read is recorded.
+pub(super) struct ScannedKey {
+    pub(super) id: OperationId,
+    pub(super) key: Bytes,
+}
+
+/// What a client does after an operation has succeeded.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum FollowUp {
     Nothing,
@@ -45,20 +57,25 @@ pub(super) enum FollowUp {
     Read(Duration),
 }
 
+/// What a client keeps of an answer, so that a later write can supersede the versions in it.
 #[derive(Clone)]
 pub(super) struct LastRead {
     pub(super) context: Bytes,
+    /// The operation that got the answer.
     pub(super) from: OperationId,
     /// The string that was read, if a change may be based on it.
     pub(super) value: Option<Bytes>,
 }
 
+/// The facts about an operation that are fixed before its request is built.
 #[derive(Clone)]
 pub(super) struct OperationStart {
     pub(super) id: OperationId,
     pub(super) key: Bytes,
     pub(super) purpose: Purpose,
+    /// When the workload wanted the operation to begin. Its latency counts from here.
     pub(super) intended: Duration,
+    /// When the operation did begin.
     pub(super) invoked: Duration,
     pub(super) then: FollowUp,
     /// The size of the value to write, now or after this read; `None` to draw one.
@@ -66,7 +83,7 @@ pub(super) struct OperationStart {
 }
 
 impl OperationStart {
-    /// The beginning of an operation that has no follow-up operation.
+    /// The start of an operation that has already begun, without a follow-up. A scan uses it to ask for its next page.
     pub(super) fn of(operation: &Operation) -> Self {
         Self {
             id: operation.id,
@@ -81,100 +98,96 @@ impl OperationStart {
 }
 
 impl PendingOperation {
-    pub(super) fn get(beginning: OperationStart, needs: ReadQuorumOptions) -> Self {
-        Self::new(beginning, OperationKind::Get, RequestKind::Get { needs })
+    pub(super) fn get(start: OperationStart, needs: ReadQuorumOptions) -> Self {
+        Self::new(start, OperationKind::Get, RequestKind::Get { needs })
     }
 
     /// A read of only what the asked node holds itself.
-    pub(super) fn probe(beginning: OperationStart) -> Self {
-        Self::new(beginning, OperationKind::Get, RequestKind::Probe)
+    pub(super) fn probe(start: OperationStart) -> Self {
+        Self::new(start, OperationKind::Get, RequestKind::Probe)
     }
 
-    /// A delete of the versions in `seen`; if `None`, of those that the coordinator finds.
+    /// A delete of the versions that `last_read` found. Without one, it deletes the versions that the coordinator finds.
     pub(super) fn delete(
-        beginning: OperationStart,
-        seen: Option<LastRead>,
+        start: OperationStart,
+        last_read: Option<LastRead>,
         needs: WriteQuorumOptions,
     ) -> Self {
-        let context_from = seen.as_ref().map(|seen| seen.from);
+        let context_from = last_read.as_ref().map(|last_read| last_read.from);
         let call = RequestKind::Delete {
-            context: seen.map(|seen| seen.context),
+            context: last_read.map(|last_read| last_read.context),
             read_quorum: None,
             needs,
         };
-        let mut flight = Self::new(beginning, OperationKind::Delete, call);
-        flight.operation.context_from = context_from;
-        flight
+        let mut pending = Self::new(start, OperationKind::Delete, call);
+        pending.operation.context_from = context_from;
+        pending
     }
 
+    /// A put of a generated value of `value_bytes` bytes, which supersedes the versions that `last_read` found.
     pub(super) fn put(
-        beginning: OperationStart,
-        seen: Option<LastRead>,
+        start: OperationStart,
+        last_read: Option<LastRead>,
         value_bytes: u64,
         needs: WriteQuorumOptions,
     ) -> Self {
-        let value = value_of(
-            beginning.id,
-            usize::try_from(value_bytes).unwrap_or(usize::MAX),
-        );
-        Self::put_value(beginning, seen, value, needs)
+        let value = value_of(start.id, usize::try_from(value_bytes).unwrap_or(usize::MAX));
+        Self::put_value(start, last_read, value, needs)
     }
 
+    /// A put of `value`, which supersedes the versions that `last_read` found. Without a read, the put is blind.
     pub(super) fn put_value(
-        beginning: OperationStart,
-        seen: Option<LastRead>,
+        start: OperationStart,
+        last_read: Option<LastRead>,
         value: Bytes,
         needs: WriteQuorumOptions,
     ) -> Self {
         let bytes = u32::try_from(value.len()).unwrap_or(u32::MAX);
-        let context_from = seen.as_ref().map(|seen| seen.from);
+        let context_from = last_read.as_ref().map(|last_read| last_read.from);
         let call = RequestKind::Put {
             checksum: Some(xxh3_64(&value)),
             value,
-            context: seen.map_or_else(Bytes::new, |seen| seen.context),
+            context: last_read.map_or_else(Bytes::new, |last_read| last_read.context),
             needs,
             siblings: ReturnSiblings::Omitted,
         };
-        let mut flight = Self::new(beginning, OperationKind::Put, call);
-        flight.operation.context_from = context_from;
-        flight.operation.value_bytes = bytes;
-        flight
+        let mut pending = Self::new(start, OperationKind::Put, call);
+        pending.operation.context_from = context_from;
+        pending.operation.value_bytes = bytes;
+        pending
     }
 
-    pub(super) fn update(
-        beginning: OperationStart,
-        update: Update,
-        needs: WriteQuorumOptions,
-    ) -> Self {
-        let (kind, context_from) = update.recorded_as(beginning.id);
-        let mut flight = Self::new(beginning, kind, RequestKind::Update { update, needs });
-        flight.operation.context_from = context_from;
-        flight
+    /// A read-modify-write that the coordinator carries out in one request.
+    pub(super) fn update(start: OperationStart, update: Update, needs: WriteQuorumOptions) -> Self {
+        let (kind, context_from) = update.recorded_as(start.id);
+        let mut pending = Self::new(start, kind, RequestKind::Update { update, needs });
+        pending.operation.context_from = context_from;
+        pending
     }
 
-    /// Whether sending the request again could apply it twice. Only the coordinator of an update recognizes its duplicates.
+    /// True for an update. Sending one again could apply it twice, because only its own coordinator recognizes its duplicates.
     pub(super) fn is_update(&self) -> bool {
         matches!(self.request.call, RequestKind::Update { .. })
     }
 
-    /// All operations to record for this flight: `first`, and for a scan a copy of it for each other key.
+    /// The operations to record for this request: `first` and, for a scan, a copy of it for each other key.
     pub(super) fn operations(&self, first: Operation) -> Vec<Operation> {
-        let other = |(id, key): &(OperationId, Bytes)| Operation {
-            id: *id,
-            key: key.clone(),
+        let copy_for = |read: &ScannedKey| Operation {
+            id: read.id,
+            key: read.key.clone(),
             ..first.clone()
         };
-        let mut all: Vec<_> = self.others.iter().map(other).collect();
-        all.insert(0, first);
-        all
+        let mut operations: Vec<_> = self.other_reads.iter().map(copy_for).collect();
+        operations.insert(0, first);
+        operations
     }
 
     /// Records a refused attempt. If an earlier attempt of a write may have taken effect, the outcome stays unknown.
     pub(super) fn refused(&mut self, refusal: &Refusal) {
         let operation = &mut self.operation;
-        let was_sent_before = operation.status != "OK";
+        let was_refused_before = operation.status != "OK";
         let may_have_happened = refusal.code.leaves_unknown()
-            || was_sent_before && operation.outcome == Outcome::Unknown;
+            || (was_refused_before && operation.outcome == Outcome::Unknown);
         operation.status = Cow::Borrowed(refusal.code.name());
         operation.outcome = if operation.kind != OperationKind::Get && may_have_happened {
             Outcome::Unknown
@@ -183,6 +196,7 @@ impl PendingOperation {
         };
     }
 
+    /// The records of this operation if the run ends before it does. Its outcome is unknown.
     pub(super) fn abandoned(&self, now: Duration) -> Vec<Operation> {
         self.operations(Operation {
             outcome: Outcome::Unknown,
@@ -192,7 +206,8 @@ impl PendingOperation {
         })
     }
 
-    pub(super) fn new(beginning: OperationStart, kind: OperationKind, call: RequestKind) -> Self {
+    /// An operation for which no attempt has been sent yet.
+    pub(super) fn new(start: OperationStart, kind: OperationKind, call: RequestKind) -> Self {
         let OperationStart {
             id,
             key,
@@ -201,7 +216,7 @@ impl PendingOperation {
             invoked,
             then,
             value_bytes,
-        } = beginning;
+        } = start;
         Self {
             request: Request {
                 operation: id,
@@ -211,8 +226,8 @@ impl PendingOperation {
                 call,
                 options: RequestOptions::default(),
             },
-            tokens: Vec::new(),
-            token: Bytes::new(),
+            request_tokens: Vec::new(),
+            reply_token: Bytes::new(),
             then,
             value_bytes,
             node: None,
@@ -220,7 +235,7 @@ impl PendingOperation {
             deadline: Duration::ZERO,
             sent: 0,
             failovers: 0,
-            others: Vec::new(),
+            other_reads: Vec::new(),
             operation: Operation {
                 id,
                 purpose,
@@ -247,8 +262,8 @@ impl PendingOperation {
     }
 }
 
-/// Completes an operation with its answer.
-pub(super) fn succeeded(
+/// Completes an operation's record with its answer. Also returns the answer's context, for later writes.
+pub(super) fn record_success(
     mut operation: Operation,
     now: Duration,
     answer: Answer,
@@ -267,6 +282,7 @@ pub(super) fn succeeded(
             .map(|version| version.value.len())
             .sum::<usize>();
         operation.value_bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
+        // A value names the operation that wrote it, so this also works with stores that do not track operations.
         let writers = answer
             .versions
             .iter()
@@ -275,16 +291,16 @@ pub(super) fn succeeded(
     } else {
         operation.versions = answer.covered_writes;
     }
-    let seen = LastRead {
+    let last_read = LastRead {
         context: answer.context,
         from: operation.id,
         value: None,
     };
-    (operation, seen)
+    (operation, last_read)
 }
 
 /// The write that should have followed a failed read. It counts as failed, though it was never sent.
-pub(super) fn never_written(id: OperationId, kind: OperationKind, read: &Operation) -> Operation {
+pub(super) fn unsent_write(id: OperationId, kind: OperationKind, read: &Operation) -> Operation {
     Operation {
         id,
         purpose: Purpose::Load,

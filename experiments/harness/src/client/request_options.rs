@@ -15,24 +15,34 @@ use tidemark_replica::session::joined;
 pub(super) struct ClientClocks {
     /// The wall time at the start of the run.
     epoch: Timestamp,
-    /// The faults that strike them.
+    /// The clock faults that affect at least one client.
     faults: Vec<Injection>,
 }
 
 impl ClientClocks {
+    /// The clocks of the plan's clients; `None` if clients put no timestamps on their writes.
     pub(super) fn of(plan: &Plan) -> Option<Self> {
-        let mut faults = plan.clients_stamp().then(|| injections(plan))?;
+        if !plan.clients_stamp() {
+            return None;
+        }
+        let mut faults = injections(plan);
         faults.retain(|fault| fault.nodes.iter().any(|id| id.role() == Role::Client));
         let epoch = Timestamp(0);
         Some(Self { epoch, faults })
     }
 
+    /// The time that a client's clock shows at the run's time `at`.
     fn read(&self, client: NodeId, at: Duration) -> Timestamp {
-        let is_on = |it: &&Injection| {
-            (it.span.from..it.span.until).contains(&at) && it.nodes.contains(&client)
+        let is_in_force = |fault: &&Injection| {
+            (fault.span.from..fault.span.until).contains(&at) && fault.nodes.contains(&client)
         };
         let now = Now::at(self.epoch, at);
-        match self.faults.iter().find(is_on).map(|fault| fault.effect) {
+        match self
+            .faults
+            .iter()
+            .find(is_in_force)
+            .map(|fault| fault.effect)
+        {
             Some(FaultEffect::Skew(skew)) => skew.apply(now).wall,
             _ => now.wall,
         }
@@ -42,59 +52,68 @@ impl ClientClocks {
 impl Clients {
     /// Tells the clients the wall time at the start of the run.
     pub fn set_epoch(&mut self, epoch: Timestamp) {
-        if let Some(watches) = &mut self.watches {
-            watches.epoch = epoch;
+        if let Some(clocks) = &mut self.clocks {
+            clocks.epoch = epoch;
         }
     }
 
-    /// Plans the events that tell when a client's clock is wrong.
-    pub(super) fn plan_clock_faults(&mut self) {
-        let faults = self.watches.iter().flat_map(|watches| &watches.faults);
-        for Injection { nodes, span, .. } in faults.cloned().collect::<Vec<_>>() {
+    /// Schedules the events that record when a client's clock becomes wrong, and when it is right again.
+    pub(super) fn schedule_clock_faults(&mut self) {
+        let Some(clocks) = &self.clocks else {
+            return;
+        };
+        for Injection { nodes, span, .. } in clocks.faults.clone() {
             for node in nodes.into_iter().filter(|id| id.role() == Role::Client) {
-                self.plan(
+                self.schedule(
                     span.from,
-                    ScheduledTask::Clock(node, MachineChange::ClockSkewed),
+                    ScheduledTask::ClockChange(node, MachineChange::ClockSkewed),
                 );
-                self.plan(
+                self.schedule(
                     span.until,
-                    ScheduledTask::Clock(node, MachineChange::ClockMended),
+                    ScheduledTask::ClockChange(node, MachineChange::ClockMended),
                 );
             }
         }
     }
 
-    /// Gives an operation its options. They stay the same in every attempt.
-    pub(super) fn set_options(&mut self, flight: &mut PendingOperation) {
-        let (client, at) = (flight.operation.id.issuer(), flight.operation.invoked);
-        let is_stamped = matches!(
-            flight.request.call,
+    /// Puts the client's timestamp and session token on a request. They stay the same in every attempt.
+    pub(super) fn set_options(&mut self, pending: &mut PendingOperation) {
+        let client = pending.operation.id.issuer();
+        let is_put_or_delete = matches!(
+            pending.request.call,
             RequestKind::Put { .. } | RequestKind::Delete { .. }
         );
-        let time = self.watches.as_ref().filter(|_| is_stamped);
-        let time = time.map(|watches| watches.read(client, at));
+        let time = match &self.clocks {
+            Some(clocks) if is_put_or_delete => {
+                Some(clocks.read(client, pending.operation.invoked))
+            }
+            _ => None,
+        };
         let seed = self.seed;
         let session = self.session(client);
         // As with Cassandra's drivers, a client's timestamps rise even if its clock goes back.
-        flight.request.options.timestamp = time.map(|time| {
-            session.stamped = time.0.max(session.stamped + 1);
-            Timestamp(session.stamped)
+        pending.request.options.timestamp = time.map(|time| {
+            session.last_timestamp = time.0.max(session.last_timestamp + 1);
+            Timestamp(session.last_timestamp)
         });
-        if flight.request.call != RequestKind::Probe && !session.tokens.is_empty() {
-            flight.tokens = session.tokens.clone();
-            flight.request.options.session = match &session.tokens[..] {
+        if pending.request.call != RequestKind::Probe && !session.tokens.is_empty() {
+            pending.request_tokens = session.tokens.clone();
+            // A client has several tokens if its operations overlapped. The request must cover them all.
+            pending.request.options.session = match &session.tokens[..] {
                 [only] => only.clone(),
                 several => joined(seed, several),
             };
         }
     }
 
-    /// Keeps the token of a reply. It replaces those that the request had.
-    pub(super) fn keep_token(&mut self, flight: &mut PendingOperation) {
-        if !flight.token.is_empty() {
-            let tokens = &mut self.session(flight.operation.id.issuer()).tokens;
-            tokens.retain(|token| !flight.tokens.contains(token) && *token != flight.token);
-            tokens.push(std::mem::take(&mut flight.token));
+    /// Adds the session token of a reply to its client's tokens. It replaces the tokens that the request carried.
+    pub(super) fn keep_token(&mut self, pending: &mut PendingOperation) {
+        if !pending.reply_token.is_empty() {
+            let tokens = &mut self.session(pending.operation.id.issuer()).tokens;
+            tokens.retain(|token| {
+                !pending.request_tokens.contains(token) && *token != pending.reply_token
+            });
+            tokens.push(std::mem::take(&mut pending.reply_token));
         }
     }
 }

@@ -17,27 +17,34 @@ use tidemark_replica::config::partitioner;
 use tidemark_replica::partitioner::Partitioner;
 use tidemark_replica::random;
 
+/// Chooses the node for each request, by the plan's routing policy.
 pub(super) struct Router {
     route: RoutingPolicy,
     move_after: Option<MoveAfter>,
+    /// The nodes or gateways that clients may ask.
     coordinators: Vec<NodeId>,
     partitioner: Box<dyn Partitioner>,
+    /// N, the number of replicas of a key.
     replicas: usize,
-    chance: Xoshiro256PlusPlus,
-    moves: Xoshiro256PlusPlus,
-    stays: Vec<StickyNode>,
+    rng: Xoshiro256PlusPlus,
+    /// Decides when and where sticky clients move.
+    move_rng: Xoshiro256PlusPlus,
+    /// The current stay of each client, starting with `c1`.
+    stays: Vec<Stay>,
     pub(super) failover: Option<Failover>,
 }
 
+/// The period in which a sticky client sends all its requests to one node.
 #[derive(Clone, Copy)]
-struct StickyNode {
+struct Stay {
     /// The node's index among the coordinators.
     node: usize,
-    /// Requests sent so far, to earlier nodes too.
+    /// The number of requests that the client has sent, including those of earlier stays.
     sent: usize,
-    /// The client moves once `sent` reaches this.
-    sends: usize,
-    until: Duration,
+    /// The client moves to another node once `sent` reaches this number.
+    move_at_sent: usize,
+    /// The client moves to another node at this time.
+    move_at_time: Duration,
 }
 
 impl Router {
@@ -49,19 +56,20 @@ impl Router {
             coordinators: plan.coordinators(),
             partitioner: partitioner(&plan.config())?,
             replicas: plan.replicas(),
-            chance: stream("route"),
-            moves: stream("moves"),
+            rng: stream("route"),
+            move_rng: stream("moves"),
             stays: Vec::new(),
             failover: Failover::of(&plan.client),
         };
         for client in 0..usize::from(plan.client.count) {
-            let stay = router.stay(Duration::ZERO, client, 0);
+            let stay = router.begin_stay(Duration::ZERO, client, 0);
             router.stays.push(stay);
         }
         Ok(router)
     }
 
-    /// The node of the client's route or, if it avoids that, the next one that it does not avoid.
+    /// Chooses the node for a request: the one that the routing policy prefers or, if the client avoids that node, the next one that it
+    /// does not avoid.
     pub(super) fn choose(
         &mut self,
         now: Duration,
@@ -69,88 +77,105 @@ impl Router {
         key: &[u8],
         kind: OperationKind,
     ) -> NodeId {
-        let usual = self.usual(now, client, key, kind);
+        let preferred = self.preferred_node(now, client, key, kind);
         let Some(failover) = &mut self.failover else {
-            return usual;
+            return preferred;
         };
-        if failover.admits(now, client, usual) {
-            return usual;
+        if failover.admits(now, client, preferred) {
+            return preferred;
         }
-        let mut nodes = match self.route == RoutingPolicy::TokenAware {
-            true => self
-                .partitioner
+        let mut nodes = if self.route == RoutingPolicy::TokenAware {
+            self.partitioner
                 .preference(key, self.coordinators.len())
-                .to_vec(),
-            false => self.coordinators.clone(),
+                .to_vec()
+        } else {
+            self.coordinators.clone()
         };
-        let first = nodes.iter().position(|node| *node == usual).unwrap_or(0);
+        let first = nodes
+            .iter()
+            .position(|node| *node == preferred)
+            .unwrap_or(0);
         nodes.rotate_left(first);
         let next = nodes
             .iter()
             .find(|node| failover.admits(now, client, **node));
-        // A client that avoids all nodes asks the one that it left first.
-        let oldest = || {
+        // A client that avoids all nodes asks the one whose pause ends first.
+        let available_soonest = || {
             nodes
                 .iter()
                 .min_by_key(|node| failover.avoided_until(client, **node))
         };
-        next.or_else(oldest).copied().unwrap_or(usual)
+        next.or_else(available_soonest)
+            .copied()
+            .unwrap_or(preferred)
     }
 
-    fn usual(&mut self, now: Duration, client: NodeId, key: &[u8], kind: OperationKind) -> NodeId {
+    /// The node that the routing policy chooses for a request, whether or not it is reachable.
+    fn preferred_node(
+        &mut self,
+        now: Duration,
+        client: NodeId,
+        key: &[u8],
+        kind: OperationKind,
+    ) -> NodeId {
         let client = usize::from(client.number()) - 1;
-        let StickyNode { node, sent, .. } = self.stay_of(now, client);
+        let Stay { node, sent, .. } = self.current_stay(now, client);
         self.stays[client].sent += 1;
         let index = match self.route {
             RoutingPolicy::Sticky => node,
-            RoutingPolicy::Random => (self.chance.next_u64() >> 32) as usize,
+            RoutingPolicy::Random => (self.rng.next_u64() >> 32) as usize,
             RoutingPolicy::RoundRobin => client + sent,
             RoutingPolicy::TokenAware => match self.partitioner.preference(key, 1).first() {
                 Some(node) => return *node,
                 None => client,
             },
+            // The first node is the primary. It takes the writes, and reads go to any of the others.
             RoutingPolicy::Primary if kind == OperationKind::Get && self.coordinators.len() > 1 => {
-                1 + below(self.coordinators.len() as u64 - 1, &mut self.chance) as usize
+                1 + below(self.coordinators.len() as u64 - 1, &mut self.rng) as usize
             }
             RoutingPolicy::Primary => 0,
         };
         self.coordinators[index % self.coordinators.len()]
     }
 
+    /// The keys of a script, chosen with this cluster's partitioner.
     pub(super) fn keys(&self, script: &Script) -> Result<Vec<Bytes>, OptionError> {
         script.keys(&*self.partitioner)
     }
 
+    /// The nodes that hold a key, most preferred first.
     pub(super) fn replicas(&self, key: &Bytes) -> Vec<NodeId> {
         self.partitioner.preference(key, self.replicas).to_vec()
     }
 
-    /// Where the client is now, after a move if one is due.
-    fn stay_of(&mut self, now: Duration, client: usize) -> StickyNode {
+    /// The current stay of the client with this index. If its previous stay is over, the client first moves to a random other node.
+    fn current_stay(&mut self, now: Duration, client: usize) -> Stay {
         let stay = self.stays[client];
-        if stay.sent < stay.sends && now < stay.until {
+        if stay.sent < stay.move_at_sent && now < stay.move_at_time {
             return stay;
         }
         let others = self.coordinators.len() as u64 - 1;
-        let node = stay.node + 1 + below(others, &mut self.moves) as usize;
-        self.stays[client] = self.stay(now, node % self.coordinators.len(), stay.sent);
+        let node = stay.node + 1 + below(others, &mut self.move_rng) as usize;
+        self.stays[client] = self.begin_stay(now, node % self.coordinators.len(), stay.sent);
         self.stays[client]
     }
 
-    fn stay(&mut self, now: Duration, node: usize, sent: usize) -> StickyNode {
-        let (mut sends, mut until) = (usize::MAX, Duration::MAX);
+    /// Begins a stay at a node, and determines when it ends. `sent` is the number of requests that the client has sent so far.
+    fn begin_stay(&mut self, now: Duration, node: usize, sent: usize) -> Stay {
+        let mut move_at_sent = usize::MAX;
+        let mut move_at_time = Duration::MAX;
         match self.move_after {
             None => {}
-            Some(MoveAfter::Requests(requests)) => sends = sent + requests as usize,
+            Some(MoveAfter::Requests(requests)) => move_at_sent = sent + requests as usize,
             Some(MoveAfter::Time(mean)) => {
-                until = now + mean.0.mul_f64(exponential(&mut self.moves));
+                move_at_time = now + mean.0.mul_f64(exponential(&mut self.move_rng));
             }
         }
-        StickyNode {
+        Stay {
             node,
             sent,
-            sends,
-            until,
+            move_at_sent,
+            move_at_time,
         }
     }
 }

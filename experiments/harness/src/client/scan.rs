@@ -3,7 +3,7 @@
 //! The history has only operations on single keys. A client knows every key of its range, so it records one read of each, with
 //! the times of the scan. A key that the scan did not return is a read that found nothing.
 
-use super::pending_operation::{OperationStart, PendingOperation, succeeded};
+use super::pending_operation::{OperationStart, PendingOperation, ScannedKey, record_success};
 use super::{ClientAction, Clients, returned};
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -16,31 +16,36 @@ use tidemark_store::system::OWN;
 /// How clients read a range of keys.
 #[derive(Clone, Copy)]
 pub(super) enum ScanMethod {
-    /// With a scan that needs this many replicas of every key; `None` for a majority.
+    /// With one scan request. The number is its read quorum; `None` means a majority.
     Range(Option<u32>),
-    /// Key by key, because the store has no scans, or they would not keep its consistency level.
+    /// With one read for each key, because the store has no scans, or its scans are less consistent than its reads.
     Reads,
 }
 
 impl ScanMethod {
+    /// Chooses scan requests if the plan's store has them, and they are as consistent as its reads.
     pub(super) fn of(plan: &Plan) -> Self {
-        let (choice, quorums) = (&plan.replication, plan.replication.quorums());
-        let has_level = choice.has_sessions()
-            || choice.is_protocol()
-            || choice.options.contains_key("max_staleness")
-            || quorums.as_ref().is_some_and(|it| it.is_by_site());
-        if plan.system.kind != OWN || has_level {
+        let replication = &plan.replication;
+        let quorums = replication.quorums();
+        let has_consistency_level = replication.has_sessions()
+            || replication.is_protocol()
+            || replication.options.contains_key("max_staleness")
+            || quorums.as_ref().is_some_and(|options| options.is_by_site());
+        if plan.system.kind != OWN || has_consistency_level {
             return Self::Reads;
         }
-        Self::Range(quorums.and_then(|it| u32::try_from(it.quorums.r).ok()))
+        Self::Range(quorums.and_then(|options| u32::try_from(options.quorums.r).ok()))
     }
 }
 
 impl Clients {
     /// Scans keys that are adjacent in key order. `reads` has one read for each key.
     pub(super) fn scan(&mut self, reads: Vec<OperationStart>, actions: &mut Vec<ClientAction>) {
-        let ScanMethod::Range(quorum) = self.scanning else {
-            return reads.into_iter().for_each(|read| self.get(read, actions));
+        let ScanMethod::Range(quorum) = self.scan_method else {
+            for read in reads {
+                self.get(read, actions);
+            }
+            return;
         };
         let (Some(first), Some(last)) = (reads.first(), reads.last()) else {
             return;
@@ -48,44 +53,52 @@ impl Clients {
         let scan = Scan {
             from: ScanFrom::Key {
                 from: first.key.clone(),
+                // The end is exclusive, and the last key followed by a zero byte is the next possible key.
                 until: Some([&last.key[..], b"\0"].concat().into()),
             },
             limit: 0,
             values: ScanValues::Returned,
             quorum,
         };
-        let mut flight =
+        let mut pending =
             PendingOperation::new(first.clone(), OperationKind::Get, RequestKind::Scan(scan));
-        flight.request.key = Bytes::new();
-        flight.others = (reads.into_iter().skip(1).map(|read| (read.id, read.key))).collect();
-        self.begin(flight, actions);
+        pending.request.key = Bytes::new();
+        let other_reads = reads.into_iter().skip(1);
+        pending.other_reads = other_reads
+            .map(|read| ScannedKey {
+                id: read.id,
+                key: read.key,
+            })
+            .collect();
+        self.begin(pending, actions);
     }
 
     /// Records the reads that a page covers, and asks for the next page if keys are left.
-    pub(super) fn scanned(
+    pub(super) fn on_scan_page(
         &mut self,
         now: Duration,
-        flight: &PendingOperation,
+        pending: &PendingOperation,
         page: ScanPage,
         actions: &mut Vec<ClientAction>,
     ) {
         let entries = page.entries.into_iter();
-        let mut found: BTreeMap<_, _> = entries.map(|it| (it.key, it.answer)).collect();
-        let is_left =
+        let mut answers: BTreeMap<_, _> = entries.map(|entry| (entry.key, entry.answer)).collect();
+        let is_on_later_page =
             |key: &Bytes| matches!(&page.next, Some(ScanFrom::Key { from, .. }) if key >= from);
-        let mut left = Vec::new();
-        for operation in flight.operations(flight.operation.clone()) {
-            if is_left(&operation.key) {
-                left.push(OperationStart::of(&operation));
+        let mut remaining_reads = Vec::new();
+        for operation in pending.operations(pending.operation.clone()) {
+            if is_on_later_page(&operation.key) {
+                remaining_reads.push(OperationStart::of(&operation));
                 continue;
             }
             let answer = Answer {
                 answered: page.answered.clone(),
                 coordinator: Some(operation.asked),
-                ..found.remove(&operation.key).unwrap_or_default()
+                ..answers.remove(&operation.key).unwrap_or_default()
             };
-            actions.push(returned(succeeded(operation, now, answer).0));
+            let (operation, _) = record_success(operation, now, answer);
+            actions.push(returned(operation));
         }
-        self.scan(left, actions);
+        self.scan(remaining_reads, actions);
     }
 }

@@ -10,20 +10,21 @@ use tidemark_plan::workload::{
 use tidemark_replica::request::{ReadQuorumOptions, WriteQuorumOptions};
 
 impl Clients {
-    /// Plans every step of the workload's script. Returns whether it has one.
-    pub(super) fn plan_script(&mut self) -> Result<bool, OptionError> {
+    /// Schedules every step of the workload's script. Returns `false` if the workload has no script.
+    pub(super) fn schedule_script(&mut self) -> Result<bool, OptionError> {
         let Some(script) = self.workload.script() else {
             return Ok(false);
         };
         let keys = self.router.keys(script)?;
         let schedule: Vec<ScheduledStep> = script.schedule(&keys).collect();
         for scheduled in schedule {
-            self.plan(scheduled.at, ScheduledTask::Step(Box::new(scheduled)));
+            self.schedule(scheduled.at, ScheduledTask::Step(Box::new(scheduled)));
         }
         Ok(true)
     }
 
-    pub(super) fn step(
+    /// Begins the operation of one step of the script, with the context, quorum and node that the step names.
+    pub(super) fn run_step(
         &mut self,
         now: Duration,
         intended: Duration,
@@ -34,27 +35,26 @@ impl Clients {
         let Some(step) = steps.get(scheduled.step).cloned() else {
             return;
         };
-        if self.begun.insert(scheduled.key.clone()) {
-            actions.push(self.placed(&scheduled.key));
-        }
-        let seen = match step.context {
-            ContextSource::Own => self.seen(step.client, &scheduled.key),
+        self.report_placement_once(&scheduled.key, actions);
+        let last_read = match step.context {
+            ContextSource::Own => self.last_read(step.client, &scheduled.key),
             ContextSource::Nobody => None,
-            ContextSource::Other(client) => self.seen(client, &scheduled.key),
+            ContextSource::Other(client) => self.last_read(client, &scheduled.key),
         };
-        let begun = &mut self.session(step.client).operations;
-        *begun = u64::from(step.number.unwrap_or(0))
-            .saturating_sub(1)
-            .max(*begun);
-        let beginning = self.beginning(now, intended, step.client, scheduled.key);
-        let writes = WriteQuorumOptions {
+        // A step may fix the number of its operation. The client's counter then skips ahead, but never goes back.
+        if let Some(number) = step.number {
+            let session = self.session(step.client);
+            session.operations = session.operations.max(u64::from(number).saturating_sub(1));
+        }
+        let start = self.new_operation(now, intended, step.client, scheduled.key);
+        let write_quorum = WriteQuorumOptions {
             quorum: step.quorum,
             primaries: step.primaries,
             durable: step.durable,
             nodes: None,
         };
-        let mut flight = match step.act {
-            StepOperation::Get if step.local => PendingOperation::probe(beginning),
+        let mut pending = match step.act {
+            StepOperation::Get if step.local => PendingOperation::probe(start),
             StepOperation::Get => {
                 let needs = ReadQuorumOptions {
                     quorum: step.quorum,
@@ -62,39 +62,38 @@ impl Clients {
                     not_found_ok: step.not_found_ok,
                     ..ReadQuorumOptions::default()
                 };
-                PendingOperation::get(beginning, needs)
+                PendingOperation::get(start, needs)
             }
             StepOperation::Put => {
-                PendingOperation::put(beginning, seen, self.value_bytes(), writes)
+                PendingOperation::put(start, last_read, self.draw_value_bytes(), write_quorum)
             }
-            StepOperation::Delete => PendingOperation::delete(beginning, seen, writes),
-            StepOperation::CompareAndSet => {
-                self.changing(beginning, ConditionalWrite::CompareAndSet, seen, writes)
+            StepOperation::Delete => PendingOperation::delete(start, last_read, write_quorum),
+            StepOperation::CompareAndSet => self.build_change(
+                start,
+                ConditionalWrite::CompareAndSet,
+                last_read,
+                write_quorum,
+            ),
+            StepOperation::Take => {
+                self.build_change(start, ConditionalWrite::Take, None, write_quorum)
             }
-            StepOperation::Take => self.changing(beginning, ConditionalWrite::Take, None, writes),
             StepOperation::Expire => {
                 let change = ConditionalWrite::Expire(step.after.unwrap_or_default().0);
-                self.changing(beginning, change, None, writes)
+                self.build_change(start, change, None, write_quorum)
             }
-            StepOperation::Increment => self.changing(
-                beginning,
+            StepOperation::Increment => self.build_change(
+                start,
                 ConditionalWrite::Increment(IncrementMethod::Counter),
                 None,
-                writes,
+                write_quorum,
             ),
         };
-        flight.request.options.level = self
+        pending.request.options.level = self
             .workload
             .script()
-            .and_then(|it| it.level(scheduled.step));
-        let (node, retry_at) = (step.node, step.retry_at);
-        self.begin(
-            PendingOperation {
-                node,
-                retry_at,
-                ..flight
-            },
-            actions,
-        );
+            .and_then(|script| script.level(scheduled.step));
+        pending.node = step.node;
+        pending.retry_at = step.retry_at;
+        self.begin(pending, actions);
     }
 }

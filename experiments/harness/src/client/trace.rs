@@ -1,4 +1,4 @@
-//! How clients replay a trace. Only its next row is planned.
+//! How clients replay a trace. Only its next row is scheduled at any time.
 
 use super::pending_operation::{LastRead, OperationStart, PendingOperation};
 use super::{ClientAction, Clients, ScheduledTask};
@@ -13,12 +13,18 @@ use tidemark_replica::request::{
     ReadQuorumOptions, RequestKind, ReturnSiblings, WriteQuorumOptions,
 };
 
+/// The state of a trace that is being replayed.
+///
+/// A row that was made *by hand* comes from a recorded call of a real client. It is replayed with the same node and context.
 pub(super) struct TraceReplay {
+    /// What a first pass over the trace found out about its keys.
     pub(super) scan: Arc<TraceScan>,
+    /// The rows that have not been scheduled yet.
     operations: Box<dyn Iterator<Item = TraceOperation> + Send>,
     coordinators: Vec<NodeId>,
-    /// For operations that were made by hand: what was recorded of each one in flight, and the answers by recorded name.
+    /// For each replayed operation that was made by hand and has not succeeded, its original record.
     recorded_as: BTreeMap<OperationId, ManualRequest>,
+    /// The answers to replayed operations that were made by hand, by the ids of the originals.
     answers: BTreeMap<OperationId, LastRead>,
 }
 
@@ -33,96 +39,135 @@ impl TraceReplay {
         })
     }
 
+    /// Keeps the answer to an operation that was made by hand, because a later row may use its context.
     pub(super) fn remember(&mut self, answer: &LastRead) {
-        self.answers.extend(
-            self.recorded_as
-                .remove(&answer.from)
-                .map(|it| (it.id, answer.clone())),
-        );
+        if let Some(original) = self.recorded_as.remove(&answer.from) {
+            self.answers.insert(original.id, answer.clone());
+        }
     }
 }
 
 impl Clients {
-    pub(super) fn plan_trace(&mut self) {
-        if let Some(next) = self.trace.as_mut().and_then(|it| it.operations.next()) {
-            self.plan(next.at, ScheduledTask::TraceRow(Box::new(next)));
+    /// Schedules the next row of the trace, if there is one.
+    pub(super) fn schedule_next_trace_row(&mut self) {
+        if let Some(next) = self
+            .trace
+            .as_mut()
+            .and_then(|trace| trace.operations.next())
+        {
+            self.schedule(next.at, ScheduledTask::TraceRow(Box::new(next)));
         }
     }
 
-    /// Whether an operation is still under way that had ended when a person began this one.
+    /// True if a replayed operation is unfinished whose original had ended before the original of `next` began. Starting `next` now would
+    /// make the two concurrent, which they were not.
     fn must_wait(&self, next: ManualRequest) -> bool {
-        let waiting = self.tasks.values().filter_map(|task| match task {
-            ScheduledTask::Retry(flight) | ScheduledTask::Conclude(flight, _) => Some(flight),
-            _ => None,
-        });
-        let mut open = self
-            .flights
+        let Some(trace) = &self.trace else {
+            return false;
+        };
+        let [next_began_ns, _] = next.span_ns;
+        let sent = self.in_flight.values().map(Box::as_ref);
+        let waiting = self
+            .tasks
             .values()
+            .filter_map(ScheduledTask::pending_operation);
+        let mut originals = sent
             .chain(waiting)
-            .filter_map(|it| self.trace.as_ref()?.recorded_as.get(&it.operation.id));
-        open.any(|it| it.span_ns[1] <= next.span_ns[0])
+            .filter_map(|pending| trace.recorded_as.get(&pending.operation.id));
+        originals.any(|original| {
+            let [_, ended_ns] = original.span_ns;
+            ended_ns <= next_began_ns
+        })
     }
 
+    /// Begins the operation of a row, and schedules the next row. A row that must wait for an earlier one is tried again shortly.
     pub(super) fn replay(
         &mut self,
         now: Duration,
-        TraceOperation { at, client, row }: TraceOperation,
+        operation: TraceOperation,
         actions: &mut Vec<ClientAction>,
     ) {
-        if row.by_hand.is_some_and(|it| self.must_wait(it)) {
-            return self.plan(
-                now + POLL,
-                ScheduledTask::TraceRow(Box::new(TraceOperation { at, client, row })),
+        if operation
+            .row
+            .by_hand
+            .is_some_and(|manual| self.must_wait(manual))
+        {
+            self.schedule(
+                now + POLL_INTERVAL,
+                ScheduledTask::TraceRow(Box::new(operation)),
             );
+            return;
         }
-        self.plan_trace();
-        let named = client
-            .map(|index| NodeId::client(1 + (index % usize::from(self.options.count)) as u16));
-        let client = named.unwrap_or_else(|| self.random_client());
-        let is_initial = self
+        self.schedule_next_trace_row();
+
+        let TraceOperation { at, client, row } = operation;
+        let client = match client {
+            Some(index) => NodeId::client(1 + (index % usize::from(self.options.count)) as u16),
+            None => self.random_client(),
+        };
+        let scanned_key = self
             .trace
             .as_ref()
-            .and_then(|it| it.scan.keys.get(&row.key))
-            .is_some_and(|it| it.is_initial);
-        if !is_initial && self.begun.insert(row.key.clone()) {
-            actions.push(self.placed(&row.key));
+            .and_then(|trace| trace.scan.keys.get(&row.key));
+        let was_preloaded = scanned_key.is_some_and(|key| key.is_initial);
+        if !was_preloaded {
+            self.report_placement_once(&row.key, actions);
         }
         let start = OperationStart {
             value_bytes: row.value_bytes,
-            ..self.beginning(now, at, client, row.key)
+            ..self.new_operation(now, at, client, row.key)
         };
-        let Some((manual, trace)) = row.by_hand.zip(self.trace.as_mut()) else {
-            return match row.kind {
-                OperationKind::Get => self.get(start, actions),
-                kind => self.update(start, kind, actions),
-            };
+        match (row.by_hand, row.kind) {
+            (Some(manual), kind) => self.replay_manual(start, kind, manual, actions),
+            (None, OperationKind::Get) => self.get(start, actions),
+            (None, kind) => self.update(start, kind, actions),
+        }
+    }
+
+    /// Begins an operation that was made by hand, at the same node and with the context of the same earlier answer as the original.
+    fn replay_manual(
+        &mut self,
+        start: OperationStart,
+        kind: OperationKind,
+        manual: ManualRequest,
+        actions: &mut Vec<ClientAction>,
+    ) {
+        let Some(trace) = &mut self.trace else {
+            return;
         };
         trace.recorded_as.insert(start.id, manual);
+        // An original that is its own context was an update, which read the key itself. It is replayed by the plan's context policy.
         if manual.context_from == Some(manual.id) {
-            return self.update(start, row.kind, actions);
+            self.update(start, kind, actions);
+            return;
         }
-        let node = Some(manual.node).filter(|it| trace.coordinators.contains(it));
-        let (seen, needs) = (
-            manual
-                .context_from
-                .and_then(|it| trace.answers.get(&it))
-                .cloned(),
-            WriteQuorumOptions::default(),
-        );
-        let mut flight = match row.kind {
+
+        let node = trace
+            .coordinators
+            .contains(&manual.node)
+            .then_some(manual.node);
+        let last_read = manual
+            .context_from
+            .and_then(|source| trace.answers.get(&source))
+            .cloned();
+        let needs = WriteQuorumOptions::default();
+        let mut pending = match kind {
             OperationKind::Get => PendingOperation::get(start, ReadQuorumOptions::default()),
             OperationKind::Put => {
-                PendingOperation::put(start, seen, row.value_bytes.unwrap_or(0), needs)
+                let value_bytes = start.value_bytes.unwrap_or(0);
+                PendingOperation::put(start, last_read, value_bytes, needs)
             }
-            OperationKind::Delete => PendingOperation::delete(start, seen, needs),
+            OperationKind::Delete => PendingOperation::delete(start, last_read, needs),
         };
-        if let RequestKind::Put { siblings, .. } = &mut flight.request.call
+        if let RequestKind::Put { siblings, .. } = &mut pending.request.call
             && manual.saw_siblings
         {
             *siblings = ReturnSiblings::Returned;
         }
-        self.begin(PendingOperation { node, ..flight }, actions);
+        pending.node = node;
+        self.begin(pending, actions);
     }
 }
 
-const POLL: Duration = Duration::from_millis(1);
+/// How soon a row that has to wait for an earlier operation is tried again.
+const POLL_INTERVAL: Duration = Duration::from_millis(1);

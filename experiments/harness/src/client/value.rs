@@ -13,13 +13,13 @@ pub(super) fn value_of(operation: OperationId, length: usize) -> Bytes {
     Bytes::from(value)
 }
 
-/// The operation that wrote a value; `None` if the value is not one of ours.
+/// The operation that wrote a value; `None` if no client of a run wrote it.
 pub fn writer_of(value: &[u8]) -> Option<OperationId> {
     let end = value.iter().position(|byte| *byte == b' ')?;
     std::str::from_utf8(&value[..end]).ok()?.parse().ok()
 }
 
-/// Whether a value is as some operation would have written it: a name, and then only padding or a total.
+/// True if a value has the form that clients write: an operation's name, followed only by padding or by a total.
 pub fn is_intact(value: &[u8]) -> bool {
     let rest = value
         .splitn(2, |byte| *byte == b' ')

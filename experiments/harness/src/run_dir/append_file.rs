@@ -3,11 +3,12 @@
 use std::fs::File;
 use std::io::{self, Seek as _, SeekFrom, Write};
 
+/// A buffered file whose `flush` appends either everything or nothing.
 pub(crate) struct AppendFile {
     file: File,
-    /// The length of the file without a partly written piece.
+    /// The length of the file in bytes after the last successful flush.
     length: u64,
-    waiting: Vec<u8>,
+    buffer: Vec<u8>,
 }
 
 impl AppendFile {
@@ -16,7 +17,7 @@ impl AppendFile {
         Self {
             file,
             length,
-            waiting: Vec::new(),
+            buffer: Vec::new(),
         }
     }
 
@@ -27,19 +28,19 @@ impl AppendFile {
 
 impl Write for AppendFile {
     fn write(&mut self, piece: &[u8]) -> io::Result<usize> {
-        self.waiting.extend_from_slice(piece);
+        self.buffer.extend_from_slice(piece);
         Ok(piece.len())
     }
 
-    /// Writes everything that waits, or nothing.
+    /// Appends the whole buffer. On an error, the file is cut back to its previous length, and the buffer is kept for the next try.
     fn flush(&mut self) -> io::Result<()> {
-        if let Err(error) = self.file.write_all(&self.waiting) {
+        if let Err(error) = self.file.write_all(&self.buffer) {
             self.file.set_len(self.length)?;
             self.file.seek(SeekFrom::Start(self.length))?;
             return Err(error);
         }
-        self.length += self.waiting.len() as u64;
-        self.waiting.clear();
+        self.length += self.buffer.len() as u64;
+        self.buffer.clear();
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! The history as the observer process writes it. If that process is killed, the next one continues where it stopped.
 //!
-//! Before a source gets a receipt, the ledger appends a line to `receipts.jsonl`: up to which number the source's events
+//! Before a source gets a receipt, the observer appends a line to `receipts.jsonl`: up to which number the source's events
 //! are in the tables, and how long the tables are. The next process cuts the tables to these lengths. Rows beyond them have
 //! no receipt and are sent again, so no event is lost or written twice. Data handed to the kernel survives the process, not
 //! the machine.
@@ -8,7 +8,7 @@
 //! While the disk is full, sources get no receipts, and their events wait in memory.
 
 use super::append_file::AppendFile;
-use super::{RunDir, every};
+use super::{RunDir, open_tables};
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -24,17 +24,19 @@ use tidemark_history::service::EventSink;
 use tidemark_history::{CLOCKS, Correction, FILES, TableWriter};
 use tokio::sync::watch;
 
-/// A history that grows with each receipt.
+/// Writes a history so that it survives the death of the writing process. A source's events count once they have a receipt.
 pub struct DurableHistory {
     folder: PathBuf,
     tables: TableWriter<AppendFile>,
-    /// Locked, because two writers would corrupt the history.
+    /// The file of receipts. It is locked, because two writers would corrupt the history.
     receipts: AppendFile,
-    /// Corrections not yet in their file, which is created with the first one.
+    /// Clock corrections that are not yet in their file, which is created with the first one.
     corrections: Vec<u8>,
+    /// The time of the latest event.
     reached: Duration,
     /// When the disk began to refuse writes.
-    refused: Option<Duration>,
+    failing_since: Option<Duration>,
+    /// Announces that the disk has refused writes for too long.
     stuck: watch::Sender<Option<DiskWriteError>>,
 }
 
@@ -49,18 +51,19 @@ pub struct DiskWriteError {
 /// What an earlier process has already written of a history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ExistingHistory {
-    /// For each source, the number before which all events are written.
+    /// For each source of events, the number of its first event that is not written yet.
     pub settled: BTreeMap<String, u64>,
     /// The time of the last event written.
     pub reached: Duration,
 }
 
+/// A line of `receipts.jsonl`: confirms that a source's events are in the tables.
 #[derive(Serialize, Deserialize)]
 struct Receipt {
     source: String,
     /// All events of the source before this number are in the tables.
     next: u64,
-    /// The length of each table in bytes, with these events.
+    /// The length of each table in bytes when the receipt was written.
     lengths: [u64; FILES.len()],
     reached_ns: u64,
 }
@@ -68,54 +71,70 @@ struct Receipt {
 impl DurableHistory {
     /// Begins the history of a run, or continues it if its observer died. Also returns what is already written.
     pub fn open(folder: &RunDir) -> anyhow::Result<(Self, ExistingHistory)> {
-        let path = path(folder);
-        if !path.exists() {
-            // The receipts come first: a history without them counts as complete, and cannot be continued.
-            let receipts = File::create_new(&path).with_context(|| path.display().to_string())?;
-            lock(&receipts, &path)?;
-            let files = every(|name| {
-                let path = folder.path().join(name);
-                let file = File::create_new(&path).with_context(|| path.display().to_string())?;
-                Ok(AppendFile::over(file, 0))
-            })?;
-            let begun = ExistingHistory::default();
-            let receipts = AppendFile::over(receipts, 0);
-            // To a reader, a table without its header has lost rows.
-            let mut tables = TableWriter::new(files)?;
-            tables.flush()?;
-            return Ok((Self::over(folder, tables, receipts, &begun), begun));
+        let path = receipts_path(folder);
+        if path.exists() {
+            Self::resume(folder, &path)
+        } else {
+            Self::create(folder, &path)
         }
-        let receipts = File::options().read(true).write(true).open(&path);
-        let receipts = receipts.with_context(|| path.display().to_string())?;
-        lock(&receipts, &path)?;
-        let (begun, lengths, whole) =
-            read(&receipts).with_context(|| path.display().to_string())?;
-        let mut lengths_left = lengths.iter();
-        let files = every(|name| {
-            let path = folder.path().join(name);
-            let length = lengths_left.next().copied().unwrap_or_default();
-            let file = cut(&path, length).with_context(|| path.display().to_string())?;
-            Ok(AppendFile::over(file, length))
-        })?;
-        let tables = match lengths.iter().all(|length| *length == 0) {
-            true => TableWriter::new(files)?,
-            false => TableWriter::resume(files),
-        };
-        let clocks = folder.path().join(CLOCKS);
-        recover(&clocks).with_context(|| clocks.display().to_string())?;
-        let receipts = AppendFile::over(receipts, whole);
-        Ok((Self::over(folder, tables, receipts, &begun), begun))
     }
 
-    /// Whether the folder has an incomplete history.
+    /// Creates the files of a new history. `path` is the file of receipts.
+    fn create(folder: &RunDir, path: &Path) -> anyhow::Result<(Self, ExistingHistory)> {
+        // The receipts come first: a history without them counts as complete, and cannot be continued.
+        let receipts = File::create_new(path).with_context(|| path.display().to_string())?;
+        lock(&receipts, path)?;
+        let files = open_tables(|name| {
+            let path = folder.path().join(name);
+            let file = File::create_new(&path).with_context(|| path.display().to_string())?;
+            Ok(AppendFile::over(file, 0))
+        })?;
+        let existing = ExistingHistory::default();
+        let receipts = AppendFile::over(receipts, 0);
+        // The headers are flushed at once, because a reader takes a table without its header for one that has lost rows.
+        let mut tables = TableWriter::new(files)?;
+        tables.flush()?;
+        Ok((Self::new(folder, tables, receipts, &existing), existing))
+    }
+
+    /// Continues a history from its last receipt, and drops everything written after it. `path` is the file of receipts.
+    fn resume(folder: &RunDir, path: &Path) -> anyhow::Result<(Self, ExistingHistory)> {
+        let receipts = File::options().read(true).write(true).open(path);
+        let receipts = receipts.with_context(|| path.display().to_string())?;
+        lock(&receipts, path)?;
+        let RecoveredReceipts {
+            existing,
+            lengths,
+            receipts_length,
+        } = recover_receipts(&receipts).with_context(|| path.display().to_string())?;
+        let mut lengths_left = lengths.iter();
+        let files = open_tables(|name| {
+            let path = folder.path().join(name);
+            let length = lengths_left.next().copied().unwrap_or_default();
+            let file = open_truncated(&path, length).with_context(|| path.display().to_string())?;
+            Ok(AppendFile::over(file, length))
+        })?;
+        let has_no_headers = lengths.iter().all(|length| *length == 0);
+        let tables = if has_no_headers {
+            TableWriter::new(files)?
+        } else {
+            TableWriter::resume(files)
+        };
+        let clocks = folder.path().join(CLOCKS);
+        drop_partial_line(&clocks).with_context(|| clocks.display().to_string())?;
+        let receipts = AppendFile::over(receipts, receipts_length);
+        Ok((Self::new(folder, tables, receipts, &existing), existing))
+    }
+
+    /// True if the folder has a history that is still being written, or was never completed.
     #[must_use]
     pub fn is_open(folder: &RunDir) -> bool {
-        path(folder).exists()
+        receipts_path(folder).exists()
     }
 
     /// Marks the history in the folder as complete.
     pub fn close(folder: &RunDir) -> anyhow::Result<()> {
-        let path = path(folder);
+        let path = receipts_path(folder);
         fs::remove_file(&path).with_context(|| path.display().to_string())
     }
 
@@ -124,7 +143,8 @@ impl DurableHistory {
         self.stuck.subscribe()
     }
 
-    /// Makes it a sink that is compiled in this crate, and not in its callers, which are optimized less.
+    /// Boxes the history as an event sink. That way the sink's code is compiled in this crate, and not in its callers, which are optimized
+    /// less.
     #[must_use]
     pub fn into_sink(self) -> Box<dyn EventSink> {
         boxed(DurableHistory {
@@ -133,28 +153,29 @@ impl DurableHistory {
             receipts: self.receipts,
             corrections: self.corrections,
             reached: self.reached,
-            refused: self.refused,
+            failing_since: self.failing_since,
             stuck: self.stuck,
         })
     }
 
-    fn over(
+    fn new(
         folder: &RunDir,
         tables: TableWriter<AppendFile>,
         receipts: AppendFile,
-        begun: &ExistingHistory,
+        existing: &ExistingHistory,
     ) -> Self {
         Self {
             folder: folder.path().to_owned(),
             tables,
             receipts,
             corrections: Vec::new(),
-            reached: begun.reached,
-            refused: None,
+            reached: existing.reached,
+            failing_since: None,
             stuck: watch::Sender::default(),
         }
     }
 
+    /// Appends the buffered clock corrections to their file.
     fn write_corrections(&mut self) -> io::Result<()> {
         if self.corrections.is_empty() {
             return Ok(());
@@ -169,29 +190,30 @@ impl DurableHistory {
         Ok(())
     }
 
-    fn write_down(&mut self, source: &str, next: u64) -> io::Result<()> {
+    /// Flushes the tables, and then appends a receipt for the events of `source` before number `next`.
+    fn flush_and_add_receipt(&mut self, source: &str, next: u64) -> io::Result<()> {
         self.write_corrections()?;
         self.tables.flush()?;
         let mut lengths = [0; FILES.len()];
         for (length, file) in lengths.iter_mut().zip(self.tables.writers()) {
             *length = file.length();
         }
-        let settled = Receipt {
+        let receipt = Receipt {
             source: source.to_owned(),
             next,
             lengths,
             reached_ns: nanoseconds(self.reached),
         };
-        serde_json::to_writer(&mut self.receipts, &settled)?;
+        serde_json::to_writer(&mut self.receipts, &receipt)?;
         self.receipts.write_all(b"\n")?;
         self.receipts.flush()
     }
 
-    /// Notes that the disk refuses writes. There may be room again before [`PATIENCE`] runs out.
-    fn wait(&mut self, error: &io::Error) {
+    /// Notes a failed write. Once writes have failed for [`MAX_DISK_OUTAGE`], it announces that the run has to end.
+    fn on_write_error(&mut self, error: &io::Error) {
         let now = Clock::since(0).elapsed();
-        let since = *self.refused.get_or_insert(now);
-        if now - since >= PATIENCE {
+        let since = *self.failing_since.get_or_insert(now);
+        if now - since >= MAX_DISK_OUTAGE {
             self.stuck.send_replace(Some(DiskWriteError {
                 folder: self.folder.display().to_string(),
                 reason: error.to_string(),
@@ -216,22 +238,22 @@ impl EventSink for DurableHistory {
     }
 
     fn settle(&mut self, source: &str, next: u64) -> io::Result<()> {
-        let written = self.write_down(source, next);
+        let written = self.flush_and_add_receipt(source, next);
         match &written {
-            Ok(()) => self.refused = None,
-            Err(error) => self.wait(error),
+            Ok(()) => self.failing_since = None,
+            Err(error) => self.on_write_error(error),
         }
         written
     }
 }
 
 #[inline(never)]
-fn boxed(ledger: DurableHistory) -> Box<dyn EventSink> {
-    Box::new(ledger)
+fn boxed(history: DurableHistory) -> Box<dyn EventSink> {
+    Box::new(history)
 }
 
-/// Cuts off a partly written last correction.
-fn recover(path: &Path) -> io::Result<()> {
+/// Cuts off a file's last line if it was only partly written. Does nothing if the file does not exist.
+fn drop_partial_line(path: &Path) -> io::Result<()> {
     if !path.exists() {
         return Ok(());
     }
@@ -241,6 +263,7 @@ fn recover(path: &Path) -> io::Result<()> {
     file.set_len(end.map_or(0, |end| end as u64 + 1))
 }
 
+/// Takes the exclusive lock on the file of receipts; fails if another process has it.
 fn lock(receipts: &File, path: &Path) -> anyhow::Result<()> {
     let locked = receipts.try_lock();
     locked.with_context(|| {
@@ -251,11 +274,20 @@ fn lock(receipts: &File, path: &Path) -> anyhow::Result<()> {
     })
 }
 
-/// Reads what the receipts say, the table lengths in the last one, and their own length. Cuts off a partly written last line.
-fn read(mut receipts: &File) -> anyhow::Result<(ExistingHistory, [u64; FILES.len()], u64)> {
-    let mut begun = ExistingHistory::default();
+/// The state of a history according to its receipts.
+struct RecoveredReceipts {
+    existing: ExistingHistory,
+    /// The length of each table in bytes at the last receipt.
+    lengths: [u64; FILES.len()],
+    /// The length in bytes of the complete receipts.
+    receipts_length: u64,
+}
+
+/// Reads the file of receipts, cuts off a partly written last line, and leaves the file ready for appending.
+fn recover_receipts(mut receipts: &File) -> anyhow::Result<RecoveredReceipts> {
+    let mut existing = ExistingHistory::default();
     let mut lengths = [0; FILES.len()];
-    let mut whole = 0;
+    let mut receipts_length = 0;
     let mut lines = BufReader::new(receipts);
     let mut line = String::new();
     for number in 1.. {
@@ -264,39 +296,47 @@ fn read(mut receipts: &File) -> anyhow::Result<(ExistingHistory, [u64; FILES.len
         if !line.ends_with('\n') {
             break;
         }
-        let settled: Receipt = serde_json::from_str(&line)
+        let receipt: Receipt = serde_json::from_str(&line)
             .with_context(|| format!("line {number} is not an acknowledgement"))?;
-        begun.settled.insert(settled.source, settled.next);
-        begun.reached = Duration::from_nanos(settled.reached_ns);
-        lengths = settled.lengths;
-        whole += length as u64;
+        existing.settled.insert(receipt.source, receipt.next);
+        existing.reached = Duration::from_nanos(receipt.reached_ns);
+        lengths = receipt.lengths;
+        receipts_length += length as u64;
     }
-    receipts.set_len(whole)?;
-    receipts.seek(SeekFrom::Start(whole))?;
-    Ok((begun, lengths, whole))
+    receipts.set_len(receipts_length)?;
+    receipts.seek(SeekFrom::Start(receipts_length))?;
+    Ok(RecoveredReceipts {
+        existing,
+        lengths,
+        receipts_length,
+    })
 }
 
 /// Opens a table, and cuts it to `length` bytes.
-fn cut(path: &Path, length: u64) -> anyhow::Result<File> {
+fn open_truncated(path: &Path, length: u64) -> anyhow::Result<File> {
     let mut options = File::options();
-    let mut file = (options.write(true).create(true).truncate(false)).open(path)?;
-    let has = file.metadata()?.len();
+    let mut file = options
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .open(path)?;
+    let actual_length = file.metadata()?.len();
     ensure!(
-        has >= length,
-        "it has {has} bytes, but had {length} at the last acknowledgement"
+        actual_length >= length,
+        "it has {actual_length} bytes, but had {length} at the last acknowledgement"
     );
     file.set_len(length)?;
     file.seek(SeekFrom::Start(length))?;
     Ok(file)
 }
 
-fn path(folder: &RunDir) -> PathBuf {
+fn receipts_path(folder: &RunDir) -> PathBuf {
     folder.path().join(RECEIPTS)
 }
 
 const RECEIPTS: &str = "receipts.jsonl";
 /// How long the disk may refuse writes before the run ends.
-const PATIENCE: Duration = Duration::from_secs(5);
+const MAX_DISK_OUTAGE: Duration = Duration::from_secs(5);
 
 #[cfg(test)]
 mod tests {
@@ -313,9 +353,9 @@ mod tests {
         }
     }
 
-    fn take(ledger: &mut DurableHistory, source: &str, numbers: std::ops::Range<u64>) {
+    fn take(history: &mut DurableHistory, source: &str, numbers: std::ops::Range<u64>) {
         for number in numbers {
-            ledger.on_event(source, numbered(number));
+            history.on_event(source, numbered(number));
         }
     }
 
@@ -325,19 +365,19 @@ mod tests {
     }
 
     fn events(folder: &RunDir) -> Vec<Event> {
-        let files = every(|name| Ok(File::open(folder.path().join(name))?)).unwrap();
+        let files = open_tables(|name| Ok(File::open(folder.path().join(name))?)).unwrap();
         let mut events = EventReader::new(files).unwrap();
-        let all = events.by_ref().collect::<Result<Vec<_>, _>>().unwrap();
+        let read_events = events.by_ref().collect::<Result<Vec<_>, _>>().unwrap();
         assert_eq!(events.truncated(), 0, "no row is cut short");
-        all
+        read_events
     }
 
     #[test]
     fn whoever_goes_on_has_what_was_settled_and_nothing_else() {
         let out = tempfile::tempdir().unwrap();
         let folder = RunDir::at(out.path().to_owned());
-        let (mut first, begun) = DurableHistory::open(&folder).unwrap();
-        assert_eq!(begun, ExistingHistory::default());
+        let (mut first, existing) = DurableHistory::open(&folder).unwrap();
+        assert_eq!(existing, ExistingHistory::default());
         assert!(
             DurableHistory::open(&folder).is_err(),
             "two write one history"
@@ -354,17 +394,17 @@ mod tests {
         append(&folder, FILES[0], "c1.");
         append(&folder, RECEIPTS, "{\"source\":\"n1~1\",\"next\":7");
 
-        let (mut second, begun) = DurableHistory::open(&folder).unwrap();
+        let (mut second, existing) = DurableHistory::open(&folder).unwrap();
         let expected = [("a \"source\"\n", 2), ("n1~1", 3)];
         let expected = expected.map(|(source, next)| (source.to_owned(), next));
-        assert_eq!(begun.settled, BTreeMap::from(expected));
-        assert_eq!(begun.reached, Duration::from_nanos(4));
+        assert_eq!(existing.settled, BTreeMap::from(expected));
+        assert_eq!(existing.reached, Duration::from_nanos(4));
         take(&mut second, "n1~1", 5..9);
         second.settle("n1~1", 7).unwrap();
         drop(second);
-        let (third, begun) = DurableHistory::open(&folder).unwrap();
+        let (third, existing) = DurableHistory::open(&folder).unwrap();
         assert_eq!(
-            begun.settled["n1~1"], 7,
+            existing.settled["n1~1"], 7,
             "what the second noted can be read"
         );
         drop(third);
@@ -383,10 +423,10 @@ mod tests {
         let folder = RunDir::at(out.path().to_owned());
         File::create_new(folder.path().join(RECEIPTS)).unwrap();
         fs::write(folder.path().join(FILES[0]), "operation,pur").unwrap();
-        let (mut ledger, begun) = DurableHistory::open(&folder).unwrap();
-        assert_eq!(begun, ExistingHistory::default());
-        take(&mut ledger, "n1~1", 0..2);
-        ledger.settle("n1~1", 2).unwrap();
+        let (mut history, existing) = DurableHistory::open(&folder).unwrap();
+        assert_eq!(existing, ExistingHistory::default());
+        take(&mut history, "n1~1", 0..2);
+        history.settle("n1~1", 2).unwrap();
         assert_eq!(events(&folder), [numbered(0), numbered(1)]);
     }
 
@@ -394,7 +434,7 @@ mod tests {
     fn corrections_go_on_after_a_line_that_was_cut_short() {
         let out = tempfile::tempdir().unwrap();
         let folder = RunDir::at(out.path().to_owned());
-        let (mut ledger, _) = DurableHistory::open(&folder).unwrap();
+        let (mut history, _) = DurableHistory::open(&folder).unwrap();
         assert_eq!(
             folder.corrections().unwrap(),
             [],
@@ -408,13 +448,13 @@ mod tests {
             bound_ns: 3,
             operations: true,
         };
-        ledger.correct(&correction(-7));
+        history.correct(&correction(-7));
         append(&folder, CLOCKS, "{\"from_ns\":7,");
         assert_eq!(folder.corrections().unwrap(), [correction(-7)]);
-        drop(ledger);
-        let (mut ledger, _) = DurableHistory::open(&folder).unwrap();
-        ledger.correct(&correction(8));
-        ledger.settle("n1~1", 0).unwrap();
+        drop(history);
+        let (mut history, _) = DurableHistory::open(&folder).unwrap();
+        history.correct(&correction(8));
+        history.settle("n1~1", 0).unwrap();
         assert_eq!(folder.corrections().unwrap(), [-7, 8].map(correction));
     }
 
@@ -422,16 +462,16 @@ mod tests {
     fn a_table_that_lost_what_has_a_receipt_is_refused() {
         let out = tempfile::tempdir().unwrap();
         let folder = RunDir::at(out.path().to_owned());
-        let (mut ledger, _) = DurableHistory::open(&folder).unwrap();
-        take(&mut ledger, "n1~1", 0..2);
-        ledger.settle("n1~1", 2).unwrap();
+        let (mut history, _) = DurableHistory::open(&folder).unwrap();
+        take(&mut history, "n1~1", 0..2);
+        history.settle("n1~1", 2).unwrap();
         File::options()
             .write(true)
             .open(folder.path().join(FILES[1]))
             .unwrap()
             .set_len(9)
             .unwrap();
-        drop(ledger);
+        drop(history);
         let error = DurableHistory::open(&folder).err().expect("it is short");
         let error = format!("{error:#}");
         assert!(error.contains("events.csv: it has 9 bytes"), "{error}");

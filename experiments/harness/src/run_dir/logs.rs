@@ -1,4 +1,4 @@
-//! What the programs of a run printed besides messages.
+//! The logs of the programs that run as nodes: whatever they printed besides protocol messages.
 
 use super::RunDir;
 use anyhow::Context as _;
@@ -39,40 +39,44 @@ pub fn last_lines(run_folder: &Path, node: &str) -> Vec<String> {
         .unwrap_or_default()
 }
 
-/// The last line of a log, shortened in the same way.
+/// The last non-empty line of a log, with control characters escaped and at most 200 characters; `None` if there is none.
 #[must_use]
 pub fn last_line(log: &Path) -> Option<String> {
     tail(log).ok()?.pop()
 }
 
+/// The file that keeps the end of a node's log as it was when the node first died.
 fn death_log(run_folder: &Path, node: &str) -> PathBuf {
     run_folder.join(format!("{node}.died.log"))
 }
 
+/// The last [`MAX_LINES`] non-empty lines of a log, each shortened.
 fn tail(log: &Path) -> io::Result<Vec<String>> {
-    let (mut file, mut bytes) = (File::open(log)?, Vec::new());
+    let mut file = File::open(log)?;
+    let mut bytes = Vec::new();
     let length = file.metadata()?.len();
     file.seek(SeekFrom::Start(length.saturating_sub(TAIL_BYTES)))?;
     file.take(TAIL_BYTES).read_to_end(&mut bytes)?;
     let text = String::from_utf8_lossy(&bytes);
     let lines = text.lines().rev().filter(|line| !line.trim().is_empty());
-    let mut lines: Vec<_> = lines.take(MOST_LINES).map(shortened).collect();
+    let mut lines: Vec<_> = lines.take(MAX_LINES).map(shortened).collect();
     lines.reverse();
     Ok(lines)
 }
 
+/// Escapes a line's control characters, and cuts it to [`MAX_LINE_CHARS`] characters.
 fn shortened(line: &str) -> String {
     let line = escaped(line.trim_end());
-    match line.chars().count() > LONGEST_LINE {
-        true => line.chars().take(LONGEST_LINE - 1).chain(['…']).collect(),
-        false => line,
+    if line.chars().count() <= MAX_LINE_CHARS {
+        return line;
     }
+    line.chars().take(MAX_LINE_CHARS - 1).chain(['…']).collect()
 }
 
-const MOST_LINES: usize = 10;
-/// In characters.
-const LONGEST_LINE: usize = 200;
-/// How much of the end of a log is read.
+const MAX_LINES: usize = 10;
+
+const MAX_LINE_CHARS: usize = 200;
+/// How many bytes at the end of a log are searched for its last lines.
 const TAIL_BYTES: u64 = 1 << 20;
 
 #[cfg(test)]
@@ -82,10 +86,8 @@ mod tests {
     #[test]
     fn the_last_lines_are_those_before_the_first_death() {
         let folder = tempfile::tempdir().unwrap();
-        let (run, log) = (
-            RunDir::at(folder.path().into()),
-            folder.path().join("n2.log"),
-        );
+        let run = RunDir::at(folder.path().into());
+        let log = folder.path().join("n2.log");
         assert!(last_lines(run.path(), "n2").is_empty());
         let first = format!(
             "{}\n{}\npanic\u{7}\r\n\n",

@@ -1,6 +1,6 @@
 //! Writes the history of a run whose events come from this process.
 
-use super::{RunDir, every};
+use super::{RunDir, open_tables};
 use anyhow::Context as _;
 use std::fs::File;
 use std::io;
@@ -11,10 +11,10 @@ use tidemark_history::TableWriter;
 /// Writes a history during the run.
 pub struct HistoryRecorder {
     tables: TableWriter<File>,
-    unflushed: u32,
+    unflushed_events: u32,
     /// The time of the run at which to flush next; `None` if only the number of events counts.
-    due: Option<Duration>,
-    failed: Option<io::Error>,
+    next_flush: Option<Duration>,
+    first_error: Option<io::Error>,
 }
 
 impl HistoryRecorder {
@@ -25,25 +25,28 @@ impl HistoryRecorder {
             File::create_new(&path).with_context(|| path.display().to_string())
         };
         Ok(Self {
-            tables: TableWriter::new(every(create)?)?,
-            unflushed: 0,
-            due: None,
-            failed: None,
+            tables: TableWriter::new(open_tables(create)?)?,
+            unflushed_events: 0,
+            next_flush: None,
+            first_error: None,
         })
     }
 
-    /// Lets the live view follow a run in real time.
+    /// Flushes the history after every 100 ms of the run, so that the live view can follow it.
     pub fn flush_often(&mut self) {
-        self.due = Some(Duration::ZERO);
+        self.next_flush = Some(Duration::ZERO);
     }
 
-    /// Adds an event.
+    /// Adds an event. An error is not reported until [`Self::close`].
     pub fn write(&mut self, event: &Event) {
         let written = self.tables.write(event);
-        self.note(written);
-        self.unflushed += 1;
-        let due = self.due.as_mut().filter(|due| **due <= event.at());
-        if due.map(|due| *due = event.at() + OFTEN).is_some() || self.unflushed == FLUSH_EVERY {
+        self.keep_first_error(written);
+        self.unflushed_events += 1;
+        let is_flush_due = self.next_flush.is_some_and(|due| due <= event.at());
+        if is_flush_due {
+            self.next_flush = Some(event.at() + LIVE_FLUSH_INTERVAL);
+        }
+        if is_flush_due || self.unflushed_events == MAX_UNFLUSHED_EVENTS {
             self.flush_tables();
         }
     }
@@ -51,23 +54,26 @@ impl HistoryRecorder {
     /// Flushes everything to the kernel, and returns the first error.
     pub fn close(mut self) -> anyhow::Result<()> {
         self.flush_tables();
-        self.failed.map_or(Ok(()), |error| {
-            Err(error).context("the history cannot be written")
-        })
+        match self.first_error {
+            Some(error) => Err(error).context("the history cannot be written"),
+            None => Ok(()),
+        }
     }
 
     fn flush_tables(&mut self) {
-        self.unflushed = 0;
+        self.unflushed_events = 0;
         let flushed = self.tables.flush();
-        self.note(flushed);
+        self.keep_first_error(flushed);
     }
 
-    fn note(&mut self, result: io::Result<()>) {
-        if let (Err(error), None) = (result, &self.failed) {
-            self.failed = Some(error);
+    fn keep_first_error(&mut self, result: io::Result<()>) {
+        if let Err(error) = result
+            && self.first_error.is_none()
+        {
+            self.first_error = Some(error);
         }
     }
 }
 
-const FLUSH_EVERY: u32 = 10_000;
-const OFTEN: Duration = Duration::from_millis(100);
+const MAX_UNFLUSHED_EVENTS: u32 = 10_000;
+const LIVE_FLUSH_INTERVAL: Duration = Duration::from_millis(100);

@@ -7,16 +7,16 @@ use tidemark_plan::Fault;
 
 #[doc(hidden)]
 impl RunDir {
-    /// Marks the run as going on, until the result is dropped or the process dies.
+    /// Marks the run as going on, by locking its manifest. The mark lasts until the returned file is dropped or the process dies.
     pub fn mark_running(&self) -> anyhow::Result<File> {
         let path = self.path.join("manifest.json");
         let file = File::open(&path).with_context(|| path.display().to_string())?;
-        // On a file system without locks, the run cannot be watched.
+        // The run goes on even if the file system has no locks. It then only cannot be watched.
         let _ = file.lock();
         Ok(file)
     }
 
-    /// Whether a process is carrying out the run.
+    /// True if a process is carrying out the run.
     pub fn is_running(&self) -> bool {
         let file = File::open(self.path.join("manifest.json"));
         file.is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
@@ -31,7 +31,7 @@ impl RunDir {
         Ok(())
     }
 
-    /// These faults; none while the file is being written.
+    /// The faults that people have added and that are in force. Empty while their file is being rewritten.
     pub fn by_hand(&self) -> Vec<Fault> {
         self.read_json(BY_HAND).unwrap_or_default()
     }
