@@ -8,42 +8,47 @@ use tidemark_core::event::{Event, Operation};
 use tidemark_core::id::NodeId;
 
 impl World {
-    /// See [`Simulation::wait`](super::Simulation::wait).
+    /// After the end of the run, simulates `time` more.
     pub(super) fn wait(&mut self, time: Duration) {
         let until = self.now + time;
-        // An alarm that the clients have not set does nothing.
-        self.queue.push(until, SimEvent::Clients);
-        self.go_while(|world| world.now < until);
+        // This event makes the clock stop exactly at `until`. It has no other effect, because the clients have not set this alarm.
+        self.queue.push(until, SimEvent::ClientsAlarm);
+        self.run_while(|world| world.now < until);
     }
 
-    /// See [`Simulation::take_events`](super::Simulation::take_events).
+    /// After the end of the run, handles the next `count` events of the queue.
     pub(super) fn take_events(&mut self, count: usize) {
-        let mut left = 0..count;
-        self.go_while(|_| left.next().is_some());
+        let mut remaining = 0..count;
+        self.run_while(|_| remaining.next().is_some());
     }
 
-    /// See [`Simulation::read_and_write`](super::Simulation::read_and_write).
+    /// After the end of the run, has a client read a key and write it back. Returns the operations in the order in which they ended.
     pub(super) fn read_and_write(&mut self, client: NodeId, key: Bytes) -> Vec<Operation> {
         let mut actions = std::mem::take(&mut self.actions);
         self.clients
             .read_and_write(self.now, client, key, &mut actions);
-        self.apply_actions(actions);
-        self.go_while(|world| world.clients.next_due().is_some())
+        self.apply_client_actions(actions);
+        self.run_while(|world| world.clients.next_due().is_some())
     }
 
-    /// Goes on after the end of the run. Returns the operations that end meanwhile, and drops all other events.
-    fn go_while(&mut self, mut goes_on: impl FnMut(&Self) -> bool) -> Vec<Operation> {
+    /// Handles events while `should_continue` is true, but no more than the plan's limit for a run. Returns the operations that end
+    /// meanwhile, and drops all other recorded events.
+    fn run_while(&mut self, mut should_continue: impl FnMut(&Self) -> bool) -> Vec<Operation> {
         let mut operations = Vec::new();
         for _ in 0..self.options.happenings {
-            let Some((at, due_event)) = goes_on(self).then(|| self.queue.pop()).flatten() else {
+            if !should_continue(self) {
+                break;
+            }
+            let Some((at, due_event)) = self.queue.pop() else {
                 break;
             };
             self.now = at;
             self.on_event(due_event);
-            operations.extend(self.events.drain(..).filter_map(|event| match event {
-                Event::Returned(operation) => Some(*operation),
-                _ => None,
-            }));
+            for event in self.events.drain(..) {
+                if let Event::Returned(operation) = event {
+                    operations.push(*operation);
+                }
+            }
         }
         operations
     }

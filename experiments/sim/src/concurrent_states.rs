@@ -5,23 +5,25 @@ use tidemark_core::event::Event;
 use tidemark_replica::datatype::custom_states;
 
 impl World {
-    /// Notes a node's event. If states are collected and it has stored siblings, it also keeps those.
+    /// Records an event that a node reported. If concurrent states are being collected and the node has stored siblings, it also keeps
+    /// their states.
     #[inline]
-    pub(super) fn note_from(&mut self, node: usize, event: Event) {
-        if let Some(all) = &mut self.concurrent_states
+    pub(super) fn record_node_event(&mut self, node: usize, event: Event) {
+        if let Some(collected) = &mut self.concurrent_states
             && let Event::Stored(stored) = &event
             && stored.versions.len() > 1
-            && all.len() < MOST_SETS
+            && collected.len() < MAX_STATE_SETS
         {
             let states = custom_states(&self.machines[node].load(&stored.key));
-            let found = (stored.key.clone(), states);
-            if found.1.len() > 1 && !all.contains(&found) {
-                all.push(found);
+            let has_concurrent_states = states.len() > 1;
+            let entry = (stored.key.clone(), states);
+            if has_concurrent_states && !collected.contains(&entry) {
+                collected.push(entry);
             }
         }
-        self.note(event);
+        self.record(event);
     }
 }
 
-/// It bounds the memory and the time that the checks of a long run take.
-const MOST_SETS: usize = 300;
+/// The most sets of concurrent states that a run collects. This bounds the memory and the time that checking them takes.
+const MAX_STATE_SETS: usize = 300;

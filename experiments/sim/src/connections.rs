@@ -1,12 +1,14 @@
-//! Links between nodes that behave like TCP: what is lost is sent again, nothing overtakes it, and only a closed connection loses it.
+//! Links between nodes that behave like TCP: a lost message is retransmitted, and no later message overtakes it. Only a connection that
+//! closes loses messages for good.
 //!
-//! Each node has a connection of its own to each other. Only a partition loses acknowledgements, and only then does the window limit the
-//! sender. So a cut in one direction stalls the other too.
+//! Each node has its own connection to each other node. Acknowledgements are lost only in a partition, and only then does the window limit
+//! the sender. So a partition in one direction stalls the other direction too.
 //!
 //! Reference: RFC 6298 §5, for the timer; RFC 8985, for the loss that a later segment reveals; RFC 6928, for the window.
 
 use super::MessageFilter;
 use super::event::SimEvent;
+use super::lanes::LanePosition;
 use super::world::World;
 use prost::Message as _;
 use std::collections::{BTreeMap, VecDeque};
@@ -18,59 +20,77 @@ use tidemark_network::{Fate, LaneId};
 use tidemark_plan::Plan;
 use tidemark_replica::input::Input;
 
+/// The TCP connections between nodes. Each is created with its first message.
 pub(super) struct TcpConnections {
-    all: BTreeMap<Endpoints, TcpConnection>,
-    /// Whether nodes have no failure detector, and so take a closed connection as the sign that a peer is down.
-    tells_nodes: bool,
+    by_endpoints: BTreeMap<Endpoints, TcpConnection>,
+    /// True if nodes have no failure detector, and so take a closed connection as the sign that a peer is down.
+    notifies_nodes: bool,
 }
 
-/// The sender and the receiver.
-pub(super) type Endpoints = (usize, usize);
+/// The two machines of a connection, by index.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Endpoints {
+    pub(super) sender: usize,
+    pub(super) receiver: usize,
+}
 
+/// The state of a connection, which carries messages in one direction.
 struct TcpConnection {
     tcp: Tcp,
-    /// The lane of its first message, which stands for all of them in the question whether it is cut.
+    /// The lane of the connection's first message. The connection counts as cut if this lane is.
     lane: LaneId,
-    /// The lane of its acknowledgements.
-    back: LaneId,
-    /// How many messages have arrived whose acknowledgements a partition has stopped.
+    /// The lane on which acknowledgements return.
+    acknowledgement_lane: LaneId,
+    /// The number of messages that have arrived, but whose acknowledgements a partition has stopped.
     unacknowledged: u32,
-    /// While it is closed: how often its sender has dialled in vain.
-    dialled: Option<usize>,
+    /// How often the sender has failed to reconnect; `None` while the connection is open.
+    failed_dials: Option<usize>,
     /// The first message that has not arrived, and all later ones.
-    waiting: VecDeque<UnacknowledgedMessage>,
-    /// How often the timer has gone off since something got through.
+    waiting: VecDeque<UndeliveredMessage>,
+    /// The number of retransmission timeouts since a message last got through.
     timeouts: u32,
-    /// When to send again or, if it is closed, to dial.
+    /// When the timer goes off: to retransmit or, if the connection is closed, to reconnect.
     due: Option<Duration>,
-    /// When the last message arrives that the receiver can take.
-    last: Duration,
+    /// The arrival time of the latest message that was handed to the receiver. No later message may arrive before it.
+    last_arrival: Duration,
 }
 
-struct UnacknowledgedMessage {
+/// A message that was lost, or that waits behind a lost one.
+struct UndeliveredMessage {
     message: Message,
     lane: LaneId,
+    /// The message's number on its lane.
     k: u64,
-    attempts: u32,
-    /// When it reaches the receiver's buffer; `None` if it has to be sent again.
+    retransmissions: u32,
+    /// When the message reaches the receiver's buffer; `None` if it has to be retransmitted.
     arrival: Option<Duration>,
 }
 
 impl TcpConnections {
+    /// An empty set of connections; `None` if no link of the plan behaves like TCP.
     pub(super) fn of(plan: &Plan) -> Option<Self> {
         plan.has_tcp_links().then(|| Self {
-            all: BTreeMap::new(),
-            tells_nodes: plan.membership.kind == "fixed",
+            by_endpoints: BTreeMap::new(),
+            notifies_nodes: plan.membership.kind == "fixed",
         })
     }
 }
 
 impl World {
     /// Turns the first try of a message into a loss if its sender waits for acknowledgements that a partition stops.
-    pub(super) fn stall_without_acknowledgements(&self, ends: Endpoints, fate: &mut Fate) {
-        let connection = self.connections.as_ref().and_then(|it| it.all.get(&ends));
-        let silent = connection.filter(|it| it.timeouts > 0 || it.unacknowledged >= WINDOW);
-        if let Some(partition) = silent.and_then(|it| self.network.cut_by(self.now, it.back))
+    pub(super) fn stall_without_acknowledgements(&self, endpoints: Endpoints, fate: &mut Fate) {
+        let Some(connections) = &self.connections else {
+            return;
+        };
+        let Some(connection) = connections.by_endpoints.get(&endpoints) else {
+            return;
+        };
+        let awaits_acknowledgements =
+            connection.timeouts > 0 || connection.unacknowledged >= WINDOW;
+        if awaits_acknowledgements
+            && let Some(partition) = self
+                .network
+                .cut_by(self.now, connection.acknowledgement_lane)
             && !fate.copies.is_empty()
         {
             fate.copies.clear();
@@ -78,241 +98,318 @@ impl World {
         }
     }
 
-    /// Sends a message whose first try has this fate.
+    /// Sends a message over a TCP connection. `fate` is the fate of its first transmission. The message is dropped if the connection is
+    /// closed or broken, or its queue is full.
     pub(super) fn send_over_tcp(
         &mut self,
-        ends: Endpoints,
-        (lane, k): (LaneId, u64),
+        endpoints: Endpoints,
+        position: LanePosition,
         message: Message,
         fate: &Fate,
     ) {
-        let known = self.take_connection(ends);
-        let mut connection = known.unwrap_or_else(|| TcpConnection {
+        let existing = self.take_connection(endpoints);
+        let mut connection =
+            existing.unwrap_or_else(|| self.new_connection(endpoints, position.lane));
+        let is_open = connection.failed_dials.is_none();
+        if is_open && self.is_broken(endpoints, position.lane) {
+            // The sender is in the middle of handling an input, and can only be told of the closing afterwards.
+            self.queue.push(self.now, SimEvent::CloseBrokenConnections);
+        } else if is_open && connection.waiting.len() < connection.tcp.queue as usize {
+            self.transmit(endpoints, &mut connection, position, message, fate);
+        }
+        self.put_connection(endpoints, connection);
+    }
+
+    /// An open connection whose first message is on `lane`.
+    fn new_connection(&mut self, endpoints: Endpoints, lane: LaneId) -> TcpConnection {
+        let sender = self.machines[endpoints.sender].id;
+        let receiver = self.machines[endpoints.receiver].id;
+        TcpConnection {
             tcp: self.network.tcp(lane).cloned().unwrap_or_default(),
             lane,
-            back: {
-                let [from, to] = [ends.0, ends.1].map(|end| self.machines[end].id);
-                self.network
-                    .lane(to, from, ACKNOWLEDGEMENT, Direction::Request)
-            },
+            acknowledgement_lane: self.network.lane(
+                receiver,
+                sender,
+                ACKNOWLEDGEMENT,
+                Direction::Request,
+            ),
             unacknowledged: 0,
-            dialled: None,
+            failed_dials: None,
             waiting: VecDeque::new(),
             timeouts: 0,
             due: None,
-            last: Duration::ZERO,
+            last_arrival: Duration::ZERO,
+        }
+    }
+
+    /// Transmits a message for the first time, and sets the retransmission timer if a message or an acknowledgement is missing.
+    fn transmit(
+        &mut self,
+        endpoints: Endpoints,
+        connection: &mut TcpConnection,
+        LanePosition { lane, k }: LanePosition,
+        message: Message,
+        fate: &Fate,
+    ) {
+        // After a timeout, TCP sends no new data until the old data has got through.
+        let is_backing_off = connection.timeouts > 0;
+        let delay = if is_backing_off {
+            None
+        } else {
+            intact_delay(fate)
+        };
+        let arrival = delay.map(|delay| self.now + delay);
+        connection.waiting.push_back(UndeliveredMessage {
+            message,
+            lane,
+            k,
+            retransmissions: 0,
+            arrival,
         });
-        if connection.dialled.is_none() && self.is_broken(ends, lane) {
-            // The node is in the middle of an input, and can hear of it only afterwards.
-            self.queue.push(self.now, SimEvent::Closing);
-        } else if connection.dialled.is_none()
-            && connection.waiting.len() < connection.tcp.queue as usize
-        {
-            // After a timeout, TCP sends nothing new until the old has got through.
-            let delay = intact(fate).filter(|_| connection.timeouts == 0);
-            let arrival = delay.map(|delay| self.now + delay);
-            connection.waiting.push_back(UnacknowledgedMessage {
-                message,
-                lane,
-                k,
-                attempts: 0,
-                arrival,
-            });
-            self.deliver(ends, &mut connection);
-            let is_deaf = self.network.is_cut(self.now, connection.back);
-            connection.unacknowledged += u32::from(is_deaf && delay.is_some());
-            if (is_deaf || !connection.waiting.is_empty()) && connection.timeouts == 0 {
-                // A later message that is acknowledged reveals the loss within a round trip.
-                let acknowledged = delay.filter(|_| !is_deaf);
-                let wait = acknowledged.map_or(connection.tcp.retransmit.0, |delay| 2 * delay);
-                if connection.due.is_none_or(|due| self.now + wait < due) {
-                    self.set_timer(ends, &mut connection, wait);
+        self.deliver_in_order(endpoints, connection);
+
+        let loses_acknowledgements = self
+            .network
+            .is_cut(self.now, connection.acknowledgement_lane);
+        if loses_acknowledgements && delay.is_some() {
+            connection.unacknowledged += 1;
+        }
+        let needs_retransmission = loses_acknowledgements || !connection.waiting.is_empty();
+        if needs_retransmission && !is_backing_off {
+            let wait = match delay {
+                // The acknowledgement of this message reveals the loss of an earlier one within a round trip.
+                Some(delay) if !loses_acknowledgements => 2 * delay,
+                _ => connection.tcp.retransmit.0,
+            };
+            if connection.due.is_none_or(|due| self.now + wait < due) {
+                self.set_timer(endpoints, connection, wait);
+            }
+        }
+    }
+
+    /// Handles a connection's timer: an open connection retransmits, and a closed one tries to reconnect.
+    pub(super) fn on_connection_timer(&mut self, endpoints: Endpoints) {
+        let Some(mut connection) = self.take_connection(endpoints) else {
+            return;
+        };
+        let mut has_reopened = false;
+        // A timer that was set again since is still in the queue, and is ignored.
+        if connection.due == Some(self.now) {
+            connection.due = None;
+            match connection.failed_dials {
+                None => self.retransmit(endpoints, &mut connection),
+                Some(failed_dials) => {
+                    has_reopened = self.dial(endpoints, &mut connection, failed_dials)
                 }
             }
         }
-        self.keep_connection(ends, connection);
+        // The connection goes back first, because the node may send on it as soon as it is told.
+        self.put_connection(endpoints, connection);
+        if has_reopened {
+            self.notify_node(endpoints, true);
+        }
     }
 
-    pub(super) fn wake_connection(&mut self, ends: Endpoints) {
-        let Some(mut connection) = self.take_connection(ends) else {
+    /// Closes the connections that a crash or a partition has broken. Their undelivered messages are lost.
+    pub(super) fn close_broken_connections(&mut self) {
+        let Some(connections) = &self.connections else {
             return;
         };
-        let mut has_opened = false;
-        if connection.due.take_if(|due| *due == self.now).is_some() {
-            match connection.dialled {
-                None => self.send_again(ends, &mut connection),
-                Some(_) => has_opened = self.dial(ends, &mut connection),
-            }
-        }
-        self.keep_connection(ends, connection);
-        if has_opened {
-            self.notify_node(ends, true);
-        }
-    }
-
-    /// Closes the connections that a crash or a cut has broken.
-    pub(super) fn close_broken(&mut self) {
-        let all = self
-            .connections
-            .iter()
-            .flat_map(|it| it.all.keys().copied());
-        for ends in all.collect::<Vec<_>>() {
-            // A node that restarts dials at once.
-            let Some(mut connection) = self
-                .take_connection(ends)
-                .filter(|_| self.machines[ends.0].is_up())
-            else {
+        let all_endpoints: Vec<_> = connections.by_endpoints.keys().copied().collect();
+        for endpoints in all_endpoints {
+            let Some(mut connection) = self.take_connection(endpoints) else {
                 continue;
             };
-            let closes = connection.dialled.is_none() && self.is_broken(ends, connection.lane);
-            if closes {
-                connection.waiting.clear();
-                (
-                    connection.dialled,
-                    connection.timeouts,
-                    connection.unacknowledged,
-                ) = (Some(0), 0, 0);
-                let wait = connection.tcp.redial[0].0;
-                self.set_timer(ends, &mut connection, wait);
-                self.note_reset(connection.lane);
+            // The connections of a sender that is down are forgotten, so that it connects at once when it restarts.
+            if !self.machines[endpoints.sender].is_up() {
+                continue;
             }
-            self.keep_connection(ends, connection);
-            if closes {
-                self.notify_node(ends, false);
+            let must_close =
+                connection.failed_dials.is_none() && self.is_broken(endpoints, connection.lane);
+            if must_close {
+                self.close_connection(endpoints, &mut connection);
+            }
+            self.put_connection(endpoints, connection);
+            if must_close {
+                self.notify_node(endpoints, false);
             }
         }
     }
 
-    /// A node that is told may send nothing more, and then this is the only trace of the cut.
-    fn note_reset(&mut self, lane: LaneId) {
-        if matches!(self.messages, MessageFilter::All)
+    /// Drops a connection's undelivered messages, and sets its timer for the first attempt to reconnect.
+    fn close_connection(&mut self, endpoints: Endpoints, connection: &mut TcpConnection) {
+        connection.waiting.clear();
+        connection.failed_dials = Some(0);
+        connection.timeouts = 0;
+        connection.unacknowledged = 0;
+        let wait = connection.tcp.redial[0].0;
+        self.set_timer(endpoints, connection, wait);
+        self.record_reset(connection.lane);
+    }
+
+    /// Records the reset with which a partition closes a connection. A node that learns of the closing may send nothing more, and the
+    /// reset is then the partition's only trace in the history.
+    fn record_reset(&mut self, lane: LaneId) {
+        if matches!(self.message_filter, MessageFilter::All)
             && let Some(reset) = self.network.reset(self.now, lane)
         {
-            self.note(Event::Fate(Box::new(reset)));
+            self.record(Event::Fate(Box::new(reset)));
         }
     }
 
-    fn send_again(&mut self, ends: Endpoints, connection: &mut TcpConnection) {
-        if self.network.is_cut(self.now, connection.back) {
+    /// Handles a retransmission timeout: sends the lost messages again, and sets the timer anew if any is still missing.
+    fn retransmit(&mut self, endpoints: Endpoints, connection: &mut TcpConnection) {
+        // While no acknowledgement can return, the sender only backs off.
+        if self
+            .network
+            .is_cut(self.now, connection.acknowledgement_lane)
+        {
             connection.timeouts += 1;
-            return self.back_off(ends, connection);
+            self.back_off(endpoints, connection);
+            return;
         }
         connection.unacknowledged = 0;
-        let mut sent = self.now;
-        for waiting in connection
+        self.resend_lost_messages(connection);
+
+        let waiting_before = connection.waiting.len();
+        self.deliver_in_order(endpoints, connection);
+        let is_stuck = waiting_before > 0 && connection.waiting.len() == waiting_before;
+        connection.timeouts = if is_stuck { connection.timeouts + 1 } else { 0 };
+        if !connection.waiting.is_empty() {
+            self.back_off(endpoints, connection);
+        }
+    }
+
+    /// Draws a new fate for each lost message, in order, until one of them is lost again.
+    fn resend_lost_messages(&mut self, connection: &mut TcpConnection) {
+        let mut sent_at = self.now;
+        for lost in connection
             .waiting
             .iter_mut()
-            .filter(|it| it.arrival.is_none())
+            .filter(|message| message.arrival.is_none())
         {
-            waiting.attempts += 1;
-            let counted = self.network.counts_bytes(waiting.lane);
-            let size = if counted {
-                waiting.message.seal().encoded_len()
+            lost.retransmissions += 1;
+            let size = if self.network.counts_bytes(lost.lane) {
+                lost.message.seal().encoded_len()
             } else {
                 0
             };
-            let fate = (self.network).fate_again(
-                self.now,
-                waiting.lane,
-                (waiting.k, waiting.attempts),
-                size,
-            );
-            let Some(delay) = intact(&fate) else { break };
-            waiting.arrival = Some(sent + delay);
-            // The others follow once the first is acknowledged.
-            if sent == self.now {
-                sent += 2 * delay;
+            let fate =
+                self.network
+                    .fate_again(self.now, lost.lane, (lost.k, lost.retransmissions), size);
+            let Some(delay) = intact_delay(&fate) else {
+                break;
+            };
+            lost.arrival = Some(sent_at + delay);
+            // The other messages follow once the first is acknowledged, a round trip later.
+            if sent_at == self.now {
+                sent_at += 2 * delay;
             }
         }
-        let before = connection.waiting.len();
-        self.deliver(ends, connection);
-        connection.timeouts = if connection.waiting.len() < before || before == 0 {
-            0
-        } else {
-            connection.timeouts + 1
-        };
-        if !connection.waiting.is_empty() {
-            self.back_off(ends, connection);
-        }
     }
 
-    fn back_off(&mut self, ends: Endpoints, connection: &mut TcpConnection) {
-        let first = connection.tcp.retransmit.0;
-        let wait = first.saturating_mul(2_u32.saturating_pow(connection.timeouts));
-        self.set_timer(ends, connection, wait.min(LONGEST_WAIT.max(first)));
+    /// Sets the retransmission timer. The wait doubles with each timeout in a row, up to a limit.
+    fn back_off(&mut self, endpoints: Endpoints, connection: &mut TcpConnection) {
+        let first_wait = connection.tcp.retransmit.0;
+        let wait = first_wait.saturating_mul(2_u32.saturating_pow(connection.timeouts));
+        let max_wait = MAX_RETRANSMISSION_TIMEOUT.max(first_wait);
+        self.set_timer(endpoints, connection, wait.min(max_wait));
     }
 
-    /// Returns `true` if the connection is open again.
-    fn dial(&mut self, ends: Endpoints, connection: &mut TcpConnection) -> bool {
+    /// Tries to reopen a closed connection, after `failed_dials` failures. Returns `true` on success, and otherwise schedules the next try.
+    fn dial(
+        &mut self,
+        endpoints: Endpoints,
+        connection: &mut TcpConnection,
+        failed_dials: usize,
+    ) -> bool {
         let is_cut = |lane| self.network.is_cut(self.now, lane);
-        let fails =
-            is_cut(connection.lane) || is_cut(connection.back) || !self.machines[ends.1].is_up();
-        connection.dialled = connection
-            .dialled
-            .map(|dialled| dialled + 1)
-            .filter(|_| fails);
-        if let Some(dialled) = connection.dialled {
-            let waits = &connection.tcp.redial;
-            let wait = waits[dialled.min(waits.len() - 1)].0;
-            self.set_timer(ends, connection, wait);
+        let is_reachable = !is_cut(connection.lane)
+            && !is_cut(connection.acknowledgement_lane)
+            && self.machines[endpoints.receiver].is_up();
+        if is_reachable {
+            connection.failed_dials = None;
+            return true;
         }
-        !fails
+        let failed_dials = failed_dials + 1;
+        connection.failed_dials = Some(failed_dials);
+        // Once the plan's list of waits is used up, the last one repeats.
+        let waits = &connection.tcp.redial;
+        let wait = waits[failed_dials.min(waits.len() - 1)].0;
+        self.set_timer(endpoints, connection, wait);
+        false
     }
 
-    /// Hands the receiver all messages before the first that is missing.
-    fn deliver(&mut self, (from, to): Endpoints, connection: &mut TcpConnection) {
-        while let Some(UnacknowledgedMessage {
+    /// Queues the arrival of all waiting messages before the first one that is lost.
+    fn deliver_in_order(&mut self, endpoints: Endpoints, connection: &mut TcpConnection) {
+        while let Some(UndeliveredMessage {
             message, arrival, ..
-        }) = connection.waiting.pop_front_if(|it| it.arrival.is_some())
+        }) = connection
+            .waiting
+            .pop_front_if(|message| message.arrival.is_some())
         {
-            connection.last = connection
-                .last
+            connection.last_arrival = connection
+                .last_arrival
                 .max(arrival.unwrap_or_default())
                 .max(self.now);
-            let from = self.machines[from].id;
-            self.queue
-                .push(connection.last, SimEvent::Arrive { from, to, message });
+            let from = self.machines[endpoints.sender].id;
+            let to = endpoints.receiver;
+            self.queue.push(
+                connection.last_arrival,
+                SimEvent::MessageArrives { from, to, message },
+            );
         }
     }
 
-    fn is_broken(&self, (_, to): Endpoints, lane: LaneId) -> bool {
-        !self.machines[to].is_up() || self.network.is_closed(self.now, lane)
+    /// True if a connection cannot stay open: its receiver is down, or a partition closes the connections of its lane.
+    fn is_broken(&self, endpoints: Endpoints, lane: LaneId) -> bool {
+        !self.machines[endpoints.receiver].is_up() || self.network.is_closed(self.now, lane)
     }
 
-    fn notify_node(&mut self, (from, to): Endpoints, is_open: bool) {
-        if self.connections.as_ref().is_some_and(|it| it.tells_nodes) {
-            let peer = self.machines[to].id;
-            self.machines[from].on_connection_change(peer, is_open);
-            self.enqueue_input(from, Input::Timeout, None);
+    /// Tells the sender that its connection has opened or closed, if nodes use connections in place of a failure detector.
+    fn notify_node(&mut self, endpoints: Endpoints, is_open: bool) {
+        if self
+            .connections
+            .as_ref()
+            .is_some_and(|connections| connections.notifies_nodes)
+        {
+            let peer = self.machines[endpoints.receiver].id;
+            self.machines[endpoints.sender].on_connection_change(peer, is_open);
+            // The node's strategies only react with its next input, so it gets one now.
+            self.enqueue_input(endpoints.sender, Input::Timeout, None);
         }
     }
 
-    fn set_timer(&mut self, (from, to): Endpoints, connection: &mut TcpConnection, wait: Duration) {
+    /// Sets a connection's timer to go off after `wait`. This replaces any earlier setting.
+    fn set_timer(&mut self, endpoints: Endpoints, connection: &mut TcpConnection, wait: Duration) {
         let due = self.now.saturating_add(wait);
         connection.due = Some(due);
-        self.queue.push(due, SimEvent::Connection { from, to });
+        let Endpoints { sender, receiver } = endpoints;
+        self.queue
+            .push(due, SimEvent::ConnectionTimer { sender, receiver });
     }
 
-    fn take_connection(&mut self, ends: Endpoints) -> Option<TcpConnection> {
-        self.connections.as_mut()?.all.remove(&ends)
+    /// Removes a connection from the world, so that both can be borrowed mutably. [`Self::put_connection`] puts it back.
+    fn take_connection(&mut self, endpoints: Endpoints) -> Option<TcpConnection> {
+        self.connections.as_mut()?.by_endpoints.remove(&endpoints)
     }
 
-    fn keep_connection(&mut self, ends: Endpoints, connection: TcpConnection) {
+    fn put_connection(&mut self, endpoints: Endpoints, connection: TcpConnection) {
         if let Some(connections) = &mut self.connections {
-            connections.all.insert(ends, connection);
+            connections.by_endpoints.insert(endpoints, connection);
         }
     }
 }
 
 /// The delay of the first copy that arrives undamaged. TCP drops all others.
-fn intact(fate: &Fate) -> Option<Duration> {
+fn intact_delay(fate: &Fate) -> Option<Duration> {
     let copies = fate.copies.iter().filter(|copy| copy.corruption.is_none());
     copies.map(|copy| copy.delay).min()
 }
 
-/// `TCP_RTO_MAX` of Linux.
-const LONGEST_WAIT: Duration = Duration::from_secs(120);
+/// The longest wait between two retransmissions: `TCP_RTO_MAX` of Linux.
+const MAX_RETRANSMISSION_TIMEOUT: Duration = Duration::from_secs(120);
 /// How many messages TCP sends before the first is acknowledged.
 const WINDOW: u32 = 10;
-/// The method of acknowledgements. No message has it, so rules for certain methods spare them.
+/// The method name for the lanes of acknowledgements. No message uses this name, so rules for specific methods do not affect them.
 const ACKNOWLEDGEMENT: &str = "tcp";

@@ -1,77 +1,63 @@
-//! The events of the simulated world. Large, rare ones are boxed, because the queue moves them.
+//! The events in the simulator's queue. Large, rare payloads are boxed, because the queue moves every event.
 
 use super::calls::OpenCall;
+use super::machine::MessageOrigin;
 use tidemark_core::event::{Event, FaultSpan, Milestone};
 use tidemark_core::id::NodeId;
-use tidemark_core::message::{Message, Method};
+use tidemark_core::message::Message;
 use tidemark_network::Corruption;
 use tidemark_plan::machine::FaultEffect;
 use tidemark_replica::input::Input;
 use tidemark_replica::request::{Reply, Request};
 
+/// Something that is scheduled to happen in the simulated world. A `usize` is the index of a machine.
 pub(super) enum SimEvent {
     /// A message reaches a node.
-    Arrive {
+    MessageArrives {
         from: NodeId,
         to: usize,
         message: Message,
     },
     /// A timer of the TCP connection between two nodes goes off, unless it has been set again.
-    Connection {
-        from: usize,
-        to: usize,
-    },
-    /// A cut closes TCP connections.
-    Closing,
+    ConnectionTimer { sender: usize, receiver: usize },
+    /// The TCP connections that a partition or a crash has broken are closed.
+    CloseBrokenConnections,
     /// A client's request reaches a node.
-    Ask {
+    RequestArrives {
         call: OpenCall,
         request: Box<Request>,
         corruption: Option<Corruption>,
     },
-    /// An answer reaches a client.
-    Answer {
-        attempt: u64,
-        reply: Box<Reply>,
-    },
-    /// A node has worked off earlier inputs and takes this one, unless it has restarted since.
-    Handle {
-        to: usize,
+    /// A reply reaches a client.
+    ReplyArrives { attempt: u64, reply: Box<Reply> },
+    /// The service time of an input is over. The node handles the input, unless it has restarted since.
+    ServiceDone {
+        node: usize,
         life: u32,
         input: Box<Input>,
-        about: Option<(NodeId, Method)>,
+        origin: Option<MessageOrigin>,
     },
     /// A node's disk has finished its work, unless the node has restarted since.
-    DiskDone {
-        node: usize,
-        life: u32,
-    },
+    DiskDone { node: usize, life: u32 },
     /// A node's alarm goes off.
-    Alarm {
-        node: usize,
-    },
+    NodeAlarm { node: usize },
     /// The clients' alarm goes off.
-    Clients,
+    ClientsAlarm,
     /// The administrator's alarm goes off.
-    Administrator,
-    /// Something happens that only has to be recorded.
-    Note(Box<Event>),
+    AdministratorAlarm,
+    /// An event is added to the history. Nothing else happens.
+    Record(Box<Event>),
     /// A machine fault begins.
-    Inject {
-        node: usize,
-        effect: FaultEffect,
-    },
+    Inject { node: usize, effect: FaultEffect },
     /// A machine fault ends.
-    Recover {
-        node: usize,
-        effect: FaultEffect,
-    },
+    Recover { node: usize, effect: FaultEffect },
+    /// The run enters its next stage, or ends.
     Milestone(Milestone),
 }
 
 impl SimEvent {
-    /// A fault begins.
-    pub(super) fn begin(span: FaultSpan) -> Self {
-        Self::Note(Box::new(Event::Fault(Box::new(span))))
+    /// The event that adds a fault to the history, to be queued for the fault's start.
+    pub(super) fn record_fault(span: FaultSpan) -> Self {
+        Self::Record(Box::new(Event::Fault(Box::new(span))))
     }
 }

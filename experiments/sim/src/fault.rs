@@ -1,27 +1,29 @@
 //! Machine faults in the simulated world.
 
-use super::world::{World, operation_of};
+use super::machine::{MessageOrigin, QueuedInput, operation_of};
+use super::world::World;
 use tidemark_core::event::{DetailLevel, Event, MachineChange};
-use tidemark_core::id::NodeId;
-use tidemark_core::message::Method;
 use tidemark_plan::machine::FaultEffect;
 use tidemark_replica::input::Input;
 
 impl World {
+    /// Begins a fault on a machine, and records what it changed.
     pub(super) fn inject(&mut self, node: usize, effect: FaultEffect) {
         let machine = &mut self.machines[node];
         let Some(change) = machine.inject(effect, self.now, &self.config) else {
             return;
         };
-        self.note_machine(node, change);
+        self.record_machine_change(node, change);
+        // A crash closes the node's sockets, so its clients and peers notice without waiting for a timeout.
         if !self.machines[node].is_up() {
             for call in self.calls.close_all(node) {
-                self.unavailable(call);
+                self.fail_as_unavailable(call);
             }
-            self.close_broken();
+            self.close_broken_connections();
         }
     }
 
+    /// Ends a fault on a machine, and records what that changed.
     pub(super) fn recover(&mut self, node: usize, effect: FaultEffect) {
         match effect {
             FaultEffect::Crash | FaultEffect::PowerLoss | FaultEffect::Wipe => self.restart(node),
@@ -32,68 +34,87 @@ impl World {
             | FaultEffect::FillDisk
             | FaultEffect::Command(_) => {
                 if let Some(change) = self.machines[node].recover(effect) {
-                    self.note_machine(node, change);
+                    self.record_machine_change(node, change);
                 }
             }
         }
     }
 
+    /// Applies a changed clock drift to a node's timers. They then expire at other times, so the node may need an earlier alarm.
+    pub(super) fn update_clock_drift(&mut self, node: usize) {
+        if self.machines[node].update_clock_drift(self.now) {
+            self.set_node_alarm(node);
+        }
+    }
+
+    /// Restarts a crashed node on whatever its disk has kept. Does nothing if the node is up.
     fn restart(&mut self, node: usize) {
         let Some(change) = self.machines[node].restart(&self.config) else {
             return;
         };
-        self.note_machine(node, change);
+        self.record_machine_change(node, change);
+        // The crash may have lost writes, so the history must say which versions the node still holds.
         if self.detail >= DetailLevel::Arrivals {
             for stored in self.machines[node].inventory(self.now) {
-                self.note(stored);
+                self.record(stored);
             }
         }
-        self.arm(node, self.machines[node].next_timeout());
+        self.set_node_alarm(node);
     }
 
-    /// Resumes a paused node: first comes its finished disk work and its alarm, then the inputs it missed, in order.
+    /// Resumes a paused node. It first handles finished disk work, then expired timers, and then the inputs that it missed, in order.
     fn resume(&mut self, node: usize) {
         let Some(paused) = self.machines[node].paused.take() else {
             return;
         };
-        self.note_machine(node, MachineChange::Resumed);
+        self.record_machine_change(node, MachineChange::Resumed);
         if paused.is_disk_done {
             self.end_disk_work(node);
         }
         let due = self.machines[node].next_timeout();
         if due.is_some_and(|due| due <= self.now) {
-            self.process_or_wait(node, Input::Timeout, None);
+            self.process_or_wait_for_disk(node, Input::Timeout, None);
         }
-        for (input, about) in paused.inputs {
-            self.enqueue_input(node, input, about);
+        for QueuedInput { input, origin } in paused.inputs {
+            self.enqueue_input(node, input, origin);
         }
-        self.arm(node, self.machines[node].next_timeout());
+        self.set_node_alarm(node);
     }
 
     /// Keeps an input for a paused node. If the queue is full, the input is dropped and its sender waits in vain.
-    pub(super) fn hold(&mut self, to: usize, input: Input, about: Option<(NodeId, Method)>) {
+    pub(super) fn hold_until_resumed(
+        &mut self,
+        node: usize,
+        input: Input,
+        origin: Option<MessageOrigin>,
+    ) {
         let limit = self.config.limits.queue as usize;
-        let machine = &mut self.machines[to];
-        let node = machine.id;
+        let machine = &mut self.machines[node];
+        let id = machine.id;
         let inputs = &mut machine.paused.get_or_insert_default().inputs;
         if inputs.len() < limit {
-            return inputs.push_back((input, about));
+            inputs.push_back(QueuedInput { input, origin });
+            return;
         }
         let operation = operation_of(&input);
         if let Input::Request(call_id, _) = input {
             self.calls.close(call_id);
         }
-        self.note(Event::Refused {
+        self.record(Event::Refused {
             at: self.now,
-            node,
+            node: id,
             operation,
             reason: format!("an input was dropped: {limit} are already queued for the paused node")
                 .into(),
         });
     }
 
-    fn note_machine(&mut self, node: usize, change: MachineChange) {
-        let (at, node) = (self.now, self.machines[node].id);
-        self.note(Event::Machine { at, node, change });
+    /// Records that a machine has started, crashed, or changed in another way.
+    pub(super) fn record_machine_change(&mut self, node: usize, change: MachineChange) {
+        self.record(Event::Machine {
+            at: self.now,
+            node: self.machines[node].id,
+            change,
+        });
     }
 }

@@ -1,14 +1,14 @@
-//! The simulator: nodes, clients and network on one queue, in virtual time.
+//! The simulator: the same nodes, clients and fault model as in a real run, on one queue, in virtual time, from one seed.
 //!
 //! It opens no socket, reads no clock, and writes no file.
 //!
-//! Begin with [`simulate`].
-//!
-//! The simulator: the same nodes, clients and fault model on one queue, in virtual time, from one seed.
+//! Begin with [`simulate`]. The comment at the top of `world.rs` tells how a run proceeds.
 
+mod administrator;
 mod after_run;
 mod bulk_load;
 mod calls;
+mod clients;
 mod concurrent_states;
 mod connections;
 mod event;
@@ -16,6 +16,7 @@ mod fault;
 mod lanes;
 mod machine;
 mod network;
+mod nodes;
 mod operator;
 mod remarks;
 mod world;
@@ -32,36 +33,43 @@ use tidemark_harness::backend::RunContext;
 use tidemark_plan::cost::{preloaded, size};
 use tidemark_plan::{Plan, workload};
 use tidemark_replica::plugin::PluginTrace;
-use world::World;
+use world::{RemarkCollector, World};
 
-/// Carries out a run in virtual time. `sink` gets every event that the plan keeps, in order.
+/// Carries out a run in virtual time, and returns the milestone with which it ended. `sink` gets every event that the plan keeps, in
+/// order. `count` counts the simulator's steps.
 pub fn simulate(
     run: &RunContext,
-    pace: &mut EventCount,
+    count: &mut EventCount,
     sink: &mut dyn FnMut(Event),
 ) -> anyhow::Result<Milestone> {
     let mut simulation = Simulation::new(run, MessageFilter::All)?;
     let mut events = Vec::new();
     loop {
-        let ended = simulation.advance(pace, &mut events);
-        events.drain(..).for_each(&mut *sink);
-        if let Some(ended) = ended? {
-            return Ok(ended);
+        let final_milestone = simulation.advance(count, &mut events);
+        // The events before an error are handed on too.
+        for event in events.drain(..) {
+            sink(event);
+        }
+        if let Some(final_milestone) = final_milestone? {
+            return Ok(final_milestone);
         }
     }
 }
 
-/// A run in virtual time that goes on when it is told to.
+/// A run in virtual time that the caller advances batch by batch, with [`Simulation::advance`].
 pub struct Simulation {
     world: World,
+    /// The time at which the plan ends the run.
     end: Span,
 }
 
-/// Which messages are reported, of those that the plan keeps.
+/// Selects the messages that get events. The plan's level of detail applies as well.
 #[derive(Clone, Copy)]
 pub enum MessageFilter {
+    /// Every message.
     All,
-    /// The sending and receiving of some methods, and the fates of messages that are lost, duplicated or corrupted, or take longer than `late`.
+    /// Only some messages. Sending and receiving are reported for the methods that `is_reported` accepts. A fate is reported if the
+    /// message is lost, duplicated or corrupted, or takes longer than `late`.
     Few {
         is_reported: fn(Method) -> bool,
         late: Duration,
@@ -69,71 +77,78 @@ pub enum MessageFilter {
 }
 
 impl Simulation {
-    pub fn new(run: &RunContext, messages: MessageFilter) -> anyhow::Result<Self> {
-        let mut world = World::new(run, messages)?;
+    /// Starts the plan's nodes, and schedules its faults. No simulated time passes yet.
+    pub fn new(run: &RunContext, message_filter: MessageFilter) -> anyhow::Result<Self> {
+        let mut world = World::new(run, message_filter)?;
         world.prepare(&run.plan)?;
         let end = Span(run.plan.duration.0 + run.plan.settle.0);
         Ok(Self { world, end })
     }
 
-    /// From now on, collects what plugins say and send. The run must stay on this thread.
+    /// Starts to collect the notes of plugins and the contents of their messages. The run must stay on this thread from then on.
     pub fn collect_remarks(&mut self) {
-        self.world.remarks = Some((PluginTrace::begin(), Remarks::default()));
+        self.world.remark_collector = Some(RemarkCollector {
+            trace: PluginTrace::begin(),
+            remarks: Remarks::default(),
+        });
     }
 
-    /// Returns those remarks, and the events that a panic has kept from being handed on.
+    /// Returns the remarks collected since [`Self::collect_remarks`], and the events that were recorded but not handed on because of a
+    /// panic.
     #[must_use]
     pub fn into_remarks(self) -> (Remarks, Vec<Event>) {
-        (
-            self.world.remarks.map(|it| it.1).unwrap_or_default(),
-            self.world.events,
-        )
+        let remarks = self
+            .world
+            .remark_collector
+            .map(|collector| collector.remarks);
+        (remarks.unwrap_or_default(), self.world.events)
     }
 
-    /// From now on, collects the concurrent states of data types from other crates.
+    /// Starts to collect the concurrent states of custom data types, so that their merge function can be checked.
     pub fn collect_states(&mut self) {
         self.world.concurrent_states = Some(Vec::new());
     }
 
-    /// Returns those states, and ends their collection.
+    /// Returns the states collected since [`Self::collect_states`], and stops collecting.
     pub fn take_states(&mut self) -> ConcurrentStates {
         self.world.concurrent_states.take().unwrap_or_default()
     }
 
-    /// When `bit_rot` first damaged something on a disk.
+    /// The time at which a `bit_rot` fault first damaged a stored copy; `None` if none has.
     #[must_use]
     pub fn first_damage(&self) -> Option<Duration> {
         self.world
             .machines
             .iter()
-            .filter_map(|it| it.first_damage)
+            .filter_map(|machine| machine.first_damage)
             .min()
     }
 
-    /// Replaces `events` by the next few hundred. Returns the last milestone once the run is over.
+    /// Simulates until a few hundred events are recorded, and replaces the content of `events` with them. Returns the final milestone once
+    /// the run is over.
     ///
-    /// Nodes and whatever takes the events then each work for a while with their own code and data in the processor's caches.
+    /// Batches let the nodes and the consumer of the events each work for a while with their own code and data in the processor's caches.
     pub fn advance(
         &mut self,
-        pace: &mut EventCount,
+        count: &mut EventCount,
         events: &mut Vec<Event>,
     ) -> anyhow::Result<Option<Milestone>> {
-        let ended = self.world.run_batch(pace);
-        self.world.drop_untouched();
+        let final_milestone = self.world.run_batch(count);
+        self.world.drop_events_of_untouched_keys();
         events.clear();
         std::mem::swap(events, &mut self.world.events);
-        if let Some((_, remarks)) = &mut self.world.remarks {
-            remarks.earlier_events += events.len();
+        if let Some(collector) = &mut self.world.remark_collector {
+            collector.remarks.earlier_events += events.len();
         }
-        let most = self.world.options.happenings;
+        let limit = self.world.options.happenings;
         ensure!(
-            pace.happenings < most,
-            "the run reached {} of {} before hitting the limit of {most} simulator events; to go further, raise \
+            count.happenings < limit,
+            "the run reached {} of {} before hitting the limit of {limit} simulator events; to go further, raise \
              sim.happenings",
             Span(self.world.now),
             self.end
         );
-        Ok(ended)
+        Ok(final_milestone)
     }
 
     /// The stored copies that do not match their checksums, whether or not their nodes have noticed.
@@ -154,7 +169,8 @@ impl Simulation {
         self.world.wait(time);
     }
 
-    /// After the end of the run, lets a few events happen. Unlike [`Self::wait`], this can stop between events of the same time.
+    /// After the end of the run, handles the next `count` simulator events. Unlike [`Self::wait`], this can stop between events of the
+    /// same time.
     pub fn take_events(&mut self, count: usize) {
         self.world.take_events(count);
     }
@@ -165,30 +181,30 @@ impl Simulation {
     }
 }
 
-/// Keys, each with at least two states that a replica has held together.
+/// Pairs of a key and at least two states of it that one replica has held at the same time, as siblings.
 pub type ConcurrentStates = Vec<(Bytes, Vec<Bytes>)>;
 
-/// What the events of a run do not hold.
+/// Details from plugins that help to explain a run, and that its events do not contain.
 #[derive(Default)]
 pub struct Remarks {
-    /// When which node noted what, and for which operation.
+    /// The notes that plugins wrote, each as time, node, operation and text.
     pub notes: Vec<(Duration, NodeId, OperationId, String)>,
     /// For each note, how many events happened before it.
     pub note_positions: Vec<usize>,
     /// How many events the simulation has handed on.
     earlier_events: usize,
-    /// What messages held, by sender, receiver, method and number.
+    /// A description of each plugin message, with its sender, receiver, method and number on the lane.
     pub contents: Vec<((NodeId, NodeId, Method, u64), String)>,
 }
 
-/// How much a simulation has done.
+/// Counts the steps of a simulation, to measure its speed and to enforce the plan's limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct EventCount {
-    /// Messages that arrived, alarms, and steps of the plan.
+    /// The number of simulator events handled: arrivals of messages, alarms, and steps of the plan.
     pub happenings: u64,
 }
 
-/// Refuses values that do not fit into memory, before the system kills other programs to make room.
+/// Fails if the workload's initial values do not fit into the free memory. Otherwise the system might kill other programs to make room.
 pub fn check_memory(plan: &Plan) -> anyhow::Result<()> {
     let free = tidemark_harness::backend::free_memory();
     let needed = preloaded(&*workload::of(&plan.workload)?);

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use std::collections::VecDeque;
 use std::time::Duration;
 use tidemark_core::event::{Direction, Event, MachineChange};
-use tidemark_core::id::NodeId;
+use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_core::time::{Now, Timestamp};
 use tidemark_network::Distribution;
@@ -18,65 +18,92 @@ use tidemark_replica::replica::Replica;
 use tidemark_replica::storage::{CrashSurvival, FaultyDisk, Storage};
 use tidemark_replica::versioning::Versions;
 
+/// The machine of one node or gateway.
 pub(super) struct Machine {
     pub(super) id: NodeId,
+    /// How many times the node has been started. Queued events carry it, so that those from before a restart can be ignored.
     pub(super) life: u32,
+    /// The time of the node's current alarm.
     pub(super) alarm: Option<Duration>,
-    /// What waits while the node is paused; `None` if it is not.
+    /// The work that waits while the node is paused; `None` if it is not paused.
     pub(super) paused: Option<PausedState>,
+    /// The time at which bit rot first damaged a copy on this machine's disk.
     pub(super) first_damage: Option<Duration>,
+    /// The node's process; `None` while it is down.
     pub(super) replica: Option<Replica>,
+    /// The faults in force on the clock and the disk.
     conditions: MachineConditions,
-    /// The conditions as the disk sees them.
-    shared: SharedConditions,
-    /// What survived a crash; `None` while the node is up.
-    disk: Option<(Box<dyn Storage>, CrashSurvival)>,
+    /// A copy of `conditions` that the faulty disk reads.
+    disk_conditions: SharedConditions,
+    /// The disk as a crash left it; `None` while the node is up.
+    crashed_disk: Option<CrashedDisk>,
+    /// The time at which the node will have finished the inputs and syncs that it has accepted.
     busy_until: Duration,
-    /// Inputs taken so far; numbers the draws of service times.
-    taken: u64,
-    service: LaneSeed,
+    /// The number of inputs accepted so far. With `service_seed`, it determines the next service time.
+    inputs_accepted: u64,
+    service_seed: LaneSeed,
     /// What the disk is doing. The node waits only for a sync.
     disk_work: DiskAction,
     /// Inputs that came while the node waits for its disk.
     waiting: VecDeque<QueuedInput>,
-    /// Commits and syncs begun so far; numbers the draws of their latencies.
-    synced: u64,
-    sync: LaneSeed,
+    /// The number of commits and syncs begun so far. With `sync_seed`, it determines the next one's latency.
+    disk_works_started: u64,
+    sync_seed: LaneSeed,
 }
 
-/// An input and, for a message, its sender and method.
-pub(super) type QueuedInput = (Input, Option<(NodeId, Method)>);
+/// The disk of a node that is down.
+struct CrashedDisk {
+    storage: Box<dyn Storage>,
+    /// Whether the data survived the crash.
+    survival: CrashSurvival,
+}
 
+/// An input that waits for its node.
+pub(super) struct QueuedInput {
+    pub(super) input: Input,
+    /// Set if the input is a peer's message.
+    pub(super) origin: Option<MessageOrigin>,
+}
+
+/// The sender and the method of a peer's message, kept for the event that records its arrival.
+#[derive(Clone, Copy)]
+pub(super) struct MessageOrigin {
+    pub(super) from: NodeId,
+    pub(super) method: Method,
+}
+
+/// The work that piles up while a node is paused.
 #[derive(Default)]
 pub(super) struct PausedState {
     pub(super) inputs: VecDeque<QueuedInput>,
-    /// Whether its disk finished its work meanwhile.
+    /// True if the disk finished its work during the pause.
     pub(super) is_disk_done: bool,
 }
 
 impl Machine {
-    /// The keys on its disk that do not match their checksums; empty while it is down.
+    /// The keys on this machine's disk that do not match their checksums, each with the node's id. Empty while the node is down.
     pub(super) fn damaged_copies(&self) -> Vec<(NodeId, Bytes)> {
         let Some(storage) = self.replica.as_ref().map(Replica::storage) else {
             return Vec::new();
         };
-        let keys = storage.keys(0..=u64::MAX, None, usize::MAX).into_iter();
+        let keys = all_keys(storage).into_iter();
         let damaged = keys.filter(|key| storage.load(key).is_err());
         damaged.map(|key| (self.id, key)).collect()
     }
 
-    /// What it has stored of a key; nothing if it is down or the copy is damaged.
+    /// The stored versions of a key. Empty if the node is down or its copy is damaged.
     pub(super) fn load(&self, key: &Bytes) -> Versions {
         let stored = self
             .replica
             .as_ref()
-            .and_then(|it| it.storage().load(key).ok());
+            .and_then(|replica| replica.storage().load(key).ok());
         stored.unwrap_or_default()
     }
 
+    /// Starts a node in its first life, on an empty disk.
     pub(super) fn start(config: &Config, id: NodeId) -> Result<Self, ConfigError> {
-        let shared = SharedConditions::default();
-        let disk = FaultyDisk::under(simulated_storage(config, id)?, shared.clone());
+        let disk_conditions = SharedConditions::default();
+        let disk = FaultyDisk::under(simulated_storage(config, id)?, disk_conditions.clone());
         Ok(Self {
             id,
             life: 1,
@@ -85,15 +112,15 @@ impl Machine {
             first_damage: None,
             replica: Some(Replica::new(config, id, 1, disk)?),
             conditions: MachineConditions::default(),
-            shared,
-            disk: None,
+            disk_conditions,
+            crashed_disk: None,
             busy_until: Duration::ZERO,
-            taken: 0,
-            service: draws(config, id, "service"),
+            inputs_accepted: 0,
+            service_seed: seed_for(config, id, "service"),
             disk_work: DiskAction::Nothing,
             waiting: VecDeque::new(),
-            synced: 0,
-            sync: draws(config, id, "sync"),
+            disk_works_started: 0,
+            sync_seed: seed_for(config, id, "sync"),
         })
     }
 
@@ -101,13 +128,14 @@ impl Machine {
         self.replica.is_some()
     }
 
-    /// Whether the node waits for its disk. Inputs that come meanwhile go to [`wait`](Self::wait).
+    /// True if the node is blocked until its disk finishes a sync.
     pub(super) fn is_syncing(&self) -> bool {
         self.disk_work == DiskAction::Sync
     }
 
-    pub(super) fn wait(&mut self, taken: QueuedInput) {
-        self.waiting.push_back(taken);
+    /// Keeps an input until the current sync is done.
+    pub(super) fn queue_behind_sync(&mut self, input: QueuedInput) {
+        self.waiting.push_back(input);
     }
 
     /// How long an input that comes now has to wait.
@@ -115,12 +143,14 @@ impl Machine {
         self.busy_until.saturating_sub(now)
     }
 
+    /// Tells the node that its TCP connection to `peer` has opened or closed.
     pub(super) fn on_connection_change(&mut self, peer: NodeId, is_open: bool) {
         if let Some(replica) = &mut self.replica {
             replica.on_connection(peer, is_open);
         }
     }
 
+    /// Tells the node how long an input that comes now will wait, so that it can detect overload.
     pub(super) fn observe_queue_delay(&mut self, now: Duration) {
         let waited = self.backlog(now);
         if let Some(replica) = &mut self.replica {
@@ -128,34 +158,43 @@ impl Machine {
         }
     }
 
-    /// Returns `false` if the node refuses an input that comes now, and adds the refusal to `out`. A node that is down refuses
-    /// nothing.
-    pub(super) fn admit(&mut self, now: Duration, input: &Input, out: &mut Vec<Output>) -> bool {
+    /// Asks the node whether it accepts an input that comes now. If it refuses, returns `false` and adds the refusal to `outputs`. A node
+    /// that is down refuses nothing.
+    pub(super) fn admit(
+        &mut self,
+        now: Duration,
+        input: &Input,
+        outputs: &mut Vec<Output>,
+    ) -> bool {
         let waited = self.backlog(now);
-        let admit = |replica: &mut Replica| replica.admit(now, waited, input, out);
+        let admit = |replica: &mut Replica| replica.admit(now, waited, input, outputs);
         self.replica.as_mut().is_none_or(admit)
     }
 
-    /// Has the node take an input; `out` gets what may leave now. Returns `false` if the node is down.
+    /// Has the node handle an input, and adds the outputs that may leave now to `outputs`. Returns `false` if the node is down.
     #[inline(always)]
     pub(super) fn handle(
         &mut self,
         now: Duration,
         input: Input,
         sync_latency: Option<&Distribution>,
-        out: &mut Vec<Output>,
+        outputs: &mut Vec<Output>,
     ) -> bool {
         let Some(replica) = &mut self.replica else {
             return false;
         };
-        let told = self.conditions.skew.apply(Now::at(EPOCH, now));
-        replica.apply(told, input, out);
-        let takes_time = sync_latency.is_some() || !self.conditions.slow_sync.is_zero();
+        let local_time = self.conditions.skew.apply(Now::at(EPOCH, now));
+        replica.apply(local_time, input, outputs);
+        let disk_takes_time = sync_latency.is_some() || !self.conditions.slow_sync.is_zero();
         match replica.due(now) {
             DiskAction::Nothing => {}
-            DiskAction::WriteBehind | DiskAction::Sync if takes_time => replica.hold_back(out),
+            // Outputs that claim durability must wait until `end_disk_work`.
+            DiskAction::WriteBehind | DiskAction::Sync if disk_takes_time => {
+                replica.hold_back(outputs)
+            }
+            // A commit never takes simulated time, and without a latency no other disk work does. So it is done at once.
             DiskAction::WriteBehind | DiskAction::Commit | DiskAction::Sync => {
-                replica.end_batch(now, out).expect(NEVER_FAILS);
+                replica.end_batch(now, outputs).expect(NEVER_FAILS);
             }
         }
         true
@@ -165,14 +204,15 @@ impl Machine {
     pub(super) fn apply_at_once(&mut self, now: Duration, input: Input) -> Vec<Output> {
         let mut outputs = Vec::new();
         if let Some(replica) = &mut self.replica {
-            let told = self.conditions.skew.apply(Now::at(EPOCH, now));
-            replica.apply(told, input, &mut outputs);
+            let local_time = self.conditions.skew.apply(Now::at(EPOCH, now));
+            replica.apply(local_time, input, &mut outputs);
         }
         outputs
     }
 
-    /// Ends a batch of inputs. Returns when the disk will be done, if that gave it work.
-    pub(super) fn end_batch(
+    /// Starts the disk work that the node's pending writes need. Returns when it will be done; `None` if there is none, or it is already
+    /// in progress.
+    pub(super) fn start_disk_work(
         &mut self,
         now: Duration,
         sync_latency: Option<&Distribution>,
@@ -182,46 +222,58 @@ impl Machine {
             return None;
         }
         self.disk_work = due;
-        self.synced += 1;
-        let latency = sync_latency
-            .map(|latency| latency.sample(&mut MessageRng::new(self.sync, self.synced)))
-            .unwrap_or_default();
+        self.disk_works_started += 1;
+        let latency = match sync_latency {
+            Some(distribution) => {
+                let mut rng = MessageRng::new(self.sync_seed, self.disk_works_started);
+                distribution.sample(&mut rng)
+            }
+            None => Duration::ZERO,
+        };
         let time = latency + self.conditions.slow_sync;
+        // Only a sync blocks the node. Other disk work goes on in the background.
         if due == DiskAction::Sync {
             self.busy_until = self.busy_until.max(now) + time;
         }
         Some(now + time)
     }
 
-    /// Ends the disk's work; `out` gets the outputs that waited for it. Returns the next batch of waiting inputs.
+    /// Ends the disk's work, and adds the outputs that waited for it to `outputs`. Returns the next batch of waiting inputs.
     pub(super) fn end_disk_work(
         &mut self,
         now: Duration,
-        out: &mut Vec<Output>,
+        outputs: &mut Vec<Output>,
     ) -> Vec<QueuedInput> {
         if let Some(replica) = &mut self.replica {
-            replica.end_batch(now, out).expect(NEVER_FAILS);
+            replica.end_batch(now, outputs).expect(NEVER_FAILS);
         }
         self.disk_work = DiskAction::Nothing;
-        let next = self.waiting.len().min(BATCH);
-        let mut batch: Vec<_> = self.waiting.drain(..next).collect();
-        batch.sort_by_key(|(input, _)| input.may_store());
+        let batch_size = self.waiting.len().min(BATCH);
+        let mut batch: Vec<_> = self.waiting.drain(..batch_size).collect();
+        // Inputs that may store something come last, so that the outputs of the others need not wait for the disk.
+        batch.sort_by_key(|queued| queued.input.may_store());
         batch
     }
 
+    /// When the node's next timer expires; `None` if it has none or is down.
     pub(super) fn next_timeout(&self) -> Option<Duration> {
         self.replica.as_ref().and_then(Replica::next_timeout)
     }
 
-    /// Takes on one more input; returns when the node will have worked it off.
-    pub(super) fn busy_for(&mut self, now: Duration, service: &Distribution) -> Duration {
-        self.taken += 1;
-        let time = service.sample(&mut MessageRng::new(self.service, self.taken));
+    /// Draws the service time of one more input, and returns when the node will have finished that input.
+    pub(super) fn reserve_service_time(
+        &mut self,
+        now: Duration,
+        service: &Distribution,
+    ) -> Duration {
+        self.inputs_accepted += 1;
+        let mut rng = MessageRng::new(self.service_seed, self.inputs_accepted);
+        let time = service.sample(&mut rng);
         self.busy_until = self.busy_until.max(now) + time;
         self.busy_until
     }
 
-    /// Applies a fault. Returns what changed, or `None` if the machine was down already.
+    /// Begins a fault. Returns the change for the history; `None` if there is none, as when a node that is down is crashed or paused.
     pub(super) fn inject(
         &mut self,
         effect: FaultEffect,
@@ -231,59 +283,68 @@ impl Machine {
         match effect {
             FaultEffect::Crash | FaultEffect::PowerLoss | FaultEffect::Wipe => {
                 let replica = self.replica.take()?;
-                self.disk = Some(match effect {
+                let (storage, survival) = match effect {
                     FaultEffect::PowerLoss => replica.power_loss(),
-                    FaultEffect::Wipe => {
-                        let empty = simulated_storage(config, self.id);
-                        let empty = empty.expect("the configuration was accepted at the start");
-                        (
-                            FaultyDisk::under(empty, self.shared.clone()),
-                            CrashSurvival::Nothing,
-                        )
-                    }
+                    FaultEffect::Wipe => (self.empty_disk(config), CrashSurvival::Nothing),
                     _ => replica.crash(),
-                });
-                (self.alarm, self.paused, self.busy_until) = (None, None, now);
-                self.disk_work = DiskAction::Nothing;
-                self.waiting.clear();
+                };
+                self.crashed_disk = Some(CrashedDisk { storage, survival });
+                self.drop_pending_work(now);
             }
             FaultEffect::Pause => {
-                self.replica.as_ref()?;
+                if !self.is_up() {
+                    return None;
+                }
                 self.paused.get_or_insert_default();
             }
             FaultEffect::Rot(seed) => {
-                let disk: &mut dyn Storage = match (&mut self.replica, &mut self.disk) {
+                let disk: &mut dyn Storage = match (&mut self.replica, &mut self.crashed_disk) {
                     (Some(replica), _) => replica.disk(),
-                    (None, Some((disk, _))) => &mut **disk,
+                    (None, Some(crashed)) => &mut *crashed.storage,
                     (None, None) => return None,
                 };
                 disk.rot(seed, self.id);
-                self.first_damage = self.first_damage.or_else(|| {
-                    let keys = disk.keys(0..=u64::MAX, None, usize::MAX);
-                    keys.iter()
-                        .any(|key| disk.load(key).is_err())
-                        .then_some(now)
-                });
+                if self.first_damage.is_none()
+                    && all_keys(disk).iter().any(|key| disk.load(key).is_err())
+                {
+                    self.first_damage = Some(now);
+                }
             }
             FaultEffect::Command(_) => {}
             FaultEffect::Skew(_) | FaultEffect::SlowSync(_) | FaultEffect::FillDisk => {
                 let change = effect.worsen(&mut self.conditions);
-                self.shared.set(self.conditions);
+                self.disk_conditions.set(self.conditions);
                 return change;
             }
         }
         effect.change()
     }
 
-    /// Undoes a fault of the clock, the syncs or the disk; returns what changed.
+    /// A new disk without any data, to replace one that was wiped.
+    fn empty_disk(&self, config: &Config) -> Box<dyn Storage> {
+        let storage = simulated_storage(config, self.id);
+        let storage = storage.expect("the configuration was accepted at the start");
+        FaultyDisk::under(storage, self.disk_conditions.clone())
+    }
+
+    /// Forgets everything that dies with the node's process: its alarm, a pause, its disk work and its waiting inputs.
+    fn drop_pending_work(&mut self, now: Duration) {
+        self.alarm = None;
+        self.paused = None;
+        self.busy_until = now;
+        self.disk_work = DiskAction::Nothing;
+        self.waiting.clear();
+    }
+
+    /// Ends a fault of the clock, the syncs or the disk. Returns the change for the history, if there is one.
     pub(super) fn recover(&mut self, effect: FaultEffect) -> Option<MachineChange> {
         let change = effect.recover(&mut self.conditions);
-        self.shared.set(self.conditions);
+        self.disk_conditions.set(self.conditions);
         change
     }
 
-    /// Sets how fast the clock of the node's timers runs, as the machine's conditions say. Returns `false` if nothing changes.
-    pub(super) fn set_clock(&mut self, now: Duration) -> bool {
+    /// Makes the node's timers run as fast as the machine's clock currently does. Returns `true` if their speed has changed.
+    pub(super) fn update_clock_drift(&mut self, now: Duration) -> bool {
         let drift = self.conditions.skew.steady_drift();
         let replica = self.replica.as_mut();
         replica.is_some_and(|replica| replica.set_drift(now, drift))
@@ -295,21 +356,37 @@ impl Machine {
         replica.flat_map(|replica| replica.inventory(now)).collect()
     }
 
-    /// Restarts the process on what survived the crash. Returns whether its data did, or `None` if the node was up.
+    /// Restarts the node on the disk that its crash left. Returns the change for the history, which says whether the data survived; `None`
+    /// if the node was up.
     pub(super) fn restart(&mut self, config: &Config) -> Option<MachineChange> {
-        let (disk, kept) = self.disk.take()?;
+        let CrashedDisk { storage, survival } = self.crashed_disk.take()?;
         self.life += 1;
-        let replica = Replica::new(config, self.id, self.life, disk);
+        let replica = Replica::new(config, self.id, self.life, storage);
         self.replica = Some(replica.expect("the configuration was accepted at the start"));
-        Some(match kept {
+        Some(match survival {
             CrashSurvival::Everything => MachineChange::Restarted,
             CrashSurvival::Nothing => MachineChange::RestartedEmpty,
         })
     }
 }
 
-fn draws(config: &Config, id: NodeId, part: &str) -> LaneSeed {
-    LaneSeed::new(config.seed, part, id, id, part, Direction::Request)
+/// The client operation that an input serves; [`OperationId::NONE`] if it serves none.
+pub(super) fn operation_of(input: &Input) -> OperationId {
+    match input {
+        Input::Message(_, message) => message.operation(),
+        Input::Request(_, request) => request.operation,
+        Input::Enrol(..) | Input::Order(..) | Input::Timeout => OperationId::NONE,
+    }
+}
+
+/// Every key on a disk, damaged or not.
+fn all_keys(storage: &dyn Storage) -> Vec<Bytes> {
+    storage.keys(0..=u64::MAX, None, usize::MAX)
+}
+
+/// The seed of a machine's random draws for one purpose. It is derived like that of a lane from the node to itself.
+fn seed_for(config: &Config, id: NodeId, purpose: &str) -> LaneSeed {
+    LaneSeed::new(config.seed, purpose, id, id, purpose, Direction::Request)
 }
 
 const NEVER_FAILS: &str = "a simulated engine cannot fail";

@@ -1,9 +1,13 @@
-//! Sends messages over the simulated network, which may delay or lose them.
+//! Sends requests, messages and replies over the simulated network, which may delay, duplicate, corrupt or lose them.
+//!
+//! Each is numbered on its lane, and the network's rules decide its [`Fate`]: a list of copies, each with a delay. A lost message has no
+//! copy, and a duplicated one has several. Each copy becomes an event in the queue.
 
 use super::MessageFilter;
 use super::calls::OpenCall;
 use super::connections::Endpoints;
 use super::event::SimEvent;
+use super::lanes::LanePosition;
 use super::world::World;
 use bytes::Bytes;
 use prost::Message as _;
@@ -13,36 +17,49 @@ use tidemark_core::event::{DeliveryOutcome, DetailLevel, Event};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::{Message, Method};
 use tidemark_core::wire;
-use tidemark_network::{Corruption, Fate, LaneId};
+use tidemark_network::{Corruption, Fate};
 use tidemark_replica::input::Input;
-use tidemark_replica::request::{CallId, Refusal, Reply, Request, RequestKind, StatusCode};
+use tidemark_replica::request::{
+    CallId, Refusal, Reply, Request, RequestKind, RequestOptions, StatusCode,
+};
 use tidemark_store::call::intercepted;
 
 impl World {
-    pub(super) fn request(&mut self, attempt: u64, client: NodeId, node: NodeId, request: Request) {
-        let token = request.options.session.len();
+    /// Sends a client's request to a node. `attempt` is the number by which the clients recognize the reply.
+    pub(super) fn send_request(
+        &mut self,
+        attempt: u64,
+        client: NodeId,
+        node: NodeId,
+        request: Request,
+    ) {
+        let token_size = request.options.session.len();
         let method = request.method();
-        let (lane, k) = self.lanes.next(&mut self.network, client, node, method);
-        self.note_sent(request.operation, (client, node, method), k);
-        let content = || request.key.len() + value_size(&request.call) + token;
-        let encoded = || body_of(request.clone()).map_or(0, |body| body.len()) + token;
-        let fate = self.fate((lane, k), 0, None, content, encoded);
+        let position = self
+            .lanes
+            .next_position(&mut self.network, client, node, method);
+        self.record_sent(request.operation, client, node, method, position.k);
+
+        let content_size = || request.key.len() + value_size(&request.call) + token_size;
+        let encoded_size =
+            || encode_without_options(request.clone()).map_or(0, |body| body.len()) + token_size;
+        let fate = self.decide_fate(position, NO_PEER_REQUEST, None, content_size, encoded_size);
+
+        // A rule can end the call with an error. The node then never sees the request.
         if let Some(refusal) = intercepted(&fate) {
-            let reply = Box::new(Reply::Refused(refusal));
-            self.queue
-                .push(self.now, SimEvent::Answer { attempt, reply });
+            self.deliver_reply(Duration::ZERO, attempt, Reply::Refused(refusal));
             return;
         }
         let call = OpenCall {
             attempt,
             client,
-            node: self.lanes.member(node),
+            node: self.lanes.index_of(node),
             method,
-            k,
+            k: position.k,
         };
         let requests = repeat_n(request, fate.copies.len());
         for (copy, request) in fate.copies.iter().zip(requests) {
-            let event = SimEvent::Ask {
+            let event = SimEvent::RequestArrives {
                 call,
                 request: Box::new(request),
                 corruption: copy.corruption,
@@ -51,139 +68,193 @@ impl World {
         }
     }
 
-    pub(super) fn ask(&mut self, call: OpenCall, request: Request, corruption: Option<Corruption>) {
+    /// Gives a node a client's request that has arrived, unless the node is down, cannot decode the request, or sheds it.
+    pub(super) fn on_request(
+        &mut self,
+        call: OpenCall,
+        request: Request,
+        corruption: Option<Corruption>,
+    ) {
         if !self.machines[call.node].is_up() {
-            self.unavailable(call);
+            self.fail_as_unavailable(call);
             return;
         }
         let call_id = self.calls.open(call);
         let request = match corruption {
             None => request,
-            Some(corruption) => match corrupted(request, corruption) {
+            Some(corruption) => match corrupt_request(request, corruption) {
                 Ok(request) => request,
-                Err(refusal) => return self.reply(call_id, Reply::Refused(refusal)),
+                Err(refusal) => return self.send_reply(call_id, Reply::Refused(refusal)),
             },
         };
         let input = Input::Request(call_id, request);
         let machine = &mut self.machines[call.node];
-        // A real node refuses only after the wait; here it is known beforehand. The cost of refusing is not counted.
+        // An overloaded node refuses requests. A real node does so after the request has waited in its queue. The simulator knows the
+        // wait beforehand, so it refuses at once, and does not count the cost of refusing.
         if machine.paused.is_none() && !machine.admit(self.now, &input, &mut self.outputs) {
-            return self.dispatch_outputs(call.node);
+            self.dispatch_outputs(call.node);
+            return;
         }
         self.enqueue_input(call.node, input, None);
     }
 
-    pub(super) fn unavailable(&mut self, call: OpenCall) {
-        let reply = Refusal::new(StatusCode::Unavailable, "the node is down");
-        let reply = Box::new(Reply::Refused(reply));
-        self.queue.push(
-            self.now,
-            SimEvent::Answer {
-                attempt: call.attempt,
-                reply,
-            },
-        );
+    /// Tells the client of a call, without delay, that the node is down.
+    pub(super) fn fail_as_unavailable(&mut self, call: OpenCall) {
+        let refusal = Refusal::new(StatusCode::Unavailable, "the node is down");
+        self.deliver_reply(Duration::ZERO, call.attempt, Reply::Refused(refusal));
     }
 
-    pub(super) fn send(&mut self, from: NodeId, to: NodeId, mut message: Message) {
+    /// Sends a message from one node or gateway to another.
+    pub(super) fn send_message(&mut self, from: NodeId, to: NodeId, mut message: Message) {
         let method = message.method();
-        let (lane, k) = self.lanes.next(&mut self.network, from, to, method);
+        let position = self
+            .lanes
+            .next_position(&mut self.network, from, to, method);
         let operation = message.operation();
-        self.collect_content(from, to, k, &message);
+        self.collect_message_content(from, to, position.k, &message);
+        // One message can carry the writes of several operations. The history names it once for each.
         for write in message.take_further_writes() {
-            self.note_sent(write, (from, to, method), k);
+            self.record_sent(write, from, to, method, position.k);
         }
-        self.note_sent(operation, (from, to, method), k);
-        let (content, encoded) = (|| message.size(), || message.seal().encoded_len());
-        let to = self.lanes.member(to);
-        let is_tcp = self.connections.is_some() && self.network.tcp(lane).is_some();
-        let connection = is_tcp.then(|| (self.lanes.member(from), to));
-        let fate = self.fate((lane, k), message.request(), connection, content, encoded);
-        if let Some(ends) = connection {
-            return self.send_over_tcp(ends, (lane, k), message, &fate);
-        }
-        if let [copy] = &fate.copies[..]
+        self.record_sent(operation, from, to, method, position.k);
+
+        let receiver = self.lanes.index_of(to);
+        let is_tcp = self.connections.is_some() && self.network.tcp(position.lane).is_some();
+        let connection = is_tcp.then(|| Endpoints {
+            sender: self.lanes.index_of(from),
+            receiver,
+        });
+        let content_size = || message.size();
+        let encoded_size = || message.seal().encoded_len();
+        let fate = self.decide_fate(
+            position,
+            message.request(),
+            connection,
+            content_size,
+            encoded_size,
+        );
+
+        if let Some(endpoints) = connection {
+            self.send_over_tcp(endpoints, position, message, &fate);
+        } else if let [copy] = &fate.copies[..]
             && copy.corruption.is_none()
         {
-            let arrives = SimEvent::Arrive { from, to, message };
-            return self.queue.push(self.now + copy.delay, arrives);
-        }
-        let messages = repeat_n(message, fate.copies.len());
-        for (copy, mut message) in fate.copies.iter().zip(messages) {
-            if let Some(corruption) = copy.corruption {
-                let mut envelope = message.seal();
-                let mut body = envelope.body.to_vec();
-                corruption.apply(&mut body);
-                envelope.body = body.into();
-                match Message::open(method, envelope) {
-                    Ok(read) => message = read,
-                    Err(corrupt) => {
-                        let node = self.machines[to].id;
-                        let at = self.now + copy.delay;
-                        let reason = corrupt.to_string().into();
-                        let refused = Event::Refused {
-                            at,
-                            node,
-                            operation,
-                            reason,
-                        };
-                        self.queue.push(at, SimEvent::Note(Box::new(refused)));
-                        continue;
-                    }
-                }
-            }
-            self.queue.push(
-                self.now + copy.delay,
-                SimEvent::Arrive { from, to, message },
-            );
+            // The fast path for the usual case: one intact copy.
+            let event = SimEvent::MessageArrives {
+                from,
+                to: receiver,
+                message,
+            };
+            self.queue.push(self.now + copy.delay, event);
+        } else {
+            self.deliver_copies(from, receiver, message, operation, &fate);
         }
     }
 
-    pub(super) fn reply(&mut self, call_id: CallId, mut reply: Reply) {
+    /// Queues the arrival of each copy of a message. For a corrupted copy that cannot be decoded, it queues the receiver's refusal.
+    fn deliver_copies(
+        &mut self,
+        from: NodeId,
+        to: usize,
+        message: Message,
+        operation: OperationId,
+        fate: &Fate,
+    ) {
+        let method = message.method();
+        let messages = repeat_n(message, fate.copies.len());
+        for (copy, message) in fate.copies.iter().zip(messages) {
+            let at = self.now + copy.delay;
+            let received = match copy.corruption {
+                None => Ok(message),
+                Some(corruption) => {
+                    let mut envelope = message.seal();
+                    let mut body = envelope.body.to_vec();
+                    corruption.apply(&mut body);
+                    envelope.body = body.into();
+                    Message::open(method, envelope)
+                }
+            };
+            let event = match received {
+                Ok(message) => SimEvent::MessageArrives { from, to, message },
+                Err(error) => SimEvent::Record(Box::new(Event::Refused {
+                    at,
+                    node: self.machines[to].id,
+                    operation,
+                    reason: error.to_string().into(),
+                })),
+            };
+            self.queue.push(at, event);
+        }
+    }
+
+    /// Sends a node's reply to the client of a call, and closes the call. Does nothing if the call is already closed.
+    pub(super) fn send_reply(&mut self, call_id: CallId, mut reply: Reply) {
         let Some(call) = self.calls.close(call_id) else {
             return;
         };
         let node = self.machines[call.node].id;
+        // The session token counts towards the size, but is never corrupted. So it is taken out here, and put back at the end.
         let token = reply.take_session();
         let lane = self
             .lanes
-            .response(&mut self.network, call.client, node, call.method);
-        let content = || match &reply {
-            Reply::Got(answer) | Reply::Written(answer) => {
-                answer.versions.iter().map(|v| v.value.len()).sum::<usize>() + answer.context.len()
-            }
-            Reply::Updated(_) | Reply::Changes(_) | Reply::Scanned(_) | Reply::Watched(_) => {
-                reply.clone().encode().len()
-            }
-            Reply::Refused(refusal) => refusal.message.len(),
-        };
-        let encoded = || reply.clone().encode().len() + token.len();
-        let fate = self.fate((lane, call.k), 0, None, || content() + token.len(), encoded);
-        let (delay, reply) = match (intercepted(&fate), fate.copies.first()) {
-            (Some(refusal), _) => (Duration::ZERO, Reply::Refused(refusal)),
-            (None, Some(copy)) => (copy.delay, garbled(call.method, reply, copy.corruption)),
-            (None, None) => return,
-        };
-        let (attempt, reply) = (call.attempt, Box::new(reply.with_session(token)));
-        self.queue
-            .push(self.now + delay, SimEvent::Answer { attempt, reply });
+            .response_lane(&mut self.network, call.client, node, call.method);
+        let position = LanePosition { lane, k: call.k };
+        let content_size = || reply_content_size(&reply) + token.len();
+        let encoded_size = || reply.clone().encode().len() + token.len();
+        let fate = self.decide_fate(position, NO_PEER_REQUEST, None, content_size, encoded_size);
+
+        if let Some(refusal) = intercepted(&fate) {
+            let reply = Reply::Refused(refusal).with_session(token);
+            self.deliver_reply(Duration::ZERO, call.attempt, reply);
+        } else if let Some(copy) = fate.copies.first() {
+            // A call has only one reply, so duplicates are ignored.
+            let reply = reply_as_received(call.method, reply, copy.corruption).with_session(token);
+            self.deliver_reply(copy.delay, call.attempt, reply);
+        }
     }
 
-    pub(super) fn reports(&self, method: Method) -> bool {
-        match self.messages {
+    /// Queues the arrival of a reply at its client.
+    #[inline(always)]
+    fn deliver_reply(&mut self, delay: Duration, attempt: u64, reply: Reply) {
+        let reply = Box::new(reply);
+        self.queue
+            .push(self.now + delay, SimEvent::ReplyArrives { attempt, reply });
+    }
+
+    /// True if the caller wants events for the sending and receiving of messages with this method.
+    pub(super) fn is_method_reported(&self, method: Method) -> bool {
+        match self.message_filter {
             MessageFilter::All => true,
             MessageFilter::Few { is_reported, .. } => is_reported(method),
         }
     }
 
-    fn note_sent(
+    /// True if the caller wants an event for a message with this fate.
+    #[inline]
+    fn is_fate_reported(&self, fate: &Fate) -> bool {
+        match self.message_filter {
+            MessageFilter::All => true,
+            MessageFilter::Few { late, .. } => {
+                matches!(
+                    fate.verdict(),
+                    DeliveryOutcome::Lost | DeliveryOutcome::Duplicated
+                ) || fate.delay() > late
+                    || fate.copies.iter().any(|copy| copy.corruption.is_some())
+            }
+        }
+    }
+
+    /// Records that message number `k` of a lane was sent, if its method is reported.
+    fn record_sent(
         &mut self,
         operation: OperationId,
-        (from, to, method): (NodeId, NodeId, Method),
+        from: NodeId,
+        to: NodeId,
+        method: Method,
         k: u64,
     ) {
-        if self.reports(method) {
-            self.note(Event::Sent {
+        if self.is_method_reported(method) {
+            self.record(Event::Sent {
                 at: self.now,
                 operation,
                 from,
@@ -194,73 +265,89 @@ impl World {
         }
     }
 
-    /// Decides the fate of a message. Rules that count bytes see its `encoded` size, as on a socket. Otherwise, the size of its `content`
-    /// is enough for the record, and takes less time to find out.
-    fn fate(
+    /// Asks the network for the fate of a message, and records that fate if the plan and the caller want it.
+    ///
+    /// `peer_request` is the number that a request between nodes shares with its reply. `connection` is set if the message goes over TCP.
+    ///
+    /// The sizes are computed only if needed. Rules that count bytes see `encoded_size`, as on a socket. Without such a rule, the record
+    /// gets `content_size`, which is cheaper to compute.
+    fn decide_fate(
         &mut self,
-        (lane, k): (LaneId, u64),
-        request: u64,
+        LanePosition { lane, k }: LanePosition,
+        peer_request: u64,
         connection: Option<Endpoints>,
-        content: impl FnOnce() -> usize,
-        encoded: impl FnOnce() -> usize,
+        content_size: impl FnOnce() -> usize,
+        encoded_size: impl FnOnce() -> usize,
     ) -> Fate {
-        let counted = self.network.counts_bytes(lane).then(encoded);
-        let size = counted.unwrap_or_default();
-        let mut fate = self.network.fate(self.now, lane, k, size, request);
-        if let Some(ends) = connection {
-            self.stall_without_acknowledgements(ends, &mut fate);
+        let counted_size = self.network.counts_bytes(lane).then(encoded_size);
+        let mut fate =
+            self.network
+                .fate(self.now, lane, k, counted_size.unwrap_or(0), peer_request);
+        if let Some(endpoints) = connection {
+            self.stall_without_acknowledgements(endpoints, &mut fate);
         }
-        let is_kept = self.detail >= DetailLevel::All
-            || self.detail >= DetailLevel::Faults && self.network.is_faulty(fate.touched_by);
-        let is_reported = match self.messages {
-            MessageFilter::All => true,
-            MessageFilter::Few { late, .. } => {
-                matches!(
-                    fate.verdict(),
-                    DeliveryOutcome::Lost | DeliveryOutcome::Duplicated
-                ) || fate.delay() > late
-                    || fate.copies.iter().any(|copy| copy.corruption.is_some())
-            }
-        };
-        if is_kept && is_reported {
-            let size = counted.unwrap_or_else(content);
-            let achieved = fate.copies.first().map(|copy| copy.delay);
-            let message_record = self
-                .network
-                .passage(self.now, lane, k, size, &fate, achieved);
-            self.note(Event::Fate(Box::new(message_record)));
+
+        let plan_keeps_fate = self.detail >= DetailLevel::All
+            || (self.detail >= DetailLevel::Faults && self.network.is_faulty(fate.touched_by));
+        if plan_keeps_fate && self.is_fate_reported(&fate) {
+            let size = counted_size.unwrap_or_else(content_size);
+            let achieved_delay = fate.copies.first().map(|copy| copy.delay);
+            let message_record =
+                self.network
+                    .passage(self.now, lane, k, size, &fate, achieved_delay);
+            self.record(Event::Fate(Box::new(message_record)));
         }
         fate
     }
 }
 
-/// Returns what a node reads if a request arrives with a flipped bit.
-fn corrupted(request: Request, corruption: Corruption) -> Result<Request, Refusal> {
-    let (method, options) = (request.method(), request.options.clone());
-    let mut message = body_of(request)?;
-    corruption.apply(&mut message);
-    let request = Request::decode(method, message.into())?;
+/// Returns the request that a node decodes if `request` arrives with a flipped bit, or its refusal if it cannot decode one.
+fn corrupt_request(request: Request, corruption: Corruption) -> Result<Request, Refusal> {
+    let method = request.method();
+    let options = request.options.clone();
+    let mut body = encode_without_options(request)?;
+    corruption.apply(&mut body);
+    let request = Request::decode(method, body.into())?;
     Ok(Request { options, ..request })
 }
 
-/// Encodes a request without its options. The model counts only the session token of these, and corrupts none.
-fn body_of(mut request: Request) -> Result<Vec<u8>, Refusal> {
-    std::mem::take(&mut request.options);
+/// Encodes a request without its options. The simulator never corrupts options, and counts only the size of the session token.
+fn encode_without_options(mut request: Request) -> Result<Vec<u8>, Refusal> {
+    request.options = RequestOptions::default();
     request.encode()
 }
 
-/// Returns what a client reads of a reply. It may not be able to read a corrupted one.
-fn garbled(method: Method, reply: Reply, corruption: Option<Corruption>) -> Reply {
-    let Some(corruption) = corruption.filter(|_| !matches!(reply, Reply::Refused(_))) else {
+/// Returns the reply as its client decodes it. A corrupted reply that cannot be decoded becomes the error `Unavailable`. Refusals are
+/// never corrupted.
+fn reply_as_received(method: Method, reply: Reply, corruption: Option<Corruption>) -> Reply {
+    let Some(corruption) = corruption else {
         return reply;
     };
-    let mut message = reply.encode();
-    corruption.apply(&mut message);
-    Reply::decode(method, message.into()).unwrap_or_else(|refusal| {
+    if matches!(reply, Reply::Refused(_)) {
+        return reply;
+    }
+    let mut body = reply.encode();
+    corruption.apply(&mut body);
+    Reply::decode(method, body.into()).unwrap_or_else(|refusal| {
         Reply::Refused(Refusal::new(StatusCode::Unavailable, refusal.message))
     })
 }
 
+/// The size in bytes of a reply's content. For reads and writes, this is the values and the context, which needs no encoding.
+fn reply_content_size(reply: &Reply) -> usize {
+    match reply {
+        Reply::Got(answer) | Reply::Written(answer) => {
+            let value_sizes = answer.versions.iter().map(|version| version.value.len());
+            value_sizes.sum::<usize>() + answer.context.len()
+        }
+        Reply::Updated(_) | Reply::Changes(_) | Reply::Scanned(_) | Reply::Watched(_) => {
+            reply.clone().encode().len()
+        }
+        Reply::Refused(refusal) => refusal.message.len(),
+    }
+}
+
+/// The size in bytes of the value and the context that a request writes; 0 for reads.
 fn value_size(call: &RequestKind) -> usize {
     match call {
         RequestKind::Get { .. }
@@ -273,3 +360,6 @@ fn value_size(call: &RequestKind) -> usize {
         RequestKind::Delete { context, .. } => context.as_ref().map_or(0, Bytes::len),
     }
 }
+
+/// The request number of everything that is not a request between nodes, or the reply to one.
+const NO_PEER_REQUEST: u64 = 0;

@@ -1,6 +1,6 @@
-//! Lets the caller of a simulation act as an operator: switch machines off for good, ask nodes for the members, and give them orders.
+//! Lets the caller of a simulation act as an operator: switch machines off for good, ask nodes for the member list, and give them orders.
 //!
-//! This works between two batches of a run, and after its end. No network rule affects the questions, and they take no time.
+//! This works between two batches of a run, and after its end. The operator's requests bypass the network, and take no time.
 
 use super::Simulation;
 use super::machine::Machine;
@@ -18,49 +18,50 @@ use tidemark_replica::request::CallId;
 use tidemark_replica::versioning::Versions;
 
 impl Simulation {
-    /// Kills a node and erases its disk. It never returns, unless a fault of the plan restarts it.
+    /// Kills a node and erases its disk. The node stays down, unless a fault of the plan restarts it.
     pub fn destroy(&mut self, node: NodeId) {
-        let index = self.world.lanes.member(node);
+        let index = self.world.lanes.index_of(node);
         self.world.inject(index, FaultEffect::Wipe);
     }
 
     /// Runs `work` while a node is frozen. The node never gets the messages that reach it meanwhile.
     pub fn while_deaf<T>(&mut self, node: NodeId, work: impl FnOnce(&mut Self) -> T) -> T {
-        let index = self.world.lanes.member(node);
+        let index = self.world.lanes.index_of(node);
         self.world.inject(index, FaultEffect::Pause);
         let result = work(self);
         if let Some(paused) = &mut self.world.machines[index].paused {
             paused
                 .inputs
-                .retain(|(input, _)| !matches!(input, Input::Message(..)));
+                .retain(|queued| !matches!(queued.input, Input::Message(..)));
         }
         self.world.recover(index, FaultEffect::Pause);
         result
     }
 
-    /// Asks every node and gateway for the members.
+    /// Asks every node and gateway for its membership configuration. Machines that are down or paused are left out.
     pub fn answers(&mut self) -> Answers {
-        let nodes: Vec<_> = self
-            .world
-            .machines
-            .iter()
-            .map(|machine| machine.id)
-            .collect();
-        let answer = |node| {
-            let roll = self.world.ask_at_once(node, Input::Enrol(OPERATOR, None));
-            Some((node, roll.ok()?))
-        };
-        nodes.into_iter().filter_map(answer).collect()
+        let mut answers = Answers::new();
+        for index in 0..self.world.machines.len() {
+            let node = self.world.machines[index].id;
+            if let Ok(reply) = self
+                .world
+                .ask_at_once(node, Input::Enrol(OPERATOR_CALL, None))
+            {
+                answers.insert(node, reply);
+            }
+        }
+        answers
     }
 
-    /// Sends an order to the node that takes it, and returns the members.
+    /// Sends a membership order to the node that is responsible for it, and returns that node's membership configuration.
     ///
     /// # Errors
     /// That node does not answer, or refuses.
     pub fn order(&mut self, order: MembershipOrder) -> Result<RollReply, String> {
         let routed = route(&self.answers(), order).map_err(|error| error.to_string());
         let RoutedOrder { node, order } = routed?;
-        self.world.ask_at_once(node, Input::Order(OPERATOR, order))
+        self.world
+            .ask_at_once(node, Input::Order(OPERATOR_CALL, order))
     }
 
     /// The copies of a key on the nodes that are up. Hints are left out.
@@ -75,31 +76,32 @@ impl Simulation {
 
     /// The versions that a replica has after it has received both copies of a key; `None` if no node is up.
     #[must_use]
-    pub fn merged(&self, one: &Versions, other: &Versions) -> Option<Versions> {
+    pub fn merged(&self, first: &Versions, second: &Versions) -> Option<Versions> {
         let mut machines = self.world.machines.iter();
         let replica: &Replica = machines.find_map(|machine| machine.replica.as_ref())?;
-        Some(replica.merged(one, other))
+        Some(replica.merged(first, second))
     }
 }
 
 impl World {
-    /// Has a node answer a question about the members, ahead of its queue and without waiting for its disk.
-    fn ask_at_once(&mut self, node: NodeId, question: Input) -> Result<RollReply, String> {
-        let index = self.lanes.member(node);
+    /// Has a node answer a membership request, ahead of its queue and without waiting for its disk.
+    fn ask_at_once(&mut self, node: NodeId, request: Input) -> Result<RollReply, String> {
+        let index = self.lanes.index_of(node);
         let machine = &mut self.machines[index];
-        let silent = || format!("{node} does not answer");
+        let no_answer = || format!("{node} does not answer");
         if machine.paused.is_some() {
-            return Err(silent());
+            return Err(no_answer());
         }
-        let mut outputs = machine.apply_at_once(self.now, question);
-        let is_answer = |output: &mut Output| matches!(output, Output::Enrolled(OPERATOR, _));
+        let mut outputs = machine.apply_at_once(self.now, request);
+        let is_answer = |output: &mut Output| matches!(output, Output::Enrolled(OPERATOR_CALL, _));
         let answer = outputs.extract_if(.., is_answer).next();
+        // The answer goes to the caller. All other outputs are carried out as usual.
         self.outputs.append(&mut outputs);
         self.dispatch_outputs(index);
         // After an order, the node syncs and announces its new configuration with its next alarm.
-        self.arm(index, self.machines[index].next_timeout());
+        self.set_node_alarm(index);
         let Some(Output::Enrolled(_, answer)) = answer else {
-            return Err(silent());
+            return Err(no_answer());
         };
         answer
             .map(|status| (*status).into())
@@ -107,5 +109,5 @@ impl World {
     }
 }
 
-/// The number of every call of the operator. Each is answered before the next is made.
-const OPERATOR: CallId = CallId(u64::MAX);
+/// The id of every call of the operator. One id is enough, because each call is answered before the next is made.
+const OPERATOR_CALL: CallId = CallId(u64::MAX);

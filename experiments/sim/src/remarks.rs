@@ -1,28 +1,36 @@
-//! Collects what plugins say and send, for the explanation of a run.
+//! Collects the notes of plugins and the contents of their messages, for the explanation of a run.
 
-use super::world::World;
+use super::world::{RemarkCollector, World};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Message;
 
 impl World {
-    pub(super) fn collect_notes(&mut self, node: NodeId, operation: OperationId) {
-        if let Some((trace, remarks)) = &mut self.remarks {
-            let notes = trace.take_notes().into_iter();
-            remarks
-                .notes
-                .extend(notes.map(|text| (self.now, node, operation, text)));
-            let position = remarks.earlier_events + self.events.len();
-            remarks.note_positions.resize(remarks.notes.len(), position);
+    /// If remarks are being collected, keeps the notes that plugins wrote while `node` handled its latest input.
+    pub(super) fn collect_plugin_notes(&mut self, node: NodeId, operation: OperationId) {
+        let Some(RemarkCollector { trace, remarks }) = &mut self.remark_collector else {
+            return;
+        };
+        let position = remarks.earlier_events + self.events.len();
+        for text in trace.take_notes() {
+            remarks.notes.push((self.now, node, operation, text));
+            remarks.note_positions.push(position);
         }
     }
 
-    pub(super) fn collect_content(&mut self, from: NodeId, to: NodeId, k: u64, message: &Message) {
-        if let Some((trace, remarks)) = &mut self.remarks {
-            remarks.contents.extend(
-                trace
-                    .content(message)
-                    .map(|text| ((from, to, message.method(), k), text)),
-            );
+    /// If remarks are being collected, keeps a plugin's description of a message. `k` is the message's number on its lane.
+    pub(super) fn collect_message_content(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        k: u64,
+        message: &Message,
+    ) {
+        if let Some(RemarkCollector { trace, remarks }) = &mut self.remark_collector
+            && let Some(text) = trace.content(message)
+        {
+            remarks
+                .contents
+                .push(((from, to, message.method(), k), text));
         }
     }
 }

@@ -1,499 +1,321 @@
-//! The simulated world: machines, network, clients and the order in which things happen.
+//! The simulated world, and the loop that runs it.
+//!
+//! A run is a discrete-event simulation on one thread. Everything that will happen is a [`SimEvent`] in one queue, ordered by time. The
+//! observations that make up the history are a different type, [`Event`]. A run proceeds in this order:
+//!
+//! 1. **Setup.** [`World::prepare`] starts a machine for each node and gateway. It queues what the plan fixes in advance: the faults, the
+//!    milestones, and the first alarms.
+//! 2. **The loop.** [`World::run_batch`] takes the earliest event, moves the clock to its time, and handles it. Handling takes no
+//!    simulated time. Whatever takes time, such as a message or a sync, becomes a later event in the queue.
+//! 3. **Clients** start operations when their alarm goes off (`clients.rs`). The network decides the fate of each request: it arrives
+//!    after a delay, is duplicated or corrupted, or is lost (`network.rs`).
+//! 4. **Nodes** get each request, message or timeout as an [`Input`]. An input may have to wait for the end of a pause, for earlier inputs
+//!    and for the disk. The node's outputs are messages and replies, which cross the network in turn (`nodes.rs`).
+//! 5. **Faults** crash, pause or slow down machines (`fault.rs`), and the administrator changes the membership (`administrator.rs`). At the
+//!    milestone `Healed`, the network's faults end, and the store has time to settle.
+//! 6. **The end.** At the milestone `Ended`, [`World::end_run`] records the operations and membership changes that are unfinished.
+//!
+//! Every step records its observations with [`World::record`]. The loop returns after a few hundred, so that the caller can process them.
+//!
+//! # Alarms
+//!
+//! Nodes, clients and the administrator have no timers. Each says when it next has work, and the world queues an alarm for that time.
+//! The queue cannot remove an event. So the world remembers the time of each one's current alarm, and ignores an alarm at any other time.
+//!
+//! # Determinism
+//!
+//! The same plan and seed give the same history, byte for byte. All random draws derive from the seed, and events of the same time leave
+//! the queue in the order in which they entered it. Swapping two pushes to the queue can therefore change a run.
 
 use super::calls::OpenCalls;
-use super::connections::TcpConnections;
+use super::connections::{Endpoints, TcpConnections};
 use super::event::SimEvent;
-use super::lanes::MessageChannels;
-use super::machine::{EPOCH, Machine};
+use super::lanes::Lanes;
+use super::machine::{EPOCH, Machine, MessageOrigin};
 use super::{ConcurrentStates, EventCount, MessageFilter, Remarks};
+use bytes::Bytes;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, MachineChange, Milestone};
-use tidemark_core::id::{NodeId, OperationId, Role};
-use tidemark_core::message::Method;
-use tidemark_core::wire::RollReply;
-use tidemark_harness::administrator::{MembershipAdmin, MembershipRequest};
+use tidemark_core::id::Role;
+use tidemark_harness::administrator::MembershipAdmin;
 use tidemark_harness::backend::{Progress, RunContext};
 use tidemark_harness::client::{ClientAction, Clients};
 use tidemark_harness::queue::EventQueue;
 use tidemark_network::Network;
-use tidemark_plan::machine::{Injection, injections};
+use tidemark_plan::machine::injections;
 use tidemark_plan::{Plan, SimOptions};
 use tidemark_replica::config::Config;
 use tidemark_replica::input::{Input, Output};
 use tidemark_replica::plugin::PluginTrace;
-use tidemark_replica::request::CallId;
 
+/// The whole state of a simulated run. Its methods name a node or gateway by its index in `machines`.
 pub(super) struct World {
     pub(super) options: SimOptions,
+    /// The configuration with which every node starts and restarts.
     pub(super) config: Config,
-    progress: Arc<Progress>,
-    /// The events that have not been handed on.
+    pub(super) progress: Arc<Progress>,
+    /// The recorded events that the caller has not taken yet.
     pub(super) events: Vec<Event>,
-    pub(super) messages: MessageFilter,
+    pub(super) message_filter: MessageFilter,
+    /// Events that are more detailed than this level are not recorded.
     pub(super) detail: DetailLevel,
+    /// The simulated time since the start of the run.
     pub(super) now: Duration,
+    /// Everything that is scheduled to happen.
     pub(super) queue: EventQueue<SimEvent>,
+    /// The network's rules, which decide the fate of each message.
     pub(super) network: Network,
-    pub(super) lanes: MessageChannels,
-    /// `None` if no link behaves like TCP.
+    pub(super) lanes: Lanes,
+    /// The TCP connections between nodes; `None` if no link behaves like TCP.
     pub(super) connections: Option<TcpConnections>,
+    /// One machine for each node, then one for each gateway.
     pub(super) machines: Vec<Machine>,
     pub(super) clients: Clients,
-    clients_alarm: Option<Duration>,
-    /// After a bulk load: the only keys that events may be about.
-    pub(super) touched: Option<std::collections::BTreeSet<bytes::Bytes>>,
-    administrator: MembershipAdmin,
-    administrator_alarm: Option<Duration>,
+    /// The time of the clients' current alarm.
+    pub(super) clients_alarm: Option<Duration>,
+    /// After a bulk load, the keys that the workload uses. Events about storing other keys are dropped.
+    pub(super) touched_keys: Option<BTreeSet<Bytes>>,
+    pub(super) administrator: MembershipAdmin,
+    /// The time of the administrator's current alarm.
+    pub(super) administrator_alarm: Option<Duration>,
     pub(super) calls: OpenCalls,
+    /// A buffer for the clients' actions, reused to avoid an allocation for each event.
     pub(super) actions: Vec<ClientAction>,
+    /// A buffer for a node's outputs, reused to avoid an allocation for each input.
     pub(super) outputs: Vec<Output>,
-    pub(super) remarks: Option<(PluginTrace, Remarks)>,
+    /// `None` unless the caller has asked for the remarks of plugins.
+    pub(super) remark_collector: Option<RemarkCollector>,
+    /// `None` unless the caller has asked for the concurrent states of custom data types.
     pub(super) concurrent_states: Option<ConcurrentStates>,
 }
 
+/// The trace to which plugins write their notes, and the remarks taken from it so far.
+pub(super) struct RemarkCollector {
+    pub(super) trace: PluginTrace,
+    pub(super) remarks: Remarks,
+}
+
 impl World {
-    pub(super) fn new(
-        RunContext { plan, progress }: &RunContext,
-        messages: MessageFilter,
-    ) -> anyhow::Result<Self> {
+    /// Creates a world without machines, and with an empty queue. Call [`Self::prepare`] next.
+    pub(super) fn new(run: &RunContext, message_filter: MessageFilter) -> anyhow::Result<Self> {
+        let plan = &run.plan;
         let config = plan.config();
-        let (nodes, gateways) = (
-            config.nodes.len() + plan.spares().len(),
-            config.gateways.len(),
-        );
+        let node_count = config.nodes.len() + plan.spares().len();
+        let gateway_count = config.gateways.len();
         Ok(Self {
-            progress: Arc::clone(progress),
+            progress: Arc::clone(&run.progress),
             events: Vec::new(),
-            messages,
+            message_filter,
             detail: plan.events,
             now: Duration::ZERO,
             queue: EventQueue::default(),
             network: Network::new(plan.seed, &plan.spec())?.drawing_by_time(plan.sim.draw_by_time),
-            lanes: MessageChannels::new(nodes, gateways, usize::from(plan.client.count)),
+            lanes: Lanes::new(node_count, gateway_count, usize::from(plan.client.count)),
             connections: TcpConnections::of(plan),
-            machines: Vec::with_capacity(nodes + gateways),
-            clients: Self::clients(plan)?,
+            machines: Vec::with_capacity(node_count + gateway_count),
+            clients: Self::create_clients(plan)?,
             clients_alarm: None,
             administrator: MembershipAdmin::of(plan),
             administrator_alarm: None,
             calls: OpenCalls::default(),
             actions: Vec::new(),
             outputs: Vec::new(),
-            remarks: None,
+            remark_collector: None,
             concurrent_states: None,
-            touched: None,
+            touched_keys: None,
             config,
             options: plan.sim.clone(),
         })
     }
 
+    /// Starts the machines, and queues everything that the plan fixes in advance.
     pub(super) fn prepare(&mut self, plan: &Plan) -> anyhow::Result<()> {
+        // The order of these steps decides which of two events at the same time comes first.
         self.clients.set_epoch(EPOCH);
-        for id in plan.members() {
-            self.machines.push(Machine::start(&self.config, id)?);
-            self.note(Event::Machine {
-                at: self.now,
-                node: id,
-                change: MachineChange::Started,
-            });
-            let node = self.machines.len() - 1;
-            self.arm(node, self.machines[node].next_timeout());
-        }
-        for span in self.network.fault_spans() {
-            self.queue.push(span.from, SimEvent::begin(span));
-        }
-        for at in self.network.closings() {
-            self.queue.push(at, SimEvent::Closing);
-        }
-        for Injection {
-            nodes,
-            effect,
-            span,
-        } in injections(plan)
-        {
-            let (from, until) = (span.from, span.until);
-            self.queue.push(from, SimEvent::begin(span));
-            // Clients look after their own clocks.
-            let nodes = nodes.iter().filter(|id| id.role() != Role::Client);
-            let nodes: Vec<_> = nodes.map(|id| self.lanes.member(*id)).collect();
-            for node in nodes {
-                self.queue.push(from, SimEvent::Inject { node, effect });
-                self.queue.push(until, SimEvent::Recover { node, effect });
-            }
-        }
+        self.start_machines(plan)?;
+        self.schedule_network_faults();
+        self.schedule_machine_faults(plan);
         self.bulk_load(plan)?;
-        self.administer();
-        let healed = plan.duration.0;
-        let ended = healed + plan.settle.0;
-        self.queue
-            .push(plan.warmup.0, SimEvent::Milestone(Milestone::Started));
-        self.queue
-            .push(healed, SimEvent::Milestone(Milestone::Healed));
-        self.queue
-            .push(ended, SimEvent::Milestone(Milestone::Ended));
-        self.arm_clients();
+        self.follow_administrator();
+        self.schedule_milestones(plan);
+        self.set_clients_alarm();
         Ok(())
     }
 
-    /// Goes on until there is a batch of events. Returns the last milestone if the run is over.
-    pub(super) fn run_batch(&mut self, pace: &mut EventCount) -> Option<Milestone> {
-        while self.events.len() < BATCH {
+    /// Runs the simulation until it has recorded a batch of events. Returns the final milestone if the run is over.
+    pub(super) fn run_batch(&mut self, count: &mut EventCount) -> Option<Milestone> {
+        while self.events.len() < EVENTS_PER_BATCH {
             let Some((at, event)) = self.queue.pop() else {
-                return Some(self.end(Milestone::Aborted));
+                return Some(self.end_run(Milestone::Aborted));
             };
             self.now = at;
-            if let Some(end) = self.on_event(event) {
-                return Some(end);
+            if let Some(final_milestone) = self.on_event(event) {
+                return Some(final_milestone);
             }
-            pace.happenings += 1;
-            if pace.happenings == self.options.happenings {
-                return Some(self.end(Milestone::Aborted));
-            }
-            if pace.happenings.is_multiple_of(1 << 12) {
-                self.progress.reach(at);
-                if self.progress.is_stopped() {
-                    return Some(self.end(Milestone::Interrupted));
-                }
+            count.happenings += 1;
+            if let Some(milestone) = self.check_early_end(count.happenings) {
+                return Some(self.end_run(milestone));
             }
         }
         None
     }
 
-    /// Carries out an event; returns the last milestone if the run is over.
-    pub(super) fn on_event(&mut self, due_event: SimEvent) -> Option<Milestone> {
-        match due_event {
-            SimEvent::Arrive { from, to, message } => {
-                let about = Some((from, message.method()));
-                self.enqueue_input(to, Input::Message(from, message), about);
+    /// Handles an event that is due now. Returns the final milestone if the event ends the run.
+    pub(super) fn on_event(&mut self, event: SimEvent) -> Option<Milestone> {
+        match event {
+            // The network delivers something.
+            SimEvent::MessageArrives { from, to, message } => {
+                let method = message.method();
+                let origin = MessageOrigin { from, method };
+                self.enqueue_input(to, Input::Message(from, message), Some(origin));
             }
-            SimEvent::Ask {
+            SimEvent::RequestArrives {
                 call,
                 request,
                 corruption,
-            } => self.ask(call, *request, corruption),
-            SimEvent::Answer { attempt, reply } => {
-                let mut actions = std::mem::take(&mut self.actions);
-                self.clients
-                    .answered(self.now, attempt, *reply, &mut actions);
-                self.apply_actions(actions);
-            }
-            SimEvent::Handle {
-                to,
+            } => self.on_request(call, *request, corruption),
+            SimEvent::ReplyArrives { attempt, reply } => self.on_reply(attempt, *reply),
+
+            // A machine finishes work that took time.
+            SimEvent::ServiceDone {
+                node,
                 life,
                 input,
-                about,
-            } => {
-                if self.machines[to].life != life {
-                } else if self.machines[to].paused.is_some() {
-                    self.hold(to, *input, about);
-                } else {
-                    self.process_or_wait(to, *input, about);
-                }
+                origin,
+            } => self.on_service_done(node, life, *input, origin),
+            SimEvent::DiskDone { node, life } => self.on_disk_done(node, life),
+
+            // An alarm goes off.
+            SimEvent::NodeAlarm { node } => self.on_node_alarm(node),
+            SimEvent::ClientsAlarm => self.on_clients_alarm(),
+            SimEvent::AdministratorAlarm => self.on_administrator_alarm(),
+            SimEvent::ConnectionTimer { sender, receiver } => {
+                self.on_connection_timer(Endpoints { sender, receiver })
             }
-            SimEvent::DiskDone { node, life } => {
-                let machine = &mut self.machines[node];
-                if machine.life != life || !machine.is_up() {
-                } else if let Some(paused) = &mut machine.paused {
-                    paused.is_disk_done = true;
-                } else {
-                    self.end_disk_work(node);
-                }
-            }
-            SimEvent::Alarm { node } => self.alarm(node),
-            // Ignores an alarm that was replaced by an earlier one.
-            SimEvent::Clients if self.clients_alarm != Some(self.now) => {}
-            SimEvent::Clients => {
-                self.clients_alarm = None;
-                let mut actions = std::mem::take(&mut self.actions);
-                self.clients.act(self.now, &mut actions);
-                self.apply_actions(actions);
-            }
-            SimEvent::Administrator if self.administrator_alarm != Some(self.now) => {}
-            SimEvent::Administrator => {
-                self.administrator_alarm = None;
-                if let Some(ask) = self.administrator.act(self.now) {
-                    self.request_members(ask);
-                }
-                self.administer();
-            }
-            SimEvent::Connection { from, to } => self.wake_connection((from, to)),
-            SimEvent::Closing => self.close_broken(),
-            SimEvent::Note(event) => self.note(*event),
+
+            // A fault begins or ends.
+            SimEvent::CloseBrokenConnections => self.close_broken_connections(),
             SimEvent::Inject { node, effect } => {
                 self.inject(node, effect);
-                self.set_clock(node);
+                self.update_clock_drift(node);
             }
             SimEvent::Recover { node, effect } => {
                 self.recover(node, effect);
-                self.set_clock(node);
+                self.update_clock_drift(node);
             }
-            SimEvent::Milestone(milestone @ Milestone::Ended) => return Some(self.end(milestone)),
+
+            SimEvent::Record(event) => self.record(*event),
+            SimEvent::Milestone(Milestone::Ended) => return Some(self.end_run(Milestone::Ended)),
             SimEvent::Milestone(milestone) => {
                 if milestone == Milestone::Healed {
                     self.network.heal(self.now);
                 }
-                self.note(Event::Milestone {
-                    at: self.now,
-                    milestone,
-                });
+                self.record_milestone(milestone);
             }
         }
         None
     }
 
-    fn end(&mut self, milestone: Milestone) -> Milestone {
-        let mut actions = std::mem::take(&mut self.actions);
-        self.clients.abandon(self.now, &mut actions);
-        for action in actions {
-            if let ClientAction::Note(event) = action {
-                self.note(event);
-            }
-        }
-        self.administrator.abandon(self.now);
-        self.administer();
-        self.note(Event::Milestone {
-            at: self.now,
-            milestone,
-        });
-        self.progress.reach(self.now);
-        milestone
-    }
-
-    /// Notes which changes have begun or ended, and sets the administrator's alarm.
-    fn administer(&mut self) {
-        for span in self.administrator.news() {
-            self.note(Event::Fault(Box::new(span)));
-        }
-        let Some(due) = self.administrator.next_due() else {
-            return;
-        };
-        let due = due.max(self.now);
-        if self.administrator_alarm != Some(due) {
-            self.administrator_alarm = Some(due);
-            self.queue.push(due, SimEvent::Administrator);
-        }
-    }
-
-    /// Asks a node for the administrator. A node that is down gives an error at once.
-    fn request_members(
-        &mut self,
-        MembershipRequest {
-            number,
-            node,
-            change,
-        }: MembershipRequest,
-    ) {
-        let node = self.lanes.member(node);
-        if self.machines[node].is_up() {
-            self.enqueue_input(node, Input::Enrol(CallId(number), change), None);
-        } else {
-            self.enrolled(number, Err("the node is down".to_owned()));
-        }
-    }
-
-    fn enrolled(&mut self, number: u64, answer: Result<RollReply, String>) {
-        if let Some(ask) = self.administrator.answered(self.now, number, answer) {
-            self.request_members(ask);
-        }
-        self.administer();
-    }
-
-    pub(super) fn apply_actions(&mut self, mut actions: Vec<ClientAction>) {
-        for action in actions.drain(..) {
-            match action {
-                ClientAction::Note(event) => {
-                    if matches!(event, Event::Returned(_)) {
-                        self.progress.count_operation();
-                    }
-                    self.note(event);
-                }
-                ClientAction::Send {
-                    attempt,
-                    client,
-                    node,
-                    request,
-                } => {
-                    self.request(attempt, client, node, request);
-                }
-            }
-        }
-        self.actions = actions;
-        self.arm_clients();
-    }
-
-    fn arm_clients(&mut self) {
-        let Some(due) = self.clients.next_due() else {
-            return;
-        };
-        if self.clients_alarm.is_none_or(|alarm| due < alarm) {
-            let due = due.max(self.now);
-            self.clients_alarm = Some(due);
-            self.queue.push(due, SimEvent::Clients);
-        }
-    }
-
-    /// Gives a node an input, now or once it has worked off earlier ones.
-    // An input is large, so the steps on its way to the node are inlined to spare copies.
+    /// Adds an event to the history, unless it is more detailed than the plan asks for.
     #[inline(always)]
-    pub(super) fn enqueue_input(
-        &mut self,
-        to: usize,
-        input: Input,
-        about: Option<(NodeId, Method)>,
-    ) {
-        if self.machines[to].paused.is_some() {
-            return self.hold(to, input, about);
-        }
-        let machine = &mut self.machines[to];
-        machine.observe_queue_delay(self.now);
-        let Some(service) = &self.options.service else {
-            return self.process_or_wait(to, input, about);
-        };
-        let life = machine.life;
-        let done = machine.busy_for(self.now, service);
-        self.queue.push(
-            done,
-            SimEvent::Handle {
-                to,
-                life,
-                input: Box::new(input),
-                about,
-            },
-        );
-    }
-
-    /// Has a node take an input, or keeps it while the node waits for its disk.
-    #[inline(always)]
-    pub(super) fn process_or_wait(
-        &mut self,
-        to: usize,
-        input: Input,
-        about: Option<(NodeId, Method)>,
-    ) {
-        if self.machines[to].is_syncing() {
-            return self.machines[to].wait((input, about));
-        }
-        self.process_input(to, input, about);
-        self.end_batch(to);
-    }
-
-    /// Ends the work of a node's disk, and handles the inputs that came meanwhile as one batch.
-    pub(super) fn end_disk_work(&mut self, node: usize) {
-        let batch = self.machines[node].end_disk_work(self.now, &mut self.outputs);
-        self.dispatch_outputs(node);
-        for (input, about) in batch {
-            self.process_input(node, input, about);
-        }
-        self.end_batch(node);
-    }
-
-    fn end_batch(&mut self, node: usize) {
-        let (sync_latency, machine) =
-            (self.options.sync_latency.as_ref(), &mut self.machines[node]);
-        if let Some(done) = machine.end_batch(self.now, sync_latency) {
-            let life = machine.life;
-            self.queue.push(done, SimEvent::DiskDone { node, life });
-        }
-        self.arm(node, self.machines[node].next_timeout());
-    }
-
-    #[inline(always)]
-    fn process_input(&mut self, to: usize, input: Input, about: Option<(NodeId, Method)>) {
-        let (machine, operation) = (&mut self.machines[to], operation_of(&input));
-        let (id, sync_latency) = (machine.id, self.options.sync_latency.as_ref());
-        if !machine.handle(self.now, input, sync_latency, &mut self.outputs) {
-            return;
-        }
-        self.collect_notes(id, operation);
-        if let Some((from, method)) = about.filter(|(_, method)| self.reports(*method)) {
-            let at = self.now;
-            self.note(Event::Received {
-                at,
-                operation,
-                from,
-                to: id,
-                method,
-            });
-        }
-        self.dispatch_outputs(to);
-    }
-
-    /// Carries out what a node wants done.
-    pub(super) fn dispatch_outputs(&mut self, node: usize) {
-        let id = self.machines[node].id;
-        if self.outputs.is_empty() {
-            return;
-        }
-        let mut outputs = std::mem::take(&mut self.outputs);
-        for output in outputs.drain(..) {
-            match output {
-                Output::Send(node, message) => self.send(id, node, message),
-                Output::Reply(call_id, reply) => self.reply(call_id, reply),
-                Output::Enrolled(call_id, enrolled) => {
-                    let answer = enrolled.map(|enrolled| (*enrolled).into());
-                    self.enrolled(
-                        call_id.0,
-                        answer.map_err(|refusal| refusal.message.into_owned()),
-                    );
-                }
-                Output::Note(event) => self.note_from(node, event),
-            }
-        }
-        self.outputs = outputs;
-    }
-
-    pub(super) fn arm(&mut self, node: usize, due: Option<Duration>) {
-        let machine = &mut self.machines[node];
-        // Anything overdue is due now, such as everything at the start of a life.
-        let Some(due) = due.map(|due| due.max(self.now)) else {
-            return;
-        };
-        if machine.alarm.is_none_or(|alarm| due < alarm) {
-            machine.alarm = Some(due);
-            self.queue.push(due, SimEvent::Alarm { node });
-        }
-    }
-
-    /// Sets the alarm of a node again if its clock has changed its speed.
-    fn set_clock(&mut self, node: usize) {
-        if self.machines[node].set_clock(self.now) {
-            self.arm(node, self.machines[node].next_timeout());
-        }
-    }
-
-    /// Wakes a node, or sets its alarm again if it came too early because its reason is gone.
-    fn alarm(&mut self, node: usize) {
-        let machine = &mut self.machines[node];
-        if machine.alarm != Some(self.now) {
-            return;
-        }
-        machine.alarm = None;
-        if machine.paused.is_some() {
-            return;
-        }
-        let due = machine.next_timeout();
-        if due.is_some_and(|due| due <= self.now) {
-            self.process_or_wait(node, Input::Timeout, None);
-        } else {
-            self.arm(node, due);
-        }
-    }
-
-    #[inline(always)]
-    pub(super) fn note(&mut self, event: Event) {
+    pub(super) fn record(&mut self, event: Event) {
         if event.detail() <= self.detail {
             self.events.push(event);
         }
     }
-}
 
-pub(super) fn operation_of(input: &Input) -> OperationId {
-    match input {
-        Input::Message(_, message) => message.operation(),
-        Input::Request(_, request) => request.operation,
-        Input::Enrol(..) | Input::Order(..) | Input::Timeout => OperationId::NONE,
+    /// Returns the milestone with which the run must end early: it has reached its limit of events, or was asked to stop. From time to
+    /// time, it also publishes the run's progress.
+    #[inline]
+    fn check_early_end(&self, handled_events: u64) -> Option<Milestone> {
+        if handled_events == self.options.happenings {
+            return Some(Milestone::Aborted);
+        }
+        if handled_events.is_multiple_of(EVENTS_PER_PROGRESS_UPDATE) {
+            self.progress.reach(self.now);
+            if self.progress.is_stopped() {
+                return Some(Milestone::Interrupted);
+            }
+        }
+        None
+    }
+
+    /// Records the unfinished operations and membership changes, and then `milestone` as the last event. Returns that milestone.
+    fn end_run(&mut self, milestone: Milestone) -> Milestone {
+        self.abandon_operations();
+        self.administrator.abandon(self.now);
+        self.follow_administrator();
+        self.record_milestone(milestone);
+        self.progress.reach(self.now);
+        milestone
+    }
+
+    fn record_milestone(&mut self, milestone: Milestone) {
+        self.record(Event::Milestone {
+            at: self.now,
+            milestone,
+        });
+    }
+
+    /// Starts a machine for each node and gateway, and sets its first alarm.
+    fn start_machines(&mut self, plan: &Plan) -> anyhow::Result<()> {
+        for id in plan.members() {
+            let node = self.machines.len();
+            self.machines.push(Machine::start(&self.config, id)?);
+            self.record_machine_change(node, MachineChange::Started);
+            self.set_node_alarm(node);
+        }
+        Ok(())
+    }
+
+    /// Queues the start of each network fault for the history, and the moments at which partitions close TCP connections.
+    fn schedule_network_faults(&mut self) {
+        // No event has to switch a fault on: the network applies the rules that are in force when a message is sent.
+        for span in self.network.fault_spans() {
+            self.queue.push(span.from, SimEvent::record_fault(span));
+        }
+        for at in self.network.closings() {
+            self.queue.push(at, SimEvent::CloseBrokenConnections);
+        }
+    }
+
+    /// Queues the start and the end of each machine fault, for every machine that it affects.
+    fn schedule_machine_faults(&mut self, plan: &Plan) {
+        for injection in injections(plan) {
+            let effect = injection.effect;
+            let from = injection.span.from;
+            let until = injection.span.until;
+            self.queue
+                .push(from, SimEvent::record_fault(injection.span));
+            for &id in &injection.nodes {
+                // Clients have no machine. They apply the faults of their clocks themselves.
+                if id.role() == Role::Client {
+                    continue;
+                }
+                let node = self.lanes.index_of(id);
+                self.queue.push(from, SimEvent::Inject { node, effect });
+                self.queue.push(until, SimEvent::Recover { node, effect });
+            }
+        }
+    }
+
+    /// Queues the ends of the warm-up, of the load and its faults, and of the time to settle.
+    fn schedule_milestones(&mut self, plan: &Plan) {
+        let started_at = plan.warmup.0;
+        let healed_at = plan.duration.0;
+        let ended_at = healed_at + plan.settle.0;
+        self.queue
+            .push(started_at, SimEvent::Milestone(Milestone::Started));
+        self.queue
+            .push(healed_at, SimEvent::Milestone(Milestone::Healed));
+        self.queue
+            .push(ended_at, SimEvent::Milestone(Milestone::Ended));
     }
 }
 
-const BATCH: usize = 512;
+/// The loop returns to its caller once it has recorded this many events.
+const EVENTS_PER_BATCH: usize = 512;
+/// How many events the loop handles before it publishes its progress again, and checks whether it should stop.
+const EVENTS_PER_PROGRESS_UPDATE: u64 = 1 << 12;
