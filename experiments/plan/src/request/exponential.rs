@@ -10,7 +10,8 @@ pub struct Exponential {
 }
 
 impl Exponential {
-    /// A share `within` of the operations (0 to 1, both excluded) goes to the newest `recent` records, or more if few are older.
+    /// A distribution in which the newest `recent` records get the share `within` of the operations (above 0 and below 1). Their share is
+    /// larger if there are few older records.
     #[must_use]
     pub fn new(within: f64, recent: f64) -> Self {
         Self {
@@ -20,10 +21,10 @@ impl Exponential {
 }
 
 impl Popularity for Exponential {
-    /// Inverts the distribution, cut off at the oldest record. YCSB draws again instead, with the same result.
-    fn choose(&mut self, records: u64, chance: &mut Xoshiro256PlusPlus) -> u64 {
+    /// Samples by inverting the distribution function, cut off at the oldest record. YCSB draws again instead, with the same result.
+    fn choose(&mut self, records: u64, rng: &mut Xoshiro256PlusPlus) -> u64 {
         let within = -libm::expm1(-self.decay * records as f64);
-        let distance = -libm::log1p(-unit(chance) * within) / self.decay;
+        let distance = -libm::log1p(-unit(rng) * within) / self.decay;
         records - 1 - (distance as u64).min(records - 1)
     }
 }

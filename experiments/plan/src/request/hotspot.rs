@@ -13,11 +13,11 @@ pub struct Hotspot {
 
 impl Popularity for Hotspot {
     // Departs from YCSB, whose `hotspot` never asks for records inserted during the load; here they are not hot.
-    fn choose(&mut self, records: u64, chance: &mut Xoshiro256PlusPlus) -> u64 {
-        if unit(chance) < self.share {
-            below(self.hot, chance)
+    fn choose(&mut self, records: u64, rng: &mut Xoshiro256PlusPlus) -> u64 {
+        if unit(rng) < self.share {
+            below(self.hot, rng)
         } else {
-            self.hot + below(records - self.hot, chance)
+            self.hot + below(records - self.hot, rng)
         }
     }
 }

@@ -4,21 +4,25 @@ use super::{Popularity, Zipfian};
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 /// Zipfian ranks, counted back from the newest record.
-pub struct Latest(Zipfian);
+pub struct Latest {
+    ranks: Zipfian,
+}
 
 impl Latest {
-    /// Begins with this number of records.
+    /// A distribution over `records` records, which grows as records are inserted.
     #[must_use]
     pub fn new(records: u64) -> Self {
-        Self(Zipfian::new(records))
+        Self {
+            ranks: Zipfian::new(records),
+        }
     }
 }
 
 impl Popularity for Latest {
     // Departs from YCSB, which never asks for record 0.
-    fn choose(&mut self, records: u64, chance: &mut Xoshiro256PlusPlus) -> u64 {
-        self.0.grow(records);
-        records - 1 - self.0.rank(chance)
+    fn choose(&mut self, records: u64, rng: &mut Xoshiro256PlusPlus) -> u64 {
+        self.ranks.grow(records);
+        records - 1 - self.ranks.rank(rng)
     }
 }
 

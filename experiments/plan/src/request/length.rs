@@ -75,16 +75,14 @@ impl LengthDistribution {
 
     /// Draws a length. A constant length takes no random number.
     #[must_use]
-    pub fn draw(&self, chance: &mut Xoshiro256PlusPlus) -> u64 {
+    pub fn draw(&self, rng: &mut Xoshiro256PlusPlus) -> u64 {
         match (&self.law, &self.ranks) {
             (LengthLaw::Constant(length), _) => *length,
-            (LengthLaw::Zipfian(bounds), Some(ranks)) => bounds.from + ranks.rank(chance),
+            (LengthLaw::Zipfian(bounds), Some(ranks)) => bounds.from + ranks.rank(rng),
             (LengthLaw::Uniform(bounds) | LengthLaw::Zipfian(bounds), _) => {
-                bounds.from + below(bounds.to - bounds.from + 1, chance)
+                bounds.from + below(bounds.to - bounds.from + 1, rng)
             }
-            (LengthLaw::Fields { count, length }, _) => {
-                (0..*count).map(|_| length.draw(chance)).sum()
-            }
+            (LengthLaw::Fields { count, length }, _) => (0..*count).map(|_| length.draw(rng)).sum(),
         }
     }
 
@@ -119,12 +117,10 @@ impl TryFrom<LengthLaw> for LengthDistribution {
             {
                 return Err(format!("`from` is {from}, but `to` is {to}"));
             }
-            LengthLaw::Fields { count, .. } if !(1..=MOST_FIELDS).contains(count) => {
-                return Err(format!(
-                    "fields.count is {count}; choose 1 to {MOST_FIELDS}"
-                ));
+            LengthLaw::Fields { count, .. } if !(1..=MAX_FIELDS).contains(count) => {
+                return Err(format!("fields.count is {count}; choose 1 to {MAX_FIELDS}"));
             }
-            LengthLaw::Zipfian(bounds) if bounds.to <= GREATEST => {
+            LengthLaw::Zipfian(bounds) if bounds.to <= MAX_LENGTH => {
                 Some(Zipfian::new(bounds.to - bounds.from + 1))
             }
             LengthLaw::Constant(_)
@@ -134,8 +130,8 @@ impl TryFrom<LengthLaw> for LengthDistribution {
         };
         let length = Self { law, ranks };
         match length.greatest() {
-            greatest if greatest > GREATEST => Err(format!(
-                "a length can reach {greatest}, but the maximum is {GREATEST}"
+            greatest if greatest > MAX_LENGTH => Err(format!(
+                "a length can reach {greatest}, but the maximum is {MAX_LENGTH}"
             )),
             _ => Ok(length),
         }
@@ -169,8 +165,8 @@ impl<'de> Deserialize<'de> for LengthDistribution {
     }
 }
 
-const GREATEST: u64 = 1 << 24;
-const MOST_FIELDS: u64 = 1_000;
+const MAX_LENGTH: u64 = 1 << 24;
+const MAX_FIELDS: u64 = 1_000;
 
 #[cfg(test)]
 mod tests {
@@ -180,8 +176,8 @@ mod tests {
     use serde_json::{from_value, json};
 
     impl Popularity for LengthDistribution {
-        fn choose(&mut self, _: u64, chance: &mut Xoshiro256PlusPlus) -> u64 {
-            self.draw(chance)
+        fn choose(&mut self, _: u64, rng: &mut Xoshiro256PlusPlus) -> u64 {
+            self.draw(rng)
         }
     }
 

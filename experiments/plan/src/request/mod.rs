@@ -1,4 +1,4 @@
-//! What the requests of a workload consist of: a record, an operation, and the length of a value.
+//! The random parts of a workload's requests: which record is chosen, what its key is, and how long a value is.
 
 mod exponential;
 mod hotspot;
@@ -25,25 +25,25 @@ pub use zipfian::Zipfian;
 use rand::Rng;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-/// How popular each record is.
+/// A distribution that decides which record a request is for.
 pub trait Popularity: Send {
     /// Draws the next record: a number below `records`, the current number of records, which is 1 or more.
-    fn choose(&mut self, records: u64, chance: &mut Xoshiro256PlusPlus) -> u64;
+    fn choose(&mut self, records: u64, rng: &mut Xoshiro256PlusPlus) -> u64;
 }
 
 /// A random number from 0 (included) to 1 (excluded), the same on every machine.
 #[must_use]
-pub fn unit(chance: &mut Xoshiro256PlusPlus) -> f64 {
-    (chance.next_u64() >> 11) as f64 / (1u64 << 53) as f64
+pub fn unit(rng: &mut Xoshiro256PlusPlus) -> f64 {
+    (rng.next_u64() >> 11) as f64 / (1u64 << 53) as f64
 }
 
 /// A random number below `bound`. Its bias is below 2^-40 for every table that fits in memory.
 #[must_use]
-pub fn below(bound: u64, chance: &mut Xoshiro256PlusPlus) -> u64 {
-    ((u128::from(chance.next_u64()) * u128::from(bound)) >> 64) as u64
+pub fn below(bound: u64, rng: &mut Xoshiro256PlusPlus) -> u64 {
+    ((u128::from(rng.next_u64()) * u128::from(bound)) >> 64) as u64
 }
 
-/// The most records that can be written before the load.
+/// The limit on the records that are written before the load.
 pub const MOST_RECORDS: u64 = 10_000_000;
 
 #[cfg(test)]
@@ -52,17 +52,18 @@ mod fit {
     use rand::SeedableRng as _;
     use rand_xoshiro::Xoshiro256PlusPlus;
 
+    /// Draws `draws` times, and returns how often each record was chosen.
     pub(crate) fn counts(popularity: &mut dyn Popularity, records: u64, draws: u64) -> Vec<u64> {
-        let mut chance = Xoshiro256PlusPlus::seed_from_u64(5);
+        let mut rng = Xoshiro256PlusPlus::seed_from_u64(5);
         let mut counts = vec![0; records as usize];
         for _ in 0..draws {
-            counts[popularity.choose(records, &mut chance) as usize] += 1;
+            counts[popularity.choose(records, &mut rng) as usize] += 1;
         }
         counts
     }
 
-    /// Fails if chance explains the counts less than once in 10,000 times: Pearson's chi-square test, with the quantile by Wilson
-    /// and Hilferty's approximation (1931).
+    /// Fails if counts this far from the probabilities would occur less than once in 10,000 trials. Uses Pearson's chi-square test, with
+    /// the quantile from Wilson and Hilferty's approximation (1931).
     pub(crate) fn check_counts(counts: &[u64], probabilities: &[f64]) {
         assert_eq!(counts.len(), probabilities.len());
         let sum: f64 = probabilities.iter().sum();

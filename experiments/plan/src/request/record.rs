@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub enum RecordNames {
     /// `k0`, `k1` …
     Plain,
-    /// YCSB's: `user`, then a number, padded with zeros to this many digits.
+    /// As in YCSB: `user`, then a number that is padded with zeros to the given count of digits.
     Ycsb(InsertOrder, usize),
 }
 

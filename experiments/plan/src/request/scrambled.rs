@@ -18,7 +18,7 @@ pub struct ScrambledZipfian {
 }
 
 impl ScrambledZipfian {
-    /// Begins with this number of records.
+    /// A distribution over `records` records, which grows as records are inserted.
     #[must_use]
     pub fn new(records: u64) -> Self {
         Self {
@@ -31,13 +31,13 @@ impl ScrambledZipfian {
 impl Popularity for ScrambledZipfian {
     // Departs from YCSB, which leaves room for one record more than twice the inserts that `operationcount` implies. This load is
     // open-ended, so the room doubles whenever it is full. As in YCSB, a record that does not exist yet is drawn again.
-    fn choose(&mut self, records: u64, chance: &mut Xoshiro256PlusPlus) -> u64 {
+    fn choose(&mut self, records: u64, rng: &mut Xoshiro256PlusPlus) -> u64 {
         while self.space < records {
             self.space *= 2;
         }
         let mut record = 0;
-        for _ in 0..MOST_DRAWS {
-            record = fnv64(self.ranks.rank(chance)) % self.space;
+        for _ in 0..MAX_DRAWS {
+            record = fnv64(self.ranks.rank(rng)) % self.space;
             if record < records {
                 return record;
             }
@@ -46,11 +46,12 @@ impl Popularity for ScrambledZipfian {
     }
 }
 
+/// The number of ranks that are hashed onto the records, as in YCSB.
 const ITEMS: u64 = 10_000_000_000;
 /// The sum of the items' weights, from YCSB.
 const ZETA: f64 = 26.469_028_201_783_02;
-/// At least about half of all draws succeed, so this is enough.
-const MOST_DRAWS: u32 = 64;
+/// The limit on draws for a record that exists. About half of all draws succeed or more, so the limit is practically never reached.
+const MAX_DRAWS: u32 = 64;
 
 #[cfg(test)]
 mod tests {

@@ -25,8 +25,9 @@ mod tests {
 
     #[test]
     fn a_round_takes_in_what_is_inserted() {
-        let (mut round, mut chance) = (Sequential::default(), Xoshiro256PlusPlus::seed_from_u64(1));
-        let mut record = |records| round.choose(records, &mut chance);
+        let mut round = Sequential::default();
+        let mut rng = Xoshiro256PlusPlus::seed_from_u64(1);
+        let mut record = |records| round.choose(records, &mut rng);
         let chosen = [2, 2, 2, 3, 3, 4, 4].map(&mut record);
         assert_eq!(chosen, [0, 1, 0, 1, 2, 3, 0]);
     }

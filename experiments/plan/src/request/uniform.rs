@@ -8,8 +8,8 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 pub struct Uniform;
 
 impl Popularity for Uniform {
-    fn choose(&mut self, records: u64, chance: &mut Xoshiro256PlusPlus) -> u64 {
-        below(records, chance)
+    fn choose(&mut self, records: u64, rng: &mut Xoshiro256PlusPlus) -> u64 {
+        below(records, rng)
     }
 }
 

@@ -12,7 +12,7 @@ pub struct Zipf {
 }
 
 impl Zipf {
-    /// For at most `records` records. `exponent` is s, 0 or more.
+    /// A distribution over at most `records` records. `exponent` is the s in 1 / i^s, and must not be negative.
     #[must_use]
     pub fn new(records: u64, exponent: f64) -> Self {
         Self {
@@ -24,15 +24,16 @@ impl Zipf {
 }
 
 impl Popularity for Zipf {
-    fn choose(&mut self, records: u64, chance: &mut Xoshiro256PlusPlus) -> u64 {
+    fn choose(&mut self, records: u64, rng: &mut Xoshiro256PlusPlus) -> u64 {
+        // The table is filled on the first draw, because workloads are also built only to be checked.
         for rank in self.cumulative.len() as u64 + 1..=self.records {
-            self.cumulative.push(
-                self.cumulative.last().unwrap_or(&0.0) + libm::pow(rank as f64, -self.exponent),
-            );
+            let sum_so_far = self.cumulative.last().unwrap_or(&0.0);
+            self.cumulative
+                .push(sum_so_far + libm::pow(rank as f64, -self.exponent));
         }
         let sums = &self.cumulative[..records as usize];
         let last = sums.len() - 1;
-        let point = unit(chance) * sums[last];
+        let point = unit(rng) * sums[last];
         sums.partition_point(|sum| *sum <= point).min(last) as u64
     }
 }

@@ -18,7 +18,7 @@ pub struct Zipfian {
 }
 
 impl Zipfian {
-    /// Ranks of 1 or more items, in time proportional to their number.
+    /// A distribution over `items` ranks, 1 or more. Takes time proportional to `items`.
     #[must_use]
     pub fn new(items: u64) -> Self {
         let mut ranks = Self {
@@ -29,13 +29,13 @@ impl Zipfian {
         ranks
     }
 
-    /// Ranks of items whose weights are known to sum to `zeta`.
+    /// A distribution over `items` ranks whose weights are known to sum to `zeta`, which saves computing that sum.
     #[must_use]
     pub fn with_zeta(items: u64, zeta: f64) -> Self {
         Self { items, zeta }
     }
 
-    /// Raises the number of items.
+    /// Extends the distribution to `items` ranks, if it has fewer.
     pub fn grow(&mut self, items: u64) {
         for item in self.items + 1..=items {
             self.zeta += libm::pow(item as f64, -THETA);
@@ -44,25 +44,26 @@ impl Zipfian {
     }
 
     /// Draws a rank.
-    // Departs from YCSB, which keeps the first number of items in a part of this formula when there are more.
+    // Departs from YCSB, which keeps using the initial number of items in a part of this formula after items have been added.
     #[must_use]
-    pub fn rank(&self, chance: &mut Xoshiro256PlusPlus) -> u64 {
-        let unit = unit(chance);
-        let second = 1.0 + libm::pow(0.5, THETA);
+    pub fn rank(&self, rng: &mut Xoshiro256PlusPlus) -> u64 {
+        let unit = unit(rng);
+        let weight_of_first_two = 1.0 + libm::pow(0.5, THETA);
         if unit * self.zeta < 1.0 {
             return 0;
         }
-        if unit * self.zeta < second || self.items <= 2 {
+        if unit * self.zeta < weight_of_first_two || self.items <= 2 {
             return 1.min(self.items - 1);
         }
         let items = self.items as f64;
-        let eta = (1.0 - libm::pow(2.0 / items, 1.0 - THETA)) / (1.0 - second / self.zeta);
+        let eta =
+            (1.0 - libm::pow(2.0 / items, 1.0 - THETA)) / (1.0 - weight_of_first_two / self.zeta);
         let rank = items * libm::pow(eta * unit - eta + 1.0, 1.0 / (1.0 - THETA));
         (rank as u64).min(self.items - 1)
     }
 }
 
-/// YCSB's constant.
+/// The exponent θ of YCSB's zipfian distribution.
 const THETA: f64 = 0.99;
 
 #[cfg(test)]
@@ -72,9 +73,9 @@ mod tests {
     use crate::request::fit::{check_counts, counts};
 
     impl Popularity for Zipfian {
-        fn choose(&mut self, records: u64, chance: &mut Xoshiro256PlusPlus) -> u64 {
+        fn choose(&mut self, records: u64, rng: &mut Xoshiro256PlusPlus) -> u64 {
             self.grow(records);
-            self.rank(chance)
+            self.rank(rng)
         }
     }
 
