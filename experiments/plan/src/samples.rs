@@ -34,17 +34,17 @@ pub struct TableError {
 impl TableError {
     fn new(line: u64, reason: impl Display) -> Self {
         let mut reason = reason.to_string();
-        // It may quote a line of any length.
-        if reason.len() > 2 * QUOTED {
-            let ends =
-                [QUOTED, reason.len() - QUOTED].map(|index| reason.floor_char_boundary(index));
-            reason.replace_range(ends[0]..ends[1], " … ");
+        // The reason may quote a line of any length, so the middle of a long one is cut out.
+        if reason.len() > 2 * KEPT_MESSAGE_BYTES {
+            let cut_from = reason.floor_char_boundary(KEPT_MESSAGE_BYTES);
+            let cut_until = reason.floor_char_boundary(reason.len() - KEPT_MESSAGE_BYTES);
+            reason.replace_range(cut_from..cut_until, " … ");
         }
         Self { line, reason }
     }
 }
 
-/// Makes the paths of a plan's sample files relative to the plan.
+/// Resolves the paths of latency files in `table` against the folder of the file `plan`.
 pub fn place_files(plan: &FilePath, table: &mut toml::Table) {
     for (key, value) in table.iter_mut() {
         match value {
@@ -55,8 +55,9 @@ pub fn place_files(plan: &FilePath, table: &mut toml::Table) {
             }
             toml::Value::Table(table) => place_files(plan, table),
             toml::Value::Array(items) => {
-                let tables = items.iter_mut().filter_map(toml::Value::as_table_mut);
-                tables.for_each(|table| place_files(plan, table));
+                for table in items.iter_mut().filter_map(toml::Value::as_table_mut) {
+                    place_files(plan, table);
+                }
             }
             _ => {}
         }
@@ -65,28 +66,35 @@ pub fn place_files(plan: &FilePath, table: &mut toml::Table) {
 
 /// Replaces each `samples = { file = … }` with the latencies in the file, so that the plan no longer needs it.
 pub fn read_files(value: &mut Value, path: &Path, errors: &mut Vec<PlanError>) {
-    each_file(value, path, &mut |path, from| {
-        let law = read_file(from).and_then(|(file, column)| law(file, &column));
-        law.map_err(|reason| errors.push(PlanError::new(path, reason)))
-            .ok()
+    for_each_file(value, path, &mut |path, file_options| {
+        let distribution =
+            read_file(file_options).and_then(|(file, column)| distribution_options(file, &column));
+        match distribution {
+            Ok(distribution) => Some(distribution),
+            Err(reason) => {
+                errors.push(PlanError::new(path, reason));
+                None
+            }
+        }
     });
 }
 
-/// The files that a plan's `samples` name and that can be read, each with its column.
+/// Reads each latency file that a plan's `samples` name, and returns its path with the chosen column. Unreadable files are left out.
 #[must_use]
 pub fn columns(mut value: Value) -> Vec<(String, LatencyColumn)> {
-    let (mut columns, mut seen) = (Vec::new(), Vec::new());
-    each_file(&mut value, &Path::default(), &mut |_, from| {
-        if !seen.contains(from) {
-            seen.push(from.clone());
-            columns.extend(read_file(from).map(|(file, column)| (file.to_owned(), column)));
+    let mut columns = Vec::new();
+    let mut seen = Vec::new();
+    for_each_file(&mut value, &Path::default(), &mut |_, file_options| {
+        if !seen.contains(file_options) {
+            seen.push(file_options.clone());
+            columns.extend(read_file(file_options).map(|(file, column)| (file.to_owned(), column)));
         }
         None
     });
     columns
 }
 
-/// The columns of a file, for a message that asks for one.
+/// Lists the columns of a file, for an error message that asks the user to choose one.
 #[must_use]
 pub fn listed(table: &LatencyTable) -> String {
     match &table.names[..] {
@@ -98,35 +106,38 @@ pub fn listed(table: &LatencyTable) -> String {
 
 type Options = Map<String, Value>;
 
-/// Calls `read` with every table that names a file. What it returns takes the place of `samples`.
-fn each_file(
+/// Calls `read` with every `samples = { file = … }` within `value`. If `read` returns keys, they replace `samples`.
+fn for_each_file(
     value: &mut Value,
     path: &Path,
     read: &mut dyn FnMut(Path, &Options) -> Option<Options>,
 ) {
     match value {
         Value::Object(fields) => {
-            let from = fields.get(SAMPLES).and_then(Value::as_object);
-            let from = from.filter(|from| from.contains_key(FILE));
-            if let Some(law) = from.and_then(|from| read(path.key(SAMPLES), from)) {
+            let file_options = fields.get(SAMPLES).and_then(Value::as_object);
+            let file_options = file_options.filter(|file_options| file_options.contains_key(FILE));
+            if let Some(distribution) =
+                file_options.and_then(|file_options| read(path.key(SAMPLES), file_options))
+            {
                 fields.shift_remove(SAMPLES);
-                return fields.extend(law);
+                return fields.extend(distribution);
             }
             for (key, value) in fields {
-                each_file(value, &path.key(key), read);
+                for_each_file(value, &path.key(key), read);
             }
         }
         Value::Array(items) => {
             for (index, item) in items.iter_mut().enumerate() {
-                each_file(item, &path.index(index), read);
+                for_each_file(item, &path.index(index), read);
             }
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }
 
-fn read_file(from: &Options) -> Result<(&str, LatencyColumn), String> {
-    if let Some(key) = from
+/// Reads the latencies that a table like `{ file = …, column = …, unit = … }` selects. Returns the file's path with them.
+fn read_file(file_options: &Options) -> Result<(&str, LatencyColumn), String> {
+    if let Some(key) = file_options
         .keys()
         .find(|key| ![FILE, COLUMN, UNIT].contains(&key.as_str()))
     {
@@ -134,24 +145,27 @@ fn read_file(from: &Options) -> Result<(&str, LatencyColumn), String> {
             "unknown key {key}; choose {FILE}, {COLUMN} or {UNIT}"
         ));
     }
-    let Some(file) = from[FILE].as_str() else {
-        return Err(format!("{FILE} is {}, but must be text", from[FILE]));
+    let Some(file) = file_options[FILE].as_str() else {
+        return Err(format!(
+            "{FILE} is {}, but must be text",
+            file_options[FILE]
+        ));
     };
-    let unit = from.get(UNIT).map(|unit| {
+    let unit = file_options.get(UNIT).map(|unit| {
         let named = unit.as_str().and_then(Unit::named);
         named.ok_or_else(|| format!("{UNIT} is {unit}; choose ns, us, ms or s"))
     });
     let opened = File::open(file).map_err(|error| format!("{file} cannot be read: {error}"))?;
     let located = |error: TableError| format!("{file}:{error}");
     let table = LatencyTable::open(opened).map_err(located)?;
-    let index = match from.get(COLUMN) {
+    let index = match file_options.get(COLUMN) {
         None => table.evident(),
         Some(Value::Number(number)) => table.place(&number.to_string()),
         Some(column) => column.as_str().and_then(|name| table.place(name)),
     };
     let Some(index) = index else {
         let names = listed(&table);
-        return Err(match from.get(COLUMN) {
+        return Err(match file_options.get(COLUMN) {
             None => format!("{COLUMN} is missing; {file} has {names}"),
             Some(column) => format!("{COLUMN} is {column}, but {file} has {names}"),
         });
@@ -162,13 +176,13 @@ fn read_file(from: &Options) -> Result<(&str, LatencyColumn), String> {
     ))
 }
 
-/// The distribution of a column, as a plan writes it.
-fn law(file: &str, column: &LatencyColumn) -> Result<Options, String> {
-    let law = match column.samples() {
-        Ok(samples) if samples.len() > MOST_IN_A_PLAN => {
+/// The keys that describe a column's latencies in a plan: `samples` with every value, or `percentiles`.
+fn distribution_options(file: &str, column: &LatencyColumn) -> Result<Options, String> {
+    let distribution = match column.samples() {
+        Ok(samples) if samples.len() > MAX_SAMPLES_IN_PLAN => {
             let count = samples.len();
             return Err(format!(
-                "{file} has {count} values, but a plan takes at most {MOST_IN_A_PLAN}; keep a random part of them"
+                "{file} has {count} values, but a plan takes at most {MAX_SAMPLES_IN_PLAN}; keep a random part of them"
             ));
         }
         Ok(samples) => {
@@ -176,19 +190,19 @@ fn law(file: &str, column: &LatencyColumn) -> Result<Options, String> {
         }
         Err(distribution) => json!(distribution),
     };
-    serde_json::from_value(law).map_err(|error| error.to_string())
+    serde_json::from_value(distribution).map_err(|error| error.to_string())
 }
 
-/// About a month. Longer latencies must be in the wrong unit.
+/// The longest accepted latency, about a month. Anything longer must be in the wrong unit.
 pub const LONGEST_MS: f64 = 2.6e9;
-/// Every run keeps them in its manifest.
-const MOST_IN_A_PLAN: usize = 1_000_000;
+/// The limit on the latency samples in a plan, because every run stores them in its manifest.
+const MAX_SAMPLES_IN_PLAN: usize = 1_000_000;
 const SAMPLES: &str = "samples";
 const FILE: &str = "file";
 const COLUMN: &str = "column";
 const UNIT: &str = "unit";
+/// How many bytes are kept at each end of a long error message.
+const KEPT_MESSAGE_BYTES: usize = 300;
 
 #[cfg(test)]
 mod tests;
-/// How many bytes of each end of a long message are kept.
-const QUOTED: usize = 300;

@@ -4,17 +4,19 @@ use super::TableError;
 use super::numbers::Cells;
 use super::unit::words;
 
+/// A column that may say how often each latency occurred.
 pub(super) struct Counts {
     pub(super) name: String,
-    pub(super) place: usize,
-    /// One for each latency.
+    /// The column's position in the table.
+    pub(super) index: usize,
+    /// The column's cells, one for each latency.
     pub(super) cells: Cells,
-    sign: CountEvidence,
-    /// Whether the latencies are named like the bounds of cumulative buckets: `le_ms`.
+    evidence: CountEvidence,
+    /// True if the latency column is named like the upper bounds of cumulative buckets, such as `le_ms`.
     has_bounds: bool,
 }
 
-/// How clearly a name says that its column counts latencies.
+/// How clearly a column's name says that it counts latencies, from the clearest to the least clear.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum CountEvidence {
     /// Like `count`.
@@ -31,14 +33,21 @@ enum CountEvidence {
 
 /// What a column of counts turned out to be.
 pub(super) enum CountColumn {
-    /// The latencies, each as often as it occurred, and the sum of the counts if all are whole numbers.
-    Used(Vec<f64>, Option<u64>, CountKind),
-    /// It may count latencies, but was not taken to.
+    /// The column does count the latencies.
+    Used {
+        /// The latencies, each repeated in proportion to its count.
+        samples: Vec<f64>,
+        /// The sum of the counts, if all are whole numbers.
+        total: Option<u64>,
+        kind: CountKind,
+    },
+    /// The column may count the latencies, but is ignored with a warning.
     Doubtful,
+    /// The column is about something else, and is ignored silently.
     Unrelated,
 }
 
-/// Whether a count includes those of the shorter latencies.
+/// Whether each row's count is for that row alone, or includes the counts of all shorter latencies.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum CountKind {
     Plain,
@@ -48,36 +57,36 @@ pub(super) enum CountKind {
 }
 
 impl Counts {
-    /// The column that is most likely to count the latencies in another one.
+    /// Picks the column that most likely counts the latencies in the column with the index `latencies`; `None` if there is no other
+    /// column.
     pub(super) fn beside(names: &[String], latencies: usize) -> Option<Self> {
         let others = names
             .iter()
             .enumerate()
             .filter(|(index, _)| *index != latencies);
-        let (sign, _, index) = others
+        let (evidence, _, index) = others
             .map(|(index, name)| {
-                let sign = sign(name);
-                (
-                    sign,
-                    sign == CountEvidence::Absent && index < latencies,
-                    index,
-                )
+                let evidence = count_evidence(name);
+                // If no name helps, a column to the right of the latencies is preferred.
+                let is_unnamed_on_left = evidence == CountEvidence::Absent && index < latencies;
+                (evidence, is_unnamed_on_left, index)
             })
             .min()?;
         Some(Self {
             name: names[index].clone(),
-            place: index,
+            index,
             cells: Cells::new(),
-            sign,
+            evidence,
             has_bounds: words(&names[latencies]).iter().any(|word| word == "le"),
         })
     }
 
-    /// Applies the counts to their latencies.
+    /// Decides from the column's name and numbers whether it counts the latencies in `times`. If so, repeats each latency by its count.
     pub(super) fn apply(&self, times: &[f64]) -> Result<CountColumn, TableError> {
+        // A histogram lists each latency once, in order.
         let is_histogram = times.len() > 1
             && (times.is_sorted_by(|a, b| a < b) || times.is_sorted_by(|a, b| a > b));
-        let counts = match (self.sign, self.cells.amounts(&self.name)) {
+        let counts = match (self.evidence, self.cells.amounts(&self.name)) {
             (CountEvidence::Clear, counts) => counts?,
             (CountEvidence::Likely | CountEvidence::Cumulative, Ok(counts)) if is_histogram => {
                 counts
@@ -99,58 +108,91 @@ impl Counts {
         if are_row_numbers(&counts) {
             return Ok(CountColumn::Doubtful);
         }
-        let mut rows: Vec<_> = times.iter().copied().zip(counts).collect();
-        rows.sort_by(|one, other| one.0.total_cmp(&other.0));
-        let rises = is_histogram && rows.is_sorted_by_key(|row| row.1);
-        let kind = match self.sign {
-            CountEvidence::Cumulative if !rises => return Ok(CountColumn::Doubtful),
-            CountEvidence::Cumulative => CountKind::Cumulative,
-            _ if rises && self.has_bounds => CountKind::Cumulative,
-            _ if rises && rows[0].1 < rows[rows.len() - 1].1
-                || self.has_bounds && !is_histogram =>
-            {
-                CountKind::Unclear
-            }
-            _ => CountKind::Plain,
+        let mut buckets: Vec<_> = times
+            .iter()
+            .zip(counts)
+            .map(|(&time, count)| Bucket { time, count })
+            .collect();
+        buckets.sort_by(|a, b| a.time.total_cmp(&b.time));
+        let Some(kind) = self.kind_of(&buckets, is_histogram) else {
+            return Ok(CountColumn::Doubtful);
         };
         if kind == CountKind::Cumulative {
-            for index in (1..rows.len()).rev() {
-                rows[index].1 -= rows[index - 1].1;
+            for index in (1..buckets.len()).rev() {
+                buckets[index].count -= buckets[index - 1].count;
             }
         }
-        let sum: f64 = rows.iter().map(|row| row.1).sum();
+        self.expand(buckets, kind)
+    }
+
+    /// Whether the counts of these sorted buckets are cumulative; `None` if the column's name says so, but its numbers do not rise.
+    fn kind_of(&self, buckets: &[Bucket], is_histogram: bool) -> Option<CountKind> {
+        let never_falls = is_histogram && buckets.is_sorted_by_key(|bucket| bucket.count);
+        if self.evidence == CountEvidence::Cumulative {
+            return never_falls.then_some(CountKind::Cumulative);
+        }
+        if never_falls && self.has_bounds {
+            return Some(CountKind::Cumulative);
+        }
+        let rises = never_falls && buckets[0].count < buckets[buckets.len() - 1].count;
+        if rises || (self.has_bounds && !is_histogram) {
+            Some(CountKind::Unclear)
+        } else {
+            Some(CountKind::Plain)
+        }
+    }
+
+    /// Repeats each bucket's latency in proportion to its count, with at most [`MAX_SAMPLES`] samples in all.
+    fn expand(&self, buckets: Vec<Bucket>, kind: CountKind) -> Result<CountColumn, TableError> {
+        let sum: f64 = buckets.iter().map(|bucket| bucket.count).sum();
         if sum == 0.0 || sum.is_infinite() {
             return Err(TableError::new(
                 1,
                 format!("{} adds up to {sum}, so no latency can be drawn", self.name),
             ));
         }
-        let total = rows
-            .iter()
-            .all(|(_, count)| count.fract() == 0.0)
-            .then_some(sum as u64);
-        let kept = total.unwrap_or(MOST_KEPT).min(MOST_KEPT) as f64;
-        let (mut samples, mut so_far) = (Vec::new(), 0.0);
-        for (time, count) in rows {
-            so_far += count;
-            samples.resize((so_far / sum * kept).round() as usize, time);
+        let are_whole = buckets.iter().all(|bucket| bucket.count.fract() == 0.0);
+        let total = are_whole.then_some(sum as u64);
+        let sample_count = total.unwrap_or(MAX_SAMPLES).min(MAX_SAMPLES) as f64;
+        let mut samples = Vec::new();
+        let mut count_so_far = 0.0;
+        for Bucket { time, count } in buckets {
+            count_so_far += count;
+            samples.resize((count_so_far / sum * sample_count).round() as usize, time);
         }
-        Ok(CountColumn::Used(samples, total, kind))
+        Ok(CountColumn::Used {
+            samples,
+            total,
+            kind,
+        })
     }
 }
 
-/// Latencies in the proportions of a cumulative distribution in percent; `None` if that falls anywhere.
+/// One row of a histogram.
+struct Bucket {
+    /// The latency in milliseconds.
+    time: f64,
+    count: f64,
+}
+
+/// Generates samples that follow a cumulative distribution, in which `percents[i]` percent of the latencies are at most `times[i]`.
+/// Returns `None` if the percents ever decrease.
 pub(super) fn samples_of_cdf(times: &[f64], percents: &[f64]) -> Option<Vec<f64>> {
     let mut rows: Vec<_> = times.iter().zip(percents).collect();
-    rows.sort_by(|one, other| one.0.total_cmp(other.0).then(one.1.total_cmp(other.1)));
+    rows.sort_by(|(time_a, percent_a), (time_b, percent_b)| {
+        time_a
+            .total_cmp(time_b)
+            .then(percent_a.total_cmp(percent_b))
+    });
     let mut samples = Vec::new();
     for (time, percent) in &rows {
         samples.resize(
-            (**percent / 100.0 * MOST_KEPT as f64).round() as usize,
+            (**percent / 100.0 * MAX_SAMPLES as f64).round() as usize,
             **time,
         );
     }
-    rows.is_sorted_by_key(|row| row.1).then_some(samples)
+    rows.is_sorted_by_key(|(_, percent)| *percent)
+        .then_some(samples)
 }
 
 /// Whether a name says that its column has the share of latencies up to each row: `cdf`, `cumulative %`.
@@ -159,7 +201,8 @@ pub(super) fn is_cdf(name: &str) -> bool {
     has(&["cdf", "ecdf"]) || has(&CUMULATIVE) && (has(&SHARES) || name.contains('%'))
 }
 
-fn sign(name: &str) -> CountEvidence {
+/// Judges from a column's name how likely the column counts latencies.
+fn count_evidence(name: &str) -> CountEvidence {
     let mut words = words(name);
     let is_cumulative = words.iter().any(|word| CUMULATIVE.contains(&word.as_str()));
     words.retain(|word| word != "of" && !CUMULATIVE.contains(&word.as_str()));
@@ -167,11 +210,11 @@ fn sign(name: &str) -> CountEvidence {
         list.contains(&word.as_str()) || list.contains(&word.trim_end_matches('s'))
     };
     let has_count = words.iter().any(|word| is_among(&COUNTS, word));
-    let is_plain = !words.is_empty()
+    let has_only_counting_words = !words.is_empty()
         && words
             .iter()
             .all(|word| is_among(&COUNTS, word) || is_among(&COUNTED, word));
-    match (has_count, is_plain) {
+    match (has_count, has_only_counting_words) {
         (_, true) if is_cumulative => CountEvidence::Cumulative,
         (true, true) if !words.iter().any(|word| word == "total") => CountEvidence::Clear,
         (false, true) => CountEvidence::Likely,
@@ -182,23 +225,23 @@ fn sign(name: &str) -> CountEvidence {
 
 /// Whether numbers look like the shares or the percents of a distribution, cumulative or not.
 fn are_shares(numbers: &[f64]) -> bool {
-    let (most, sum) = (
-        numbers.iter().copied().fold(0.0, f64::max),
-        numbers.iter().sum(),
-    );
-    let is_all = |percent: f64| (99.0..=100.5).contains(&percent);
+    let max = numbers.iter().copied().fold(0.0, f64::max);
+    let sum = numbers.iter().sum();
+    let is_about_100 = |percent: f64| (99.0..=100.5).contains(&percent);
     numbers.len() > 2
-        && most > 0.0
+        && max > 0.0
         && !are_row_numbers(numbers)
-        && (most <= 1.0 || is_all(most) || is_all(sum))
+        && (max <= 1.0 || is_about_100(max) || is_about_100(sum))
 }
 
-/// Whether counts go up by 1 from 0 or 1.
+/// True if the numbers go up by 1 from 0 or 1, so that they number the rows and count nothing.
 fn are_row_numbers(counts: &[f64]) -> bool {
     counts.len() > 2 && counts[0] <= 1.0 && counts.windows(2).all(|pair| pair[1] == pair[0] + 1.0)
 }
 
+/// Words in a column's name that mean "cumulative".
 const CUMULATIVE: [&str; 5] = ["cumulative", "cumulated", "cumul", "cum", "cumsum"];
+/// Words in a column's name that mean a share.
 const SHARES: [&str; 7] = [
     "share",
     "fraction",
@@ -208,6 +251,7 @@ const SHARES: [&str; 7] = [
     "percentage",
     "pct",
 ];
+/// Words in a column's name that clearly mean a count.
 const COUNTS: [&str; 7] = [
     "count",
     "cnt",
@@ -217,6 +261,7 @@ const COUNTS: [&str; 7] = [
     "occurrence",
     "weight",
 ];
+/// Words in a column's name that may mean a count, or name the things that are counted.
 const COUNTED: [&str; 15] = [
     "n",
     "num",
@@ -234,5 +279,5 @@ const COUNTED: [&str; 15] = [
     "share",
     "probability",
 ];
-/// More values than this are thinned in proportion, which changes no share by more than 0.001%.
-const MOST_KEPT: u64 = 100_000;
+/// The limit on the samples made from a histogram. Larger counts are scaled down, which changes no share by more than 0.001%.
+const MAX_SAMPLES: u64 = 100_000;

@@ -3,13 +3,21 @@
 use super::unit::Unit;
 use super::{LONGEST_MS, TableError};
 
-/// Cells, and what is known of them.
+/// The text of a column's cells, each with its line in the file.
 pub(super) struct Cells {
     /// The cells, each followed by a line feed. One string takes a fraction of the memory of many.
     texts: String,
     lines: Vec<u64>,
-    /// Whether the file is of a kind in which `1,200` is less than 2.
+    /// True if the file's format suggests a decimal comma, so that `1,200` means 1.2.
     pub(super) prefers_comma: bool,
+}
+
+/// The times in a column.
+pub(super) struct ParsedTimes {
+    /// The times in milliseconds.
+    pub(super) times: Vec<f64>,
+    /// True if some cells had no unit, and were taken as milliseconds.
+    pub(super) is_unit_assumed: bool,
 }
 
 impl Cells {
@@ -32,53 +40,68 @@ impl Cells {
         self.lines.iter().copied().zip(self.texts.lines())
     }
 
-    /// The times in milliseconds, and whether their unit was assumed. `unit` is that of cells without one.
-    pub(super) fn times(
-        &self,
-        name: &str,
-        unit: Option<Unit>,
-    ) -> Result<(Vec<f64>, bool), TableError> {
+    /// Parses the cells as times. `unit` applies to cells that have no unit of their own, and `name` is the column's name in errors.
+    pub(super) fn times(&self, name: &str, unit: Option<Unit>) -> Result<ParsedTimes, TableError> {
         let mark = self.decimal_mark(name)?;
-        let (mut times, mut bare, mut has_units) = (Vec::new(), None, false);
+        let mut times = Vec::new();
+        let mut first_without_unit = None;
+        let mut has_units = false;
         for (line, text) in self.iter() {
             let (digits, word) = split(text);
-            let own = Unit::named(word);
-            let value = number(digits, mark).filter(|_| word.is_empty() || own.is_some());
-            let ms = value.map(|value| own.or(unit).unwrap_or(Unit::MILLISECONDS).ms(value));
+            let cell_unit = Unit::named(word);
+            let has_valid_suffix = word.is_empty() || cell_unit.is_some();
+            let value = if has_valid_suffix {
+                number(digits, mark)
+            } else {
+                None
+            };
+            let ms = value.map(|value| {
+                cell_unit
+                    .or(unit)
+                    .unwrap_or(Unit::MILLISECONDS)
+                    .to_ms(value)
+            });
             let Some(ms) = ms.filter(|ms| (0.0..=LONGEST_MS).contains(ms)) else {
-                let text: String = text.chars().take(SHOWN).collect();
+                let text: String = text.chars().take(MAX_QUOTED_CHARS).collect();
                 let reason = format!(
                     "{name} is {text:?}, but must be a time from 0 to 30 days, like 1.2 or 950 us"
                 );
                 return Err(TableError::new(line, reason));
             };
-            has_units |= own.is_some();
-            bare = bare.or((own.is_none() && ms > 0.0).then_some((line, text)));
+            has_units |= cell_unit.is_some();
+            // Zero needs no unit.
+            if unit.is_none() && cell_unit.is_none() && ms > 0.0 {
+                first_without_unit.get_or_insert((line, text));
+            }
             times.push(ms);
         }
-        match bare.filter(|_| unit.is_none()) {
-            Some((line, text)) if has_units => Err(TableError::new(
-                line,
-                format!("{name} is {text:?} without a unit, but other rows have one"),
-            )),
-            bare => Ok((times, bare.is_some())),
+        if has_units && let Some((line, text)) = first_without_unit {
+            let reason = format!("{name} is {text:?} without a unit, but other rows have one");
+            return Err(TableError::new(line, reason));
         }
+        Ok(ParsedTimes {
+            times,
+            is_unit_assumed: first_without_unit.is_some(),
+        })
     }
 
-    /// The cells as numbers without a unit, none of them negative. `9,000` and `9.000` are thousands, unless a cell shows otherwise.
+    /// Parses the cells as counts: numbers without a unit that are not negative. `9,000` and `9.000` both mean 9000, unless another cell
+    /// shows that the mark is a decimal one.
     pub(super) fn amounts(&self, name: &str) -> Result<Vec<f64>, TableError> {
         let texts = || self.iter().map(|(_, text)| text);
         let has_groups =
             |by| texts().all(|text| !text.contains(['.', ',']) || is_grouped(text, by));
-        let mark = match has_groups(',') {
-            true => '.',
-            false if has_groups('.') && !texts().all(|text| text.ends_with(".000")) => ',',
-            false => self.decimal_mark(name)?,
+        let mark = if has_groups(',') {
+            '.'
+        } else if has_groups('.') && !texts().all(|text| text.ends_with(".000")) {
+            ','
+        } else {
+            self.decimal_mark(name)?
         };
         let read = |(line, text): (u64, &str)| {
-            let amount = number(text, mark).filter(|it| it.is_finite() && *it >= 0.0);
+            let amount = number(text, mark).filter(|amount| amount.is_finite() && *amount >= 0.0);
             amount.ok_or_else(|| {
-                let text: String = text.chars().take(SHOWN).collect();
+                let text: String = text.chars().take(MAX_QUOTED_CHARS).collect();
                 TableError::new(
                     line,
                     format!(
@@ -90,8 +113,10 @@ impl Cells {
         self.iter().map(read).collect()
     }
 
-    /// Warns if a cell like `1.200` may have a separator of thousands: no cell shows otherwise, and either the file's kind or a cell
-    /// like `950` suggests it. Fails if both do.
+    /// Checks whether cells like `1.200` could mean 1200, if no cell settles that.
+    ///
+    /// Two signs suggest so: the file's format prefers a decimal comma, or another cell is a whole number like `950`. With one sign, this
+    /// returns a warning. With both, it fails.
     pub(super) fn doubt(&self) -> Result<Option<String>, TableError> {
         let cells = || self.iter().map(|(_, text)| split(text));
         let marked = || cells().filter(|(digits, _)| digits.contains(['.', ',']));
@@ -99,17 +124,17 @@ impl Cells {
             return Ok(None);
         };
         let mark = if first.contains('.') { '.' } else { ',' };
-        let is_open = marked()
+        let is_ambiguous = marked()
             .all(|(digits, _)| is_grouped(digits, mark) && digits.matches(mark).count() == 1);
-        let is_whole =
-            |(digits, own): (&str, &str)| own == unit && matches!(digits.parse(), Ok(1..1_000_u32));
+        let is_whole = |(digits, cell_unit): (&str, &str)| {
+            cell_unit == unit && matches!(digits.parse(), Ok(1..1_000_u32))
+        };
         let remedy = "save the file without separators of thousands, or with more decimals";
-        match (
-            is_open && self.prefers_comma && mark == '.',
-            is_open && cells().any(is_whole),
-        ) {
+        let format_suggests_thousands = is_ambiguous && self.prefers_comma && mark == '.';
+        let cell_suggests_thousands = is_ambiguous && cells().any(is_whole);
+        match (format_suggests_thousands, cell_suggests_thousands) {
             (true, true) => Err(TableError::new(
-                self.lines[cells().position(|it| it.0 == first).unwrap_or(0)],
+                self.lines[cells().position(|(digits, _)| digits == first).unwrap_or(0)],
                 format!("no row shows whether {first} has a decimal point; {remedy}"),
             )),
             (false, false) => Ok(None),
@@ -119,6 +144,8 @@ impl Cells {
         }
     }
 
+    /// Finds the column's decimal mark from the first cell that is unambiguous. Fails if the column has cells like `1,200`, and nothing
+    /// shows what their comma means.
     fn decimal_mark(&self, name: &str) -> Result<char, TableError> {
         let mut unclear = None;
         for (line, text) in self.iter() {
@@ -131,6 +158,7 @@ impl Cells {
             } else {
                 ('.', ',')
             };
+            // A mark that occurs twice separates thousands.
             if digits[..last].contains(mark) {
                 return Ok(other);
             }
@@ -161,10 +189,10 @@ pub(super) fn is_number(text: &str) -> bool {
         .filter(|letter| !letter.is_whitespace())
         .collect();
     let (digits, word) = split(&text);
-    let is_one = ['.', ',']
+    let has_number = ['.', ',']
         .into_iter()
         .any(|mark| number(digits, mark).is_some());
-    is_one && (word.is_empty() || Unit::named(word).is_some())
+    has_number && (word.is_empty() || Unit::named(word).is_some())
 }
 
 /// Whether a text is several numbers with spaces between them, and not one like `12 400`.
@@ -175,15 +203,19 @@ pub(super) fn are_several(text: &str) -> bool {
         && (fraction.contains(' ') || !is_grouped(split(whole).0, ' '))
 }
 
-/// A number, and the letters after it.
+/// Splits a text like `1.5ms` into its number and its trailing letters.
 pub(crate) fn split(text: &str) -> (&str, &str) {
     text.split_at(text.trim_end_matches(char::is_alphabetic).len())
 }
 
+/// Parses a number whose decimal mark is `mark`, a point or a comma. The other mark, or an apostrophe, may separate thousands.
 pub(crate) fn number(digits: &str, mark: char) -> Option<f64> {
     let group = if mark == '.' { ',' } else { '.' };
     if mark == '.' && !digits.contains([',', '\'']) {
         return digits.parse().ok();
+    }
+    if digits.is_empty() {
+        return None;
     }
     let (whole, fraction) = digits.split_once(mark).unwrap_or((digits, "0"));
     let group = [group, '\'']
@@ -193,10 +225,7 @@ pub(crate) fn number(digits: &str, mark: char) -> Option<f64> {
         Some(group) => is_grouped(whole, group).then(|| whole.replace(group, ""))?,
         None => whole.to_owned(),
     };
-    format!("{whole}.{fraction}")
-        .parse()
-        .ok()
-        .filter(|_| !digits.is_empty())
+    format!("{whole}.{fraction}").parse().ok()
 }
 
 /// Whether digits are in groups of thousands, like `12,400`.
@@ -210,5 +239,5 @@ fn is_grouped(digits: &str, by: char) -> bool {
         && groups.all(|group| group.len() == 3 && is_digits(group))
 }
 
-/// How many letters of a wrong cell an error shows.
-const SHOWN: usize = 60;
+/// How many characters of an invalid cell an error quotes.
+const MAX_QUOTED_CHARS: usize = 60;

@@ -13,7 +13,9 @@ pub struct LatencyTable {
     /// The names of the columns; `column 1` and so on if the file has none, or an empty one for its only column.
     pub names: Vec<String>,
     text: String,
+    /// The index of the file's format in `FORMATS`.
     format: usize,
+    /// The indices of the columns that seem to hold latencies.
     likely: Vec<usize>,
 }
 
@@ -37,16 +39,16 @@ impl LatencyTable {
     /// Like [`Self::read`], but refuses a file that is too long before reading it.
     #[doc(hidden)]
     pub fn open(file: File) -> Result<Self, TableError> {
-        match file
+        if file
             .metadata()
-            .is_ok_and(|about| about.len() > text::MOST_BYTES)
+            .is_ok_and(|metadata| metadata.len() > text::MAX_BYTES)
         {
-            true => Err(text::too_long()),
-            false => Self::read(file),
+            return Err(text::too_long());
         }
+        Self::read(file)
     }
 
-    /// The latencies of a column, in milliseconds. There must be one at least.
+    /// The measured latencies in a column, in milliseconds. Fails if the column is empty, or holds percentiles.
     pub fn column(&self, index: usize) -> Result<Vec<f64>, TableError> {
         let column = self.latencies(index, None)?;
         let samples = column.samples().map(<[f64]>::to_vec);
@@ -56,31 +58,43 @@ impl LatencyTable {
     /// The measurements or percentiles of a column. `unit` is the unit that the user has named.
     #[doc(hidden)]
     pub fn latencies(&self, index: usize, unit: Option<Unit>) -> Result<LatencyColumn, TableError> {
-        let found = (FORMATS[self.format].column)(&self.text, &self.names[index])?;
-        LatencyColumn::of(&self.names[index], found, unit)
+        let raw = (FORMATS[self.format].column)(&self.text, &self.names[index])?;
+        LatencyColumn::of(&self.names[index], raw, unit)
     }
 
-    /// The column of a name. Unless one has exactly this name, letter case and units do not count. Columns without names
-    /// have numbers, from 1.
+    /// The index of the column called `name`. If no name matches exactly, letter case and units are ignored. Unnamed columns are found by
+    /// their number, counted from 1.
     #[doc(hidden)]
     #[must_use]
     pub fn place(&self, name: &str) -> Option<usize> {
         let exact = self.names.iter().position(|other| other == name);
-        let only = |form: fn(&str) -> Vec<String>| {
-            let places = 0..self.names.len();
-            let mut alike = places.filter(|index| form(&self.names[*index]) == form(name));
-            alike.next().filter(|_| alike.next().is_none())
+        let only_match = |normalize: fn(&str) -> Vec<String>| {
+            let indices = 0..self.names.len();
+            let mut matches =
+                indices.filter(|index| normalize(&self.names[*index]) == normalize(name));
+            let first = matches.next();
+            if matches.next().is_none() {
+                first
+            } else {
+                None
+            }
         };
         let has_unit = Unit::of(name) != Ok(None);
         let numbered = format!("column {name}");
         exact
             .or_else(|| self.names.iter().position(|other| *other == numbered))
             .or_else(|| (self.names == [""] && name == "1").then_some(0))
-            .or_else(|| only(words))
-            .or_else(|| only(subject).filter(|_| !has_unit && !subject(name).is_empty()))
+            .or_else(|| only_match(words))
+            .or_else(|| {
+                if has_unit || subject(name).is_empty() {
+                    None
+                } else {
+                    only_match(subject)
+                }
+            })
     }
 
-    /// The column that holds the latencies, if only one can.
+    /// The index of the column that holds the latencies, if there is exactly one candidate.
     #[doc(hidden)]
     #[must_use]
     pub fn evident(&self) -> Option<usize> {
@@ -92,13 +106,13 @@ impl LatencyTable {
     }
 }
 
-/// What a name says besides its unit: `Read Latency (us)` says `read`.
+/// The words of a column's name without its unit and the word "latency": `Read Latency (us)` gives `read`. The first word is always kept.
 pub fn subject(name: &str) -> Vec<String> {
     let mut words = words(name);
-    let mut place = 0;
+    let mut position = 0;
     words.retain(|word| {
-        place += 1;
-        place == 1 || Unit::named(word).is_none() && word != "latency"
+        position += 1;
+        position == 1 || Unit::named(word).is_none() && word != "latency"
     });
     words
 }

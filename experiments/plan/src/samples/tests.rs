@@ -2,7 +2,8 @@
 
 use super::*;
 
-fn told(bytes: &[u8], column: Option<&str>) -> Result<String, String> {
+/// Reads a file, and describes the named column, or else the evident one.
+fn describe(bytes: &[u8], column: Option<&str>) -> Result<String, String> {
     let table = LatencyTable::read(bytes).map_err(|error| error.to_string())?;
     let index = column.map_or(table.evident(), |name| table.place(name));
     let index = index.ok_or_else(|| format!("choose one of: {}", table.names.join(", ")))?;
@@ -15,12 +16,12 @@ fn told(bytes: &[u8], column: Option<&str>) -> Result<String, String> {
 /// If this fails, one spoilt cell has another column read in place of its own.
 #[test]
 fn a_spoilt_cell_is_named_by_its_line() {
-    let spoilt = told(b"host,rtt_ms\na,1.5\nb,oops\nc,2.5\n", None).unwrap_err();
+    let spoilt = describe(b"host,rtt_ms\na,1.5\nb,oops\nc,2.5\n", None).unwrap_err();
     assert!(spoilt.contains('3') && spoilt.contains("oops"), "{spoilt}");
-    let two = told(b"rtt_ms,wait_ms\n1.5,7\noops,8\n2.5,9\n", None).unwrap_err();
+    let two = describe(b"rtt_ms,wait_ms\n1.5,7\noops,8\n2.5,9\n", None).unwrap_err();
     assert!(two.contains("choose one of"), "{two}");
-    let dashed = told(b"host,rtt_ms\n-,-\na,1.5\nc,2.5\n", None);
-    assert_eq!(dashed, told(b"host,rtt_ms\na,1.5\nc,2.5\n", None));
+    let dashed = describe(b"host,rtt_ms\n-,-\na,1.5\nc,2.5\n", None);
+    assert_eq!(dashed, describe(b"host,rtt_ms\na,1.5\nc,2.5\n", None));
 }
 
 /// If this fails, a tool's output is refused or misread.
@@ -41,7 +42,7 @@ fn files_are_read_as_their_tools_mean_them() {
         ];
         for bytes in saved {
             assert_eq!(
-                told(&bytes, *column).as_deref(),
+                describe(&bytes, *column).as_deref(),
                 Ok(*expected),
                 "{}",
                 String::from_utf8_lossy(&bytes)
@@ -64,7 +65,7 @@ fn columns_are_found_by_their_names() {
 /// If this fails, an error does not say what is wrong with a file, or where.
 #[test]
 fn what_is_wrong_or_ambiguous_is_refused_with_its_line() {
-    for (text, said) in [
+    for (text, message) in [
         ("", "1: the file is empty"),
         (
             "host;rtt_us\na;950\nb;1.200\n",
@@ -129,8 +130,8 @@ fn what_is_wrong_or_ambiguous_is_refused_with_its_line() {
         ("response time,queue delay\n4,1\n", "choose one of"),
         ("PK\u{3}\u{4}", "1: it is a workbook"),
     ] {
-        let error = told(text.as_bytes(), None).expect_err(text);
-        assert!(error.starts_with(said), "{text:?}: {error}");
+        let error = describe(text.as_bytes(), None).expect_err(text);
+        assert!(error.starts_with(message), "{text:?}: {error}");
     }
 }
 
@@ -202,10 +203,10 @@ fn ambiguous_numbers_are_doubted() {
     ] {
         let table = LatencyTable::read(text.as_bytes()).unwrap();
         let column = table.latencies(table.evident().unwrap(), None).unwrap();
-        let said = column.doubts().concat();
+        let message = column.doubts().concat();
         assert!(
-            said.contains(doubt) && said.is_empty() == doubt.is_empty(),
-            "{text}: {said}"
+            message.contains(doubt) && message.is_empty() == doubt.is_empty(),
+            "{text}: {message}"
         );
     }
 }

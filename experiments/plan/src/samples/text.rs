@@ -5,74 +5,81 @@ use std::io::Read;
 
 /// Reads UTF-8, UTF-16 or Latin-1. Every line of the result ends with a line feed.
 pub(super) fn read(file: impl Read) -> Result<String, TableError> {
-    let mut file = file.take(MOST_BYTES + 1);
+    let mut file = file.take(MAX_BYTES + 1);
     let mut bytes = Vec::new();
+    // The file is read in chunks, so that an endless line is refused before it fills the memory.
     loop {
-        let more = (&mut file).take(LONGEST_LINE).read_to_end(&mut bytes);
-        let more = more.map_err(|error| TableError::new(1, error))?;
-        if more < LONGEST_LINE as usize {
+        let chunk_bytes = (&mut file).take(MAX_LINE_BYTES).read_to_end(&mut bytes);
+        let chunk_bytes = chunk_bytes.map_err(|error| TableError::new(1, error))?;
+        if chunk_bytes < MAX_LINE_BYTES as usize {
             break;
         }
         let is_end = |byte: &u8| b"\n\r".contains(byte);
-        if !bytes[bytes.len() - more..].iter().any(is_end) {
+        if !bytes[bytes.len() - chunk_bytes..].iter().any(is_end) {
             let line = 1 + bytes.iter().filter(|byte| **byte == b'\n').count();
             let reason =
-                format!("the line is longer than {LONGEST_LINE} bytes, the limit for latencies");
+                format!("the line is longer than {MAX_LINE_BYTES} bytes, the limit for latencies");
             return Err(TableError::new(line as u64, reason));
         }
     }
-    if bytes.len() as u64 > MOST_BYTES {
+    if bytes.len() as u64 > MAX_BYTES {
         return Err(too_long());
     }
-    let mut text = decoded(bytes).map_err(|reason| TableError::new(1, reason))?;
+    let mut text = decode(bytes).map_err(|reason| TableError::new(1, reason))?;
     if text.contains('\r') {
         text = text.replace("\r\n", "\n").replace('\r', "\n");
     }
-    // What a terminal, a web page or a chat adds to copied text.
     if text.contains(['\u{a0}', '\u{1b}', '`']) {
-        let mut pieces = text.split("\u{1b}[");
-        let first = pieces.next();
-        let rest = pieces.map(|piece| {
-            piece
-                .split_once(|letter: char| letter.is_ascii_alphabetic())
-                .map_or("", |it| it.1)
-        });
-        let plain = first
-            .into_iter()
-            .chain(rest)
-            .collect::<String>()
-            .replace('\u{a0}', " ");
-        let lines = plain
-            .lines()
-            .map(|line| if line.starts_with("```") { "" } else { line });
-        text = lines.collect::<Vec<_>>().join("\n");
+        text = strip_formatting(&text);
     }
     text.push('\n');
     Ok(text)
 }
 
+/// Removes what a terminal, a web page or a chat adds to copied text: ANSI escape codes, non-breaking spaces and code fences.
+fn strip_formatting(text: &str) -> String {
+    let mut pieces = text.split("\u{1b}[");
+    let mut plain = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        // An escape code ends with its first letter.
+        if let Some((_, after_code)) = piece.split_once(|letter: char| letter.is_ascii_alphabetic())
+        {
+            plain.push_str(after_code);
+        }
+    }
+    let plain = plain.replace('\u{a0}', " ");
+    let lines = plain
+        .lines()
+        .map(|line| if line.starts_with("```") { "" } else { line });
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+/// The error for a file that exceeds [`MAX_BYTES`].
 pub(super) fn too_long() -> TableError {
     let reason = format!(
-        "the file is longer than {MOST_BYTES} bytes, the limit for latencies; keep only a part of its rows"
+        "the file is longer than {MAX_BYTES} bytes, the limit for latencies; keep only a part of its rows"
     );
     TableError::new(1, reason)
 }
 
-/// The lines that are not blank, without spaces at their ends, and their numbers.
+/// The trimmed lines that are not blank, each with its line number, counted from 1.
 pub(super) fn lines(text: &str) -> impl Iterator<Item = (u64, &str)> + Clone {
     let lines = (1..).zip(text.lines().map(str::trim));
     lines.filter(|(_, line)| !line.is_empty())
 }
 
-fn decoded(bytes: Vec<u8>) -> Result<String, &'static str> {
-    let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units = rest.as_chunks().0.iter().copied().map(unit);
+/// Decodes UTF-16 if there is a byte order mark for it, otherwise UTF-8, or failing that Latin-1. Refuses zip files, gzip files and binary
+/// data.
+fn decode(bytes: Vec<u8>) -> Result<String, &'static str> {
+    let decode_utf16_with = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        let (pairs, _) = rest.as_chunks();
+        let units = pairs.iter().copied().map(unit);
         let text: Result<String, _> = char::decode_utf16(units).collect();
         text.map_err(|_| "it begins like UTF-16, but is not")
     };
     let text = match &bytes[..] {
-        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes)?,
-        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes)?,
+        [0xff, 0xfe, rest @ ..] => decode_utf16_with(rest, u16::from_le_bytes)?,
+        [0xfe, 0xff, rest @ ..] => decode_utf16_with(rest, u16::from_be_bytes)?,
         [b'P', b'K', 3, 4, ..] => {
             return Err("it is a workbook or a zip file; save the sheet as CSV");
         }
@@ -89,5 +96,5 @@ fn decoded(bytes: Vec<u8>) -> Result<String, &'static str> {
         .unwrap_or(text))
 }
 
-pub(super) const MOST_BYTES: u64 = 500_000_000;
-const LONGEST_LINE: u64 = 1_000_000;
+pub(super) const MAX_BYTES: u64 = 500_000_000;
+const MAX_LINE_BYTES: u64 = 1_000_000;

@@ -6,6 +6,7 @@ use std::fmt::{Display, Formatter, Result as Formatted};
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Unit {
     name: &'static str,
+    /// The length of the unit in nanoseconds.
     pub(crate) ns: f64,
 }
 
@@ -24,14 +25,15 @@ impl Unit {
     #[must_use]
     pub fn named(word: &str) -> Option<Self> {
         let word = word.to_lowercase().replace(['µ', 'μ'], "u");
-        let (name, ns, _) = UNITS.into_iter().find(|(name, _, others)| {
-            [name, &name[..name.len() - 1]].contains(&word.as_str())
-                || others.contains(&word.as_str())
+        let (name, ns, _) = UNITS.into_iter().find(|(plural, _, abbreviations)| {
+            let singular = &plural[..plural.len() - 1];
+            [*plural, singular].contains(&word.as_str()) || abbreviations.contains(&word.as_str())
         })?;
         Some(Self { name, ns })
     }
 
-    pub(super) fn ms(self, value: f64) -> f64 {
+    /// Converts a value in this unit to milliseconds.
+    pub(super) fn to_ms(self, value: f64) -> f64 {
         if self.ns < 1e6 {
             value / (1e6 / self.ns)
         } else {
@@ -39,30 +41,30 @@ impl Unit {
         }
     }
 
-    /// The unit that a column's name has, as in `rtt (us)`, `latencyMicros` or `duration_seconds_p99`. Fails if that is unclear.
+    /// Finds the unit in a column's name, as in `rtt (us)`, `latencyMicros` or `duration_seconds_p99`. Fails if the unit is ambiguous, or
+    /// if the name is that of a rate.
     pub(crate) fn of(name: &str) -> Result<Option<Self>, String> {
         let words = words(name);
-        let mut found = None;
+        let mut name_unit = None;
         for (index, word) in words.iter().enumerate() {
             let Some(unit) = Self::named(word) else {
                 continue;
             };
-            let (before, after) = (
-                words[..index].last().map(String::as_str),
-                &words[index + 1..],
-            );
-            // `s` is also a part of the round trip, and `us` a country.
-            let is_place = word == "us"
+            let before = words[..index].last().map(String::as_str);
+            let after = &words[index + 1..];
+            // A leading `s` is the response latency of the WARS model, and `us` may be a region, as in `us-east-1`.
+            let is_region = word == "us"
                 && (matches!(before, Some("to" | "from"))
                     || after
                         .first()
-                        .is_some_and(|next| PLACES.contains(&next.as_str())));
-            if is_place || (word == "s" && before.is_none()) {
+                        .is_some_and(|next| REGION_WORDS.contains(&next.as_str())));
+            if is_region || (word == "s" && before.is_none()) {
                 continue;
             }
             let is_enclosed = ['(', '[']
                 .iter()
                 .any(|open| name.to_lowercase().contains(&format!("{open}{word}")));
+            // A short word like `us` counts as a unit only in brackets, or if nothing but statistics follows it.
             let is_clear = word.len() > 2
                 || word == "ms"
                 || is_enclosed
@@ -72,12 +74,12 @@ impl Unit {
             {
                 return Err(format!("{name} is a rate, not a latency"));
             }
-            if !is_clear || found.is_some_and(|other| other != unit) {
+            if !is_clear || name_unit.is_some_and(|other| other != unit) {
                 return Err(format!("it is unclear whether {name} is in {unit}"));
             }
-            found = Some(unit);
+            name_unit = Some(unit);
         }
-        Ok(found)
+        Ok(name_unit)
     }
 }
 
@@ -89,7 +91,8 @@ impl Display for Unit {
 
 /// The words of a name, in lower case: `rttMs`, `rtt_ms` and `rttms` have the same.
 pub(super) fn words(name: &str) -> Vec<String> {
-    let (mut spaced, mut last) = (String::new(), ' ');
+    let mut spaced = String::new();
+    let mut last = ' ';
     for letter in name.chars() {
         if letter.is_uppercase() && (last.is_lowercase() || last.is_numeric()) {
             spaced.push(' ');
@@ -99,7 +102,7 @@ pub(super) fn words(name: &str) -> Vec<String> {
     }
     let words = spaced.split(|letter: char| !letter.is_alphanumeric());
     let words = words.filter(|word| !word.is_empty()).flat_map(|word| {
-        let mut stems = TIMED.iter().chain(&["time", "read", "write"]);
+        let mut stems = LATENCY_WORDS.iter().chain(&["time", "read", "write"]);
         let glued = stems.find_map(|stem| {
             // A plural is not in seconds.
             let unit = word
@@ -112,14 +115,16 @@ pub(super) fn words(name: &str) -> Vec<String> {
     words.map(str::to_owned).collect()
 }
 
-/// Whether a name speaks of a latency.
+/// True if a column's name has a word for a latency, like `rtt` or `duration`.
 pub(super) fn is_timed(name: &str) -> bool {
     let words = words(name);
-    words.iter().any(|word| TIMED.contains(&word.as_str()))
+    words
+        .iter()
+        .any(|word| LATENCY_WORDS.contains(&word.as_str()))
         || words.concat().contains("responsetime")
 }
 
-/// Whether a word names a figure of many latencies, like `p99`.
+/// True if a word names a statistic over many latencies, like `p99` or `mean`.
 pub(super) fn is_statistic(word: &str) -> bool {
     let is_percentile = word
         .strip_prefix('p')
@@ -127,6 +132,7 @@ pub(super) fn is_statistic(word: &str) -> bool {
     is_percentile || ["avg", "mean", "median", "min", "max", "average"].contains(&word)
 }
 
+/// Each unit's name, its length in nanoseconds, and its abbreviations.
 const UNITS: [(&str, f64, &[&str]); 5] = [
     (
         "nanoseconds",
@@ -162,7 +168,7 @@ const UNITS: [(&str, f64, &[&str]); 5] = [
     ("seconds", 1e9, &["s", "sec", "secs"]),
     ("minutes", 6e10, &["mins"]),
 ];
-const TIMED: [&str; 8] = [
+const LATENCY_WORDS: [&str; 8] = [
     "latency",
     "latencies",
     "lat",
@@ -172,7 +178,8 @@ const TIMED: [&str; 8] = [
     "delay",
     "ping",
 ];
-const PLACES: [&str; 10] = [
+/// Words that follow `us` in the names of cloud regions.
+const REGION_WORDS: [&str; 10] = [
     "east", "west", "central", "north", "south", "east1", "east4", "west1", "west2", "central1",
 ];
 

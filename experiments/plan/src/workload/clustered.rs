@@ -32,12 +32,8 @@ pub(super) const ENTRY: Entry<Build> = Entry {
             return Err(OptionError::of("hot_keys", reason));
         }
         let popularity = Box::new(Hotspot { hot, share });
-        let mix = OperationMix::reads_updates_and_deletes(
-            keys,
-            popularity,
-            (reads, deletes),
-            value_bytes,
-        );
+        let mix =
+            OperationMix::reads_updates_and_deletes(keys, popularity, reads, deletes, value_bytes);
         Ok(Box::new(mix))
     },
 };
@@ -54,7 +50,7 @@ struct ClusteredOptions {
     /// The share of operations that read, 0 to 1; the others write or delete.
     reads: f64,
     /// The share of operations that delete, 0 to 1.
-    #[serde(default, skip_serializing_if = "super::is_none")]
+    #[serde(default, skip_serializing_if = "super::is_zero")]
     #[schemars(extend("x-fuzz" = false))]
     deletes: f64,
     /// Length of a value in bytes.

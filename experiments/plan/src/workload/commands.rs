@@ -68,17 +68,19 @@ impl Commands {
 }
 
 impl Workload for Commands {
-    fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
-        let key = RecordNames::Plain.key(below(self.options.keys, chance));
-        Some(match unit(chance) < self.options.reads {
-            true => PlannedOperation::Read(key),
-            false => PlannedOperation::Update(key),
+    fn next(&mut self, rng: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
+        let key = RecordNames::Plain.key(below(self.options.keys, rng));
+        Some(if unit(rng) < self.options.reads {
+            PlannedOperation::Read(key)
+        } else {
+            PlannedOperation::Update(key)
         })
     }
 
-    fn command(&self, chance: &mut Xoshiro256PlusPlus) -> Option<Update> {
-        let (all, random) = (&self.options.commands, &mut |limit| below(limit, chance));
-        let command = &all[random(all.len() as u64) as usize];
+    fn command(&self, rng: &mut Xoshiro256PlusPlus) -> Option<Update> {
+        let commands = &self.options.commands;
+        let random = &mut |limit| below(limit, rng);
+        let command = &commands[random(commands.len() as u64) as usize];
         Some(Update::Command {
             name: format!("{}.{command}", self.data_type.entry.name),
             arguments: (self.data_type.draw)(command, self.options.values, random),

@@ -42,7 +42,7 @@ struct Conditional {
     #[serde(default = "default_expire_after")]
     expire_after: Span,
     /// The share of operations that delete a key without reading its value, 0 to 1.
-    #[serde(default, skip_serializing_if = "super::is_none")]
+    #[serde(default, skip_serializing_if = "super::is_zero")]
     #[schemars(extend("x-fuzz" = false))]
     deletes: f64,
     /// Length of a value in bytes.
@@ -76,9 +76,10 @@ impl Workload for Conditional {
         keys.collect()
     }
 
-    fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
-        let key = RecordNames::Plain.key(below(self.keys, chance));
-        let drawn = unit(chance) - self.reads;
+    fn next(&mut self, rng: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
+        let key = RecordNames::Plain.key(below(self.keys, rng));
+        // The shares lie end to end between 0 and 1, and compare-and-set takes the rest.
+        let drawn = unit(rng) - self.reads;
         Some(if drawn < 0.0 {
             PlannedOperation::Read(key)
         } else if drawn < self.takes {
@@ -97,9 +98,12 @@ impl Workload for Conditional {
     }
 
     fn object(&self) -> ObjectKind {
-        match self.reads < 1.0 && self.takes + self.expires + self.deletes == 0.0 {
-            true => ObjectKind::CasRegister,
-            false => ObjectKind::Register,
+        let writes_only_by_compare_and_set =
+            self.reads < 1.0 && self.takes + self.expires + self.deletes == 0.0;
+        if writes_only_by_compare_and_set {
+            ObjectKind::CasRegister
+        } else {
+            ObjectKind::Register
         }
     }
 

@@ -53,11 +53,12 @@ struct Increments {
 }
 
 impl Workload for Increments {
-    fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
-        let key = RecordNames::Plain.key(below(self.options.keys, chance));
-        Some(match unit(chance) < self.options.reads {
-            true => PlannedOperation::Read(key),
-            false => PlannedOperation::Change(key, ConditionalWrite::Increment(self.options.by)),
+    fn next(&mut self, rng: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
+        let key = RecordNames::Plain.key(below(self.options.keys, rng));
+        Some(if unit(rng) < self.options.reads {
+            PlannedOperation::Read(key)
+        } else {
+            PlannedOperation::Change(key, ConditionalWrite::Increment(self.options.by))
         })
     }
 

@@ -12,13 +12,14 @@ pub struct OperationMix {
     pub records: u64,
     /// How keys are named.
     pub names: RecordNames,
-    /// How popular each is.
+    /// How popular each record is.
     pub popularity: Box<dyn Popularity>,
     /// How often each operation occurs.
     pub shares: OperationShares,
     /// The number of records that a scan reads.
     pub scan_length: LengthDistribution,
-    /// The keys of all records in key order, if scans read ranges. Otherwise they read consecutive records.
+    /// The keys of all records in key order, if scans read key ranges; filled when a scan needs it. If `None`, scans read records with
+    /// consecutive numbers.
     pub ordered: Option<BTreeSet<Bytes>>,
     /// The length of a value in bytes.
     pub value_bytes: LengthDistribution,
@@ -27,17 +28,17 @@ pub struct OperationMix {
 /// The share of each operation. All shares sum to 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct OperationShares {
-    /// Reads a record.
+    /// The share of operations that read a record.
     pub read: f64,
-    /// Writes a record, as `client.update` says.
+    /// The share of operations that write a record, as `client.update` says.
     pub update: f64,
-    /// Writes a new record.
+    /// The share of operations that write a new record.
     pub insert: f64,
-    /// Reads consecutive records.
+    /// The share of operations that read several adjacent records.
     pub scan: f64,
-    /// Reads a record, then writes it.
+    /// The share of operations that read a record and then write it.
     pub read_modify_write: f64,
-    /// Deletes a record, as `client.update` says.
+    /// The share of operations that delete a record, as `client.update` says.
     pub delete: f64,
 }
 
@@ -46,7 +47,8 @@ impl OperationMix {
     pub(crate) fn reads_updates_and_deletes(
         records: u64,
         popularity: Box<dyn Popularity>,
-        (reads, deletes): (f64, f64),
+        reads: f64,
+        deletes: f64,
         value_bytes: LengthDistribution,
     ) -> Self {
         Self {
@@ -78,25 +80,22 @@ impl Workload for OperationMix {
     }
 
     /// The record is drawn before the operation, so that mixes which differ only in their shares ask for the same records.
-    fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
-        let record = self.popularity.choose(self.records, chance);
+    fn next(&mut self, rng: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
+        let record = self.popularity.choose(self.records, rng);
         let key = |record| self.names.key(record);
-        Some(match self.shares.choose(unit(chance)) {
+        Some(match self.shares.choose(unit(rng)) {
             Operation::Read => PlannedOperation::Read(key(record)),
             Operation::Update => PlannedOperation::Update(key(record)),
             Operation::Delete => PlannedOperation::Delete(key(record)),
             Operation::ReadModifyWrite => PlannedOperation::ReadModifyWrite(key(record)),
             Operation::Scan => {
-                let length = self.scan_length.draw(chance);
+                let length = self.scan_length.draw(rng);
                 match &mut self.ordered {
                     Some(keys) => {
+                        // The first scan adds all records, and later ones add the records that were inserted since.
                         keys.extend((keys.len() as u64..self.records).map(key));
-                        PlannedOperation::Range(
-                            keys.range(key(record)..)
-                                .take(length as usize)
-                                .cloned()
-                                .collect(),
-                        )
+                        let range = keys.range(key(record)..).take(length as usize);
+                        PlannedOperation::Range(range.cloned().collect())
                     }
                     None => PlannedOperation::Scan(
                         (record..self.records.min(record + length))
@@ -130,6 +129,8 @@ enum Operation {
 }
 
 impl OperationShares {
+    /// The operation whose share contains `point`, a number from 0 to 1. If rounding leaves a gap at the end, the last operation with a
+    /// share fills it.
     fn choose(&self, point: f64) -> Operation {
         let shares = [
             (self.read, Operation::Read),
@@ -139,7 +140,8 @@ impl OperationShares {
             (self.read_modify_write, Operation::ReadModifyWrite),
             (self.delete, Operation::Delete),
         ];
-        let (mut sum, mut last) = (0.0, Operation::Read);
+        let mut sum = 0.0;
+        let mut last = Operation::Read;
         for (share, operation) in shares.into_iter().filter(|(share, _)| *share > 0.0) {
             sum += share;
             last = operation;

@@ -1,4 +1,4 @@
-//! What clients ask: the seam of workloads. The clients themselves decide when they ask, and which node.
+//! The workloads, which decide what operations clients issue. The clients themselves decide when to send them, and to which node.
 
 mod clustered;
 mod commands;
@@ -31,7 +31,7 @@ use tidemark_replica::config::StrategyChoice;
 use tidemark_replica::datatype::CustomType;
 use tidemark_replica::request::Update;
 
-/// Chooses what clients ask.
+/// Generates the operations that clients issue.
 pub trait Workload: Send {
     /// The number of keys written before the load begins.
     fn records(&self) -> u64 {
@@ -43,25 +43,25 @@ pub trait Workload: Send {
         Vec::new()
     }
 
-    /// What the next arrival asks; `None` if there are no arrivals, but a script.
-    fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation>;
+    /// Draws the operation for the next arrival; `None` for a script or a trace, which have their own schedule.
+    fn next(&mut self, rng: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation>;
 
-    /// What the same client asks next, once an operation of the load has succeeded on this key.
+    /// The operation that a client issues next, after its operation of this kind on this key has succeeded; `None` if nothing follows.
     fn follow_up(&self, _kind: OperationKind, _key: &[u8]) -> Option<PlannedOperation> {
         None
     }
 
-    /// The script that replaces arrivals.
+    /// The script, if this workload follows one instead of random arrivals.
     fn script(&self) -> Option<&Script> {
         None
     }
 
-    /// The recorded operations that replace arrivals.
+    /// The trace, if this workload replays one instead of random arrivals.
     fn trace(&self) -> Option<&trace::Trace> {
         None
     }
 
-    /// How long an arrival begins before the operation that it measures.
+    /// How long before the measured operation an arrival starts, to write the key's first value. Zero except for visibility probes.
     fn lead(&self) -> Duration {
         Duration::ZERO
     }
@@ -71,44 +71,45 @@ pub trait Workload: Send {
         false
     }
 
-    /// The first option that asks for updates, such as compare-and-set; `None` if gets, puts and deletes are enough.
+    /// The name of the first option that needs read-modify-write requests, such as compare-and-set; `None` if gets, puts and deletes are
+    /// enough.
     fn updates(&self) -> Option<String> {
         None
     }
 
-    /// The data type from another crate that its keys hold.
+    /// The custom data type that the workload's keys hold, if any.
     fn data_type(&self) -> Option<&'static CustomType> {
         None
     }
 
-    /// A command of that type, which clients send for a [`PlannedOperation::Update`].
-    fn command(&self, _chance: &mut Xoshiro256PlusPlus) -> Option<Update> {
+    /// Draws a command of the custom data type, which a client sends for a [`PlannedOperation::Update`]; `None` without such a type.
+    fn command(&self, _rng: &mut Xoshiro256PlusPlus) -> Option<Update> {
         None
     }
 
-    /// What its keys are.
+    /// The kind of object under each key.
     fn object(&self) -> ObjectKind {
         ObjectKind::Register
     }
 
-    /// The length of the final period without new operations from the load, and the keys that are read during it.
+    /// The quiet time at the end of the load in which no new operations arrive, and the keys that are read during that time.
     fn closing(&self) -> (Duration, Vec<Bytes>) {
         (Duration::ZERO, Vec::new())
     }
 
-    /// The options that must be shorter than the run.
+    /// The name and the value of each time option that must be shorter than the run.
     fn times(&self) -> Vec<(&'static str, Span)> {
         Vec::new()
     }
 
-    /// The length of written values in bytes. A value is longer if the name of its operation needs more space.
+    /// The length of written values in bytes. A value is made longer if the id of its operation does not fit into it.
     fn value_bytes(&self) -> &LengthDistribution;
 }
 
-/// What a key is, which decides which writes replace which.
+/// The kind of object under a key, which decides which writes replace which.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ObjectKind {
-    /// It takes writes of any kind.
+    /// A register that takes writes of any kind.
     Register,
     /// Every write is a compare-and-set, and replaces only the value that its client has read.
     CasRegister,
@@ -116,7 +117,7 @@ pub enum ObjectKind {
     Set,
 }
 
-/// What an arrival asks.
+/// The operation that a workload has chosen for one arrival.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PlannedOperation {
     /// Read a key.
@@ -127,7 +128,7 @@ pub enum PlannedOperation {
     Delete(Bytes),
     /// Read a key, then write it with the context of the read.
     ReadModifyWrite(Bytes),
-    /// Change a key depending on what it holds.
+    /// Change a key depending on its current value.
     Change(Bytes, ConditionalWrite),
     /// Write a new key.
     Insert(Bytes),
@@ -135,16 +136,16 @@ pub enum PlannedOperation {
     Scan(Vec<Bytes>),
     /// Read keys that are adjacent in key order, with one scan.
     Range(Vec<Bytes>),
-    /// Write a new key, write it again after the lead, and once that is acknowledged, wait and read it.
+    /// Measure visibility: write a new key, overwrite it after [`Workload::lead`], and read it `wait` after that write is acknowledged.
     Probe {
         /// The key.
         key: Bytes,
-        /// How long to wait.
+        /// The time between the acknowledgement of the write and the read.
         wait: Duration,
     },
 }
 
-/// A write that depends on what its key holds.
+/// A write that depends on the current value of its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConditionalWrite {
     /// Write a new value if the key still holds what the client read.
@@ -158,7 +159,7 @@ pub enum ConditionalWrite {
 }
 
 impl ConditionalWrite {
-    /// How the history records it.
+    /// The kind of operation as which the history records this write.
     #[must_use]
     pub fn kind(self) -> OperationKind {
         match self {
@@ -208,9 +209,9 @@ pub fn deletes(workload: &StrategyChoice) -> bool {
         steps.any(|step| matches!(step.act, StepOperation::Delete | StepOperation::Take))
     };
     has_share("deletes")
-        || trace_of(workload).is_some_and(|it| it.summary().deletes > 0)
+        || trace_of(workload).is_some_and(|trace| trace.summary().deletes > 0)
         || has_share("takes")
-        || of(workload).is_ok_and(|it| it.script().is_some_and(has_step))
+        || of(workload).is_ok_and(|built| built.script().is_some_and(has_step))
 }
 
 /// Builds the workload that a plan has chosen.
@@ -220,19 +221,25 @@ pub fn of(workload: &StrategyChoice) -> Result<Box<dyn Workload>, OptionError> {
     (entry.build)(&workload.options)
 }
 
-/// The trace of a resolved workload, if it is one.
+/// The trace that a resolved workload replays; `None` for any other kind of workload.
 #[must_use]
 pub fn trace_of(workload: &StrategyChoice) -> Option<trace::Trace> {
-    (workload.kind == trace::ENTRY.name).then(|| of(workload).ok()?.trace().cloned())?
+    if workload.kind != trace::ENTRY.name {
+        return None;
+    }
+    of(workload).ok()?.trace().cloned()
 }
 
 /// The data type from another crate that a resolved workload uses, if any.
 #[must_use]
 pub fn data_type(workload: &StrategyChoice) -> Option<&'static CustomType> {
-    (workload.kind == commands::ENTRY.name).then(|| of(workload).ok()?.data_type())?
+    if workload.kind != commands::ENTRY.name {
+        return None;
+    }
+    of(workload).ok()?.data_type()
 }
 
-/// The settings in a workload's file that are ignored, one sentence each.
+/// One sentence for each setting in the workload's YCSB file that Tidemark ignores.
 #[must_use]
 pub fn unhonoured(workload: &StrategyChoice) -> Vec<&str> {
     let listed = workload.options.get("unhonoured").and_then(Value::as_array);
@@ -246,29 +253,37 @@ pub fn unhonoured(workload: &StrategyChoice) -> Vec<&str> {
 /// Resolves the paths of workloads' files relative to the plan's folder, also in the cases of a sweep.
 pub fn place_file(plan: &Path, table: &mut toml::Table) {
     for (key, value) in table {
-        place(plan, key, value);
+        resolve_file_paths(plan, key, value);
     }
 }
 
-fn place(plan: &Path, path: &str, value: &mut toml::Value) {
+/// Resolves every `workload.file` within `value`, which is at `path` in the file `plan`.
+fn resolve_file_paths(plan: &Path, path: &str, value: &mut toml::Value) {
     match value {
         toml::Value::String(file) => {
-            let beside = plan.with_file_name(&*file);
+            let relative_to_plan = plan.with_file_name(&*file);
             // A case of a sweep may also name a file in the current folder.
-            if path == "workload.file" || path.ends_with(".workload.file") && beside.exists() {
-                *file = beside.to_string_lossy().into_owned();
+            if path == "workload.file"
+                || path.ends_with(".workload.file") && relative_to_plan.exists()
+            {
+                *file = relative_to_plan.to_string_lossy().into_owned();
             }
         }
         toml::Value::Table(table) => {
             for (key, value) in table {
-                place(plan, &format!("{path}.{key}"), value);
+                resolve_file_paths(plan, &format!("{path}.{key}"), value);
             }
         }
-        toml::Value::Array(items) => items.iter_mut().for_each(|it| place(plan, path, it)),
+        toml::Value::Array(items) => {
+            for item in items {
+                resolve_file_paths(plan, path, item);
+            }
+        }
         _ => {}
     }
 }
 
+/// Checks that the option `name`, a number of records, is within the limit.
 fn check_records(name: &str, records: u64) -> Result<(), OptionError> {
     if (1..=MOST_RECORDS).contains(&records) {
         return Ok(());
@@ -277,6 +292,7 @@ fn check_records(name: &str, records: u64) -> Result<(), OptionError> {
     Err(OptionError::of(name, reason))
 }
 
+/// Checks that the shares of reads and deletes are valid, and add up to at most 1.
 fn check_deletes(reads: f64, deletes: f64) -> Result<(), OptionError> {
     check_share("reads", reads)?;
     check_share("deletes", deletes)?;
@@ -291,10 +307,11 @@ fn check_deletes(reads: f64, deletes: f64) -> Result<(), OptionError> {
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks for it")]
-fn is_none(share: &f64) -> bool {
+fn is_zero(share: &f64) -> bool {
     *share == 0.0
 }
 
+/// Checks that the option `name` is between 0 and 1.
 fn check_share(name: &str, share: f64) -> Result<(), OptionError> {
     if (0.0..=1.0).contains(&share) {
         return Ok(());

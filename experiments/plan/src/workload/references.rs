@@ -33,7 +33,7 @@ struct References {
     /// The share of arrivals that read, 0 to 1; the others write. Each arrival is two operations.
     reads: f64,
     /// The share of arrivals that delete a reference and then its post, 0 to 1.
-    #[serde(default, skip_serializing_if = "super::is_none")]
+    #[serde(default, skip_serializing_if = "super::is_zero")]
     #[schemars(extend("x-fuzz" = false))]
     deletes: f64,
     /// Length of a value in bytes.
@@ -50,9 +50,9 @@ impl Workload for References {
         (0..self.keys).flat_map(pair).collect()
     }
 
-    fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
-        let number = below(self.keys, chance);
-        Some(match unit(chance) - self.reads {
+    fn next(&mut self, rng: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
+        let number = below(self.keys, rng);
+        Some(match unit(rng) - self.reads {
             ..0.0 => PlannedOperation::Read(key(REFERENCE, number)),
             drawn if drawn < self.deletes => PlannedOperation::Delete(key(REFERENCE, number)),
             _ => PlannedOperation::Update(key(POST, number)),
@@ -60,14 +60,14 @@ impl Workload for References {
     }
 
     fn follow_up(&self, kind: OperationKind, key: &[u8]) -> Option<PlannedOperation> {
-        let other = |from: &str, to: &str| {
+        let swap_prefix = |from: &str, to: &str| {
             let number = key.strip_prefix(from.as_bytes())?;
             Some(Bytes::from([to.as_bytes(), number].concat()))
         };
         match kind {
-            OperationKind::Get => other(REFERENCE, POST).map(PlannedOperation::Read),
-            OperationKind::Put => other(POST, REFERENCE).map(PlannedOperation::Update),
-            OperationKind::Delete => other(REFERENCE, POST).map(PlannedOperation::Delete),
+            OperationKind::Get => swap_prefix(REFERENCE, POST).map(PlannedOperation::Read),
+            OperationKind::Put => swap_prefix(POST, REFERENCE).map(PlannedOperation::Update),
+            OperationKind::Delete => swap_prefix(REFERENCE, POST).map(PlannedOperation::Delete),
         }
     }
 

@@ -129,19 +129,19 @@ pub enum StepOperation {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum ContextSource {
-    /// The client's own.
+    /// The last context that the writing client itself has received.
     #[default]
     Own,
-    /// None.
+    /// No context: the write is blind.
     Nobody,
-    /// The context of this client.
+    /// The last context that this other client has received.
     Other(NodeId),
 }
 
-/// A step for one key.
+/// One execution of a step, for one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScheduledStep {
-    /// When it is due.
+    /// When the step is due, counted from the start of the run.
     pub at: Duration,
     /// The step's index in the script.
     pub step: usize,
@@ -156,7 +156,7 @@ impl Script {
         &self.step
     }
 
-    /// The level of the step with this index.
+    /// The consistency level of the step with this index, if it sets one.
     #[must_use]
     pub fn level(&self, step: usize) -> Option<Level> {
         self.step.get(step)?.level
@@ -165,39 +165,43 @@ impl Script {
     /// The script's keys. Fails if too few keys have the preference list that the script wants.
     pub fn keys(&self, partitioner: &dyn Partitioner) -> Result<Vec<Bytes>, OptionError> {
         let wanted = self.preference.len();
-        let is_there = |key: &Bytes| {
+        let has_preference = |key: &Bytes| {
             wanted == 0 || partitioner.preference(key, wanted)[..] == self.preference[..]
         };
         let count = usize::try_from(self.keys).unwrap_or(usize::MAX);
-        let tried = self.keys.saturating_mul(TRIES).min(MOST_TRIED);
+        let tried = self.keys.saturating_mul(TRIES_PER_KEY).min(MAX_TRIED_KEYS);
         let names = (1..=tried).map(|number| Bytes::from(format!("k{number}")));
-        let keys: Vec<Bytes> = names.filter(is_there).take(count).collect();
+        let keys: Vec<Bytes> = names.filter(has_preference).take(count).collect();
         if keys.len() == count {
             return Ok(keys);
         }
         let names: Vec<_> = self.preference.iter().map(NodeId::to_string).collect();
-        let (names, found) = (names.join(", "), keys.len());
+        let names = names.join(", ");
+        let found = keys.len();
         let reason = format!(
             "preference is {names}, but only {found} of {tried} keys match it; the script needs {count}"
         );
         Err(OptionError::of("preference", reason))
     }
 
-    /// Every step for each of these keys. Steps due at the same time are done in this order.
+    /// Every repetition of every step, for each of these keys. The result is not sorted by time, but steps that are due at the same time
+    /// run in this order.
     pub fn schedule(&self, keys: &[Bytes]) -> impl Iterator<Item = ScheduledStep> {
-        let late = move |index: usize| {
+        // The keys start one after another, spread evenly across `over`.
+        let delay_of_key = move |key_index: usize| {
             let last = keys.len().saturating_sub(1).max(1);
-            self.over.0.mul_f64(index as f64 / last as f64)
+            self.over.0.mul_f64(key_index as f64 / last as f64)
         };
         let steps = self.steps().iter().enumerate();
-        steps.flat_map(move |(step, does)| {
-            let turns = (0..does.times).map(|turn| does.at.0 + does.every.0 * turn);
-            turns.flat_map(move |at| {
+        steps.flat_map(move |(step_index, step)| {
+            let repetitions =
+                (0..step.times).map(|repetition| step.at.0 + step.every.0 * repetition);
+            repetitions.flat_map(move |at| {
                 let keys = keys.iter().enumerate();
-                keys.map(move |(index, key)| ScheduledStep {
-                    at: at + late(index),
-                    step,
-                    key: does.key.clone().map_or_else(|| key.clone(), Bytes::from),
+                keys.map(move |(key_index, key)| ScheduledStep {
+                    at: at + delay_of_key(key_index),
+                    step: step_index,
+                    key: step.key.clone().map_or_else(|| key.clone(), Bytes::from),
                 })
             })
         })
@@ -209,6 +213,7 @@ impl Script {
         step.at.0 + step.every.0 * step.times.saturating_sub(1) + self.over.0
     }
 
+    /// Returns the first mistake that the script has by itself, without regard to the rest of the plan.
     fn check(&self) -> Result<(), OptionError> {
         check_records("keys", self.keys)?;
         if self.step.is_empty() {
@@ -218,28 +223,30 @@ impl Script {
             ));
         }
         let names = self.preference.iter().enumerate();
-        let mut twice = names.filter(|(place, node)| self.preference[..*place].contains(node));
-        if let Some((place, node)) = twice.next() {
-            let reason = format!("preference[{place}] repeats \"{node}\"; name it once");
-            return Err(OptionError::of(format!("preference[{place}]"), reason));
+        let mut twice = names.filter(|(index, node)| self.preference[..*index].contains(node));
+        if let Some((index, node)) = twice.next() {
+            let reason = format!("preference[{index}] repeats \"{node}\"; name it once");
+            return Err(OptionError::of(format!("preference[{index}]"), reason));
         }
-        let turns: u64 = self.steps().iter().map(|step| u64::from(step.times)).sum();
-        let deeds = turns.saturating_mul(self.keys);
-        if deeds > MOST_RECORDS {
+        let repetitions: u64 = self.steps().iter().map(|step| u64::from(step.times)).sum();
+        let operations = repetitions.saturating_mul(self.keys);
+        if operations > MOST_RECORDS {
             let reason = format!(
-                "keys is {}, so the script would run {deeds} operations; the maximum is {MOST_RECORDS}",
+                "keys is {}, so the script would run {operations} operations; the maximum is {MOST_RECORDS}",
                 self.keys
             );
             return Err(OptionError::of("keys", reason));
         }
-        for (place, step) in self.steps().iter().enumerate() {
+        for (index, step) in self.steps().iter().enumerate() {
             if step.key.is_some() && self.keys > 1 {
                 let reason = format!("key names one key, but keys is {}; set keys = 1", self.keys);
-                return Err(OptionError::of(format!("step[{place}].key"), reason));
+                return Err(OptionError::of(format!("step[{index}].key"), reason));
             }
-            let of_level = self.level(place).and_then(|level| step.misfit(level));
-            if let Some((option, reason)) = step.mistake().or(of_level) {
-                return Err(OptionError::of(format!("step[{place}].{option}"), reason));
+            let level_mistake = self
+                .level(index)
+                .and_then(|level| step.level_mistake(level));
+            if let Some((option, reason)) = step.mistake().or(level_mistake) {
+                return Err(OptionError::of(format!("step[{index}].{option}"), reason));
             }
         }
         Ok(())
@@ -247,8 +254,8 @@ impl Script {
 }
 
 impl Step {
-    /// Why the step cannot have this level.
-    fn misfit(&self, level: Level) -> Option<(&'static str, String)> {
+    /// The option and the reason if the step's consistency level conflicts with its `quorum` or `local`.
+    fn level_mistake(&self, level: Level) -> Option<(&'static str, String)> {
         let why = "the step also has a quorum, or is local; leave one of them out";
         (self.quorum.is_some() || self.local)
             .then(|| ("level", format!("level is \"{level}\", but {why}")))
@@ -266,25 +273,28 @@ impl Step {
             (StepOperation::Expire, Some(_)) | (_, None) => {}
             (_, Some(_)) => return Some(("after", "after applies to an expire only".to_owned())),
         }
-        let of_other_acts = [
+        let misplaced_options = [
             ("context", is_get && self.context != ContextSource::Own),
             ("durable", is_get && self.durable.is_some()),
             ("not_found_ok", !is_get && self.not_found_ok.is_some()),
             ("local", !is_get && self.local),
         ];
-        if let Some((option, _)) = of_other_acts.into_iter().find(|(_, is_given)| *is_given) {
-            let acts = if is_get { "a put or a delete" } else { "a get" };
-            return Some((option, format!("{option} applies to {acts} only")));
+        if let Some((option, _)) = misplaced_options
+            .into_iter()
+            .find(|(_, is_given)| *is_given)
+        {
+            let operations = if is_get { "a put or a delete" } else { "a get" };
+            return Some((option, format!("{option} applies to {operations} only")));
         }
-        let of_client = |option, id: NodeId| {
+        let check_client = |option, id: NodeId| {
             let reason = format!("{option} is {id}, which is not a client; write one like c1");
             (id.role() != Role::Client).then_some((option, reason))
         };
-        if let Some(mistake) = of_client("client", self.client) {
+        if let Some(mistake) = check_client("client", self.client) {
             return Some(mistake);
         }
         if let ContextSource::Other(other) = self.context
-            && let Some(mistake) = of_client("context", other)
+            && let Some(mistake) = check_client("context", other)
         {
             return Some(mistake);
         }
@@ -322,8 +332,8 @@ impl Workload for Script {
                 StepOperation::Get | StepOperation::Put | StepOperation::Delete
             )
         };
-        let place = self.steps().iter().position(is_update)?;
-        Some(format!("step[{place}].do"))
+        let index = self.steps().iter().position(is_update)?;
+        Some(format!("step[{index}].do"))
     }
 
     fn counts(&self) -> bool {
@@ -381,10 +391,10 @@ fn once() -> u32 {
     1
 }
 
-/// Keys tried for each one wanted.
-const TRIES: u64 = 10_000;
-/// Keys tried in all, which takes some seconds.
-const MOST_TRIED: u64 = 10_000_000;
+/// How many candidate keys are tried for each key with the wanted preference list.
+const TRIES_PER_KEY: u64 = 10_000;
+/// The limit on all candidate keys together. Trying this many takes some seconds.
+const MAX_TRIED_KEYS: u64 = 10_000_000;
 
 #[cfg(test)]
 mod tests {
@@ -407,20 +417,20 @@ mod tests {
         let keys = ["a", "b", "c"].map(Bytes::from);
         let listed = |more: Value| -> Vec<_> {
             let script = script(more);
-            let deeds = script.schedule(&keys);
-            let told = |scheduled: ScheduledStep| {
+            let operations = script.schedule(&keys);
+            let summarize = |scheduled: ScheduledStep| {
                 let key = String::from_utf8_lossy(&scheduled.key).into_owned();
                 (scheduled.at.as_millis(), scheduled.step, key)
             };
-            deeds.map(told).collect()
+            operations.map(summarize).collect()
         };
         let expected = |late: [u128; 3]| -> Vec<_> {
             let turns = [(1_000, 0), (500, 1), (510, 1)].into_iter();
-            let deeds = turns.flat_map(|(at, step)| {
+            let operations = turns.flat_map(|(at, step)| {
                 let keys = ["a", "b", "c"].into_iter().zip(late);
                 keys.map(move |(key, late)| (at + late, step, key.to_owned()))
             });
-            deeds.collect()
+            operations.collect()
         };
         assert_eq!(listed(json!({})), expected([0, 0, 0]));
         assert_eq!(listed(json!({ "over": "100ms" })), expected([0, 50, 100]));

@@ -46,11 +46,12 @@ impl Default for SetOptions {
 }
 
 impl Workload for SetOptions {
-    fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
-        let key = format!("{SET_PREFIX}{}", below(self.keys, chance)).into();
-        Some(match unit(chance) < self.reads {
-            true => PlannedOperation::Read(key),
-            false => PlannedOperation::Update(key),
+    fn next(&mut self, rng: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
+        let key = format!("{SET_PREFIX}{}", below(self.keys, rng)).into();
+        Some(if unit(rng) < self.reads {
+            PlannedOperation::Read(key)
+        } else {
+            PlannedOperation::Update(key)
         })
     }
 

@@ -1,7 +1,7 @@
 //! All keys are equally popular.
 
 use super::mix::OperationMix;
-use super::{Build, check_deletes, check_records, is_none};
+use super::{Build, check_deletes, check_records, is_zero};
 use crate::request::{LengthDistribution, Uniform};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -22,9 +22,13 @@ pub(super) const ENTRY: Entry<Build> = Entry {
         } = parse(options)?;
         check_records("keys", keys)?;
         check_deletes(reads, deletes)?;
-        let shares = (reads, deletes);
-        let mix =
-            OperationMix::reads_updates_and_deletes(keys, Box::new(Uniform), shares, value_bytes);
+        let mix = OperationMix::reads_updates_and_deletes(
+            keys,
+            Box::new(Uniform),
+            reads,
+            deletes,
+            value_bytes,
+        );
         Ok(Box::new(mix))
     },
 };
@@ -37,7 +41,7 @@ struct UniformOptions {
     /// The share of operations that read, 0 to 1; the others write or delete.
     reads: f64,
     /// The share of operations that delete, 0 to 1.
-    #[serde(default, skip_serializing_if = "is_none")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     deletes: f64,
     /// Length of a value in bytes.
     value_bytes: LengthDistribution,

@@ -1,4 +1,4 @@
-//! Write, wait t, read: how likely a read returns a write that was acknowledged t ago.
+//! Measures t-visibility: each probe writes a key, waits for a time t after the acknowledgement, and reads the key.
 //!
 //! Each probe has its own key, written to all replicas long before: probes do not disturb each other, and a stale read
 //! returns an old value, never nothing. For a share of the probes t is 0, which matters most; for the others it is uniform
@@ -46,16 +46,17 @@ struct ProbeOptions {
 
 struct VisibilityProbe {
     options: ProbeOptions,
+    /// The number of probes so far, which gives each probe its own key.
     probes: u64,
 }
 
 impl Workload for VisibilityProbe {
-    fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
+    fn next(&mut self, rng: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
         self.probes += 1;
-        let wait = if unit(chance) < self.options.immediate {
+        let wait = if unit(rng) < self.options.immediate {
             Duration::ZERO
         } else {
-            self.options.range.0.mul_f64(unit(chance))
+            self.options.range.0.mul_f64(unit(rng))
         };
         Some(PlannedOperation::Probe {
             key: Bytes::from(format!("p{}", self.probes)),

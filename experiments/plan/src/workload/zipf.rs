@@ -28,12 +28,8 @@ pub(super) const ENTRY: Entry<Build> = Entry {
             return Err(OptionError::of("exponent", reason));
         }
         let popularity = Box::new(Zipf::new(keys, exponent));
-        let mix = OperationMix::reads_updates_and_deletes(
-            keys,
-            popularity,
-            (reads, deletes),
-            value_bytes,
-        );
+        let mix =
+            OperationMix::reads_updates_and_deletes(keys, popularity, reads, deletes, value_bytes);
         Ok(Box::new(mix))
     },
 };
@@ -44,18 +40,19 @@ struct ZipfOptions {
     /// Number of keys.
     keys: u64,
     /// The exponent s in 1 / i^s. 0 is uniform, 0.99 is YCSB's constant, and larger values concentrate the load on fewer keys.
-    #[serde(default = "ycsb")]
+    #[serde(default = "default_exponent")]
     exponent: f64,
     /// The share of operations that read, 0 to 1; the others write or delete.
     reads: f64,
     /// The share of operations that delete, 0 to 1.
-    #[serde(default, skip_serializing_if = "super::is_none")]
+    #[serde(default, skip_serializing_if = "super::is_zero")]
     #[schemars(extend("x-fuzz" = false))]
     deletes: f64,
     /// Length of a value in bytes.
     value_bytes: LengthDistribution,
 }
 
-fn ycsb() -> f64 {
+/// YCSB's constant.
+fn default_exponent() -> f64 {
     0.99
 }

@@ -3,39 +3,56 @@
 use super::super::counts::{Counts, is_cdf};
 use super::super::numbers::is_number;
 use super::super::unit::{Unit, is_timed, words};
-use super::sheet::{LOOKED_AT, Sheet};
+use super::sheet::{SAMPLED_ROWS, Sheet};
 use super::{ColumnLayout, FileFormat, RawColumn, TableError, hundredfold, percent};
 
 pub(super) const FORMAT: FileFormat = FileFormat { layout, column };
 
+/// Lists the columns of a table that could hold latencies, and marks the likely ones.
 fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
     let Some(sheet) = Sheet::of(text)? else {
         return Ok(None);
     };
-    // Most cells decide, so that a spoilt one is refused with its line, and no other column is read in its place.
-    let (mut leads, mut rows) = (vec![0; sheet.names.len()], 0);
-    sheet.each(&mut |_, row| {
+    // The majority of a column's cells decides whether it is numeric. A malformed cell is then reported with its line, instead of causing
+    // another column to be read.
+    let mut votes = vec![0; sheet.names.len()];
+    let mut rows = 0;
+    sheet.for_each_row(&mut |_, row| {
         rows += 1;
-        let cells = leads.iter_mut().zip(row);
-        for (lead, cell) in cells.filter(|(_, cell)| rows <= LOOKED_AT && !is_missing(cell)) {
-            *lead += if is_number(cell) { 1 } else { -1 };
+        if rows > SAMPLED_ROWS {
+            return;
+        }
+        for (vote, cell) in votes.iter_mut().zip(row) {
+            if !is_missing(cell) {
+                *vote += if is_number(cell) { 1 } else { -1 };
+            }
         }
     })?;
-    let are_numbers = leads.into_iter().map(|lead| lead >= 0);
-    if rows == 1 && sheet.percentiles().count() > 1 {
-        let mut layout = ColumnLayout::of(sheet.names.iter().cloned().chain([ACROSS.to_owned()]));
+    let are_numbers = votes.into_iter().map(|vote| vote >= 0);
+
+    // A single row under names like `p50` and `p99` is offered as one more column.
+    if rows == 1 && sheet.percentile_columns().count() > 1 {
+        let mut layout = ColumnLayout::of(
+            sheet
+                .names
+                .iter()
+                .cloned()
+                .chain([PERCENTILE_ROW.to_owned()]),
+        );
         layout.likely.push(sheet.names.len());
         return Ok(Some(layout));
     }
-    let is_percents = sheet.percents();
+
+    // In a table of percentiles, the percents, the counts and HdrHistogram's `1/(1-Percentile)` are no latencies.
+    let percent_column = sheet.percent_column();
     let columns = sheet
         .names
         .iter()
         .zip(are_numbers)
         .enumerate()
         .filter(|(index, (name, _))| {
-            let is_about_percents = is_percents == Some(*index)
-                || is_percents.is_some()
+            let is_about_percents = percent_column == Some(*index)
+                || percent_column.is_some()
                     && (is_count(name) || words(name) == ["1", "1", "percentile"]);
             !is_about_percents
                 && (!name.is_empty() || *index == 0 && sheet.names.iter().all(String::is_empty))
@@ -44,28 +61,33 @@ fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
     if names.is_empty() {
         return Err(TableError::new(1, "no column can hold latencies"));
     }
-    let is_moment = |name: &str| {
+    let is_timestamp = |name: &str| {
         words(name)
             .iter()
-            .any(|word| MOMENTS.contains(&word.as_str()))
+            .any(|word| TIMESTAMP_WORDS.contains(&word.as_str()))
     };
-    let numbers: Vec<_> = (0..names.len())
-        .filter(|index| are_numbers[*index] && !is_moment(names[*index]))
+    let numeric_columns: Vec<_> = (0..names.len())
+        .filter(|index| are_numbers[*index] && !is_timestamp(names[*index]))
         .collect();
-    let is_named = |index: &usize| {
+    let is_named_like_latency = |index: &usize| {
         is_timed(names[*index])
-            || is_percents.is_some() && words(names[*index]) == ["value"]
+            || percent_column.is_some() && words(names[*index]) == ["value"]
             || Unit::of(names[*index]).is_ok_and(|unit| unit.is_some())
     };
-    let total = sheet.total_of_hey().map(|index| &sheet.names[index]);
-    let is_likely =
-        |index: &usize| total.map_or_else(|| is_named(index), |total| names[*index] == total);
-    let likely: Vec<_> = numbers.iter().copied().filter(is_likely).collect();
+    let total = sheet.hey_total_column().map(|index| &sheet.names[index]);
+    let is_likely = |index: &usize| {
+        total.map_or_else(
+            || is_named_like_latency(index),
+            |total| names[*index] == total,
+        )
+    };
+    let likely: Vec<_> = numeric_columns.iter().copied().filter(is_likely).collect();
+    // In a time series with one value, as Grafana saves it, that value is the latency whatever its name.
     let is_series = names.len() == 2
-        && numbers.len() == 1
-        && names[1 - numbers[0]].eq_ignore_ascii_case("time");
+        && numeric_columns.len() == 1
+        && names[1 - numeric_columns[0]].eq_ignore_ascii_case("time");
     let likely = if likely.is_empty() && is_series {
-        numbers
+        numeric_columns
     } else {
         likely
     };
@@ -75,63 +97,81 @@ fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
     }))
 }
 
+/// Reads the column called `name`, together with its counts or percents if the table has them.
 fn column(text: &str, name: &str) -> Result<RawColumn, TableError> {
-    let mut found = RawColumn::samples();
+    let mut raw = RawColumn::samples();
     let Some(sheet) = Sheet::of(text)? else {
-        return Ok(found);
+        return Ok(raw);
     };
-    found.cells.prefers_comma = sheet.separator == b';';
+    raw.cells.prefers_comma = sheet.separator == b';';
     let Some(index) = sheet.names.iter().position(|other| other == name) else {
-        let units: Vec<_> = sheet
-            .percentiles()
-            .map(|(index, _)| Unit::of(&sheet.names[index]))
-            .collect();
-        match &units[..] {
-            [Ok(unit), others @ ..] if others.iter().all(|other| *other == Ok(*unit)) => {
-                found.unit = *unit
-            }
-            _ => {
-                return Err(TableError::new(
-                    1,
-                    "the percentiles have different units; give them one",
-                ));
-            }
-        }
-        sheet.each(&mut |line, row| {
-            sheet
-                .percentiles()
-                .for_each(|(index, percent)| found.push_percentile(line, percent, &row[index]));
-        })?;
-        return Ok(found);
+        return percentile_row(&sheet, raw);
     };
-    let unit = sheet.unit.or(sheet.total_of_hey().map(|_| Unit::SECONDS));
-    found.unit = unit.filter(|_| Unit::of(name) == Ok(None));
-    let (percents, counts) = (sheet.percents(), sheet.place("totalcount"));
+    let unit = sheet
+        .unit
+        .or(sheet.hey_total_column().map(|_| Unit::SECONDS));
+    if Unit::of(name) == Ok(None) {
+        raw.unit = unit;
+    }
+    let percent_column = sheet.percent_column();
+    let total_column = sheet.place("totalcount");
+    if percent_column.is_none() {
+        raw.counts = Counts::beside(&sheet.names, index);
+    }
     let mut labels = Vec::new();
-    found.counts = Counts::beside(&sheet.names, index).filter(|_| percents.is_none());
-    sheet.each(&mut |line, row| {
+    sheet.for_each_row(&mut |line, row| {
         if !is_missing(&row[index]) {
-            found.cells.push(line, &row[index]);
-            if let Some(counts) = &mut found.counts {
-                counts.cells.push(line, &row[counts.place]);
+            raw.cells.push(line, &row[index]);
+            if let Some(counts) = &mut raw.counts {
+                counts.cells.push(line, &row[counts.index]);
             }
-            labels.extend(percents.map(|percents| (line, row[percents].to_owned())));
-            found.count = counts.and_then(|counts| whole(&row[counts]));
+            if let Some(column) = percent_column {
+                labels.push((line, row[column].to_owned()));
+            }
+            raw.count = total_column.and_then(|column| parse_count(&row[column]));
         }
     })?;
-    found.doubts.extend(found.cells.doubt()?);
-    found.percents = percents.map(|_| percents_of(&labels)).transpose()?;
-    let is_whole = found
+    raw.doubts.extend(raw.cells.doubt()?);
+    raw.percents = percent_column.map(|_| percents_of(&labels)).transpose()?;
+    // The last row's running total counts all measurements only if the table goes up to 100%.
+    let reaches_100 = raw
         .percents
         .iter()
         .flatten()
         .any(|percent| *percent == 100.0);
-    found.count = found.count.filter(|_| is_whole);
-    found.is_whole_cdf = is_whole && percents.is_some_and(|it| is_cdf(&sheet.names[it]));
-    Ok(found)
+    if !reaches_100 {
+        raw.count = None;
+    }
+    raw.is_whole_cdf =
+        reaches_100 && percent_column.is_some_and(|column| is_cdf(&sheet.names[column]));
+    Ok(raw)
 }
 
-/// Reads a column of percentiles. Bare numbers are shares unless one is above 1.
+/// Reads a table in which each percentile has its own column, like `p50` and `p99`, into `raw`.
+fn percentile_row(sheet: &Sheet<'_>, mut raw: RawColumn) -> Result<RawColumn, TableError> {
+    let units: Vec<_> = sheet
+        .percentile_columns()
+        .map(|(index, _)| Unit::of(&sheet.names[index]))
+        .collect();
+    raw.unit = match &units[..] {
+        [Ok(unit), others @ ..] if others.iter().all(|other| *other == Ok(*unit)) => *unit,
+        _ => {
+            return Err(TableError::new(
+                1,
+                "the percentiles have different units; give them one",
+            ));
+        }
+    };
+    sheet.for_each_row(&mut |line, row| {
+        for (index, percent) in sheet.percentile_columns() {
+            raw.push_percentile(line, percent, &row[index]);
+        }
+    })?;
+    Ok(raw)
+}
+
+/// Parses the labels of percentiles, each given with its line, into percents. Bare numbers are shares from 0 to 1, unless one of them is
+/// above 1.
 fn percents_of(labels: &[(u64, String)]) -> Result<Vec<f64>, TableError> {
     let bare = |label: &str| label.replace(',', ".").parse::<f64>().ok();
     let are_shares = labels
@@ -145,10 +185,10 @@ fn percents_of(labels: &[(u64, String)]) -> Result<Vec<f64>, TableError> {
                 number
             }
         });
-        let found = number
-            .filter(|it| (0.0..=100.0).contains(it))
+        let parsed = number
+            .filter(|percent| (0.0..=100.0).contains(percent))
             .or_else(|| percent(label));
-        found.ok_or_else(|| {
+        parsed.ok_or_else(|| {
             TableError::new(
                 *line,
                 format!("{label:?} is not a percentile; write one like 99% or p99"),
@@ -159,32 +199,30 @@ fn percents_of(labels: &[(u64, String)]) -> Result<Vec<f64>, TableError> {
 }
 
 impl Sheet<'_> {
-    /// The column that says which percentile a row is.
-    fn percents(&self) -> Option<usize> {
-        let is_one = |name: &String| {
+    /// The index of the column that says which percentile each row is, if there is one.
+    fn percent_column(&self) -> Option<usize> {
+        let is_percent_name = |name: &String| {
             let first = words(name).into_iter().next().unwrap_or_default();
-            PERCENTS.contains(&first.as_str()) || name == "%"
+            PERCENT_WORDS.contains(&first.as_str()) || name == "%"
         };
-        // Counts say the same more exactly.
-        let cdf = || {
-            self.names
-                .iter()
-                .position(|name| is_cdf(name))
-                .filter(|_| self.place("count").is_none())
-        };
-        let named = self.names.iter().position(is_one);
-        cdf().or(named)
+        let cdf = self.names.iter().position(|name| is_cdf(name));
+        // A column of counts says the same as a CDF, and more exactly.
+        if cdf.is_some() && self.place("count").is_none() {
+            return cdf;
+        }
+        self.names.iter().position(is_percent_name)
     }
 
-    /// The column with the time of a whole request, if hey or oha wrote the table. Their times are in seconds.
-    fn total_of_hey(&self) -> Option<usize> {
+    /// The index of the column with the time of a whole request, if the load generator hey or oha wrote the table. Their times are in
+    /// seconds.
+    fn hey_total_column(&self) -> Option<usize> {
         self.place("DNS+dialup").or(self.place("Response-delay"))?;
         self.place("response-time")
             .or(self.place("request-duration"))
     }
 
-    /// The columns that are each one percentile, like `p99 (ms)`.
-    fn percentiles(&self) -> impl Iterator<Item = (usize, f64)> {
+    /// The index and the percent of each column that holds one percentile, like `p99 (ms)`.
+    fn percentile_columns(&self) -> impl Iterator<Item = (usize, f64)> {
         let named = |name: &String| name.split([' ', '_']).find_map(percent);
         self.names
             .iter()
@@ -193,11 +231,12 @@ impl Sheet<'_> {
     }
 }
 
-/// A count, as a spreadsheet may write it: `1000.0`, `1,000` or `1.000`.
-fn whole(cell: &str) -> Option<u64> {
+/// Parses a count as a spreadsheet may write it: `1000.0`, `1,000` or `1.000`.
+fn parse_count(cell: &str) -> Option<u64> {
     let mut groups: Vec<_> = cell
         .split(|letter: char| !letter.is_ascii_digit())
         .collect();
+    // A last group that does not have three digits is a fraction.
     if let [_, .., last] = groups[..]
         && last.len() != 3
     {
@@ -214,9 +253,10 @@ fn is_count(name: &str) -> bool {
     name.to_lowercase().ends_with("count")
 }
 
-/// The name for a single row of percentiles.
-const ACROSS: &str = "the row";
-const PERCENTS: [&str; 6] = [
+/// The name of the virtual column that stands for a single row of percentiles.
+const PERCENTILE_ROW: &str = "the row";
+/// The first words of the names of columns that say which percentile a row is.
+const PERCENT_WORDS: [&str; 6] = [
     "percentile",
     "percentiles",
     "quantile",
@@ -225,7 +265,7 @@ const PERCENTS: [&str; 6] = [
     "pct",
 ];
 /// Words in the names of columns that say when something happened.
-const MOMENTS: [&str; 10] = [
+const TIMESTAMP_WORDS: [&str; 10] = [
     "timestamp",
     "stamp",
     "ts",

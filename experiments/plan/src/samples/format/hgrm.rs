@@ -5,6 +5,7 @@ use super::{ColumnLayout, FileFormat, RawColumn, TableError, hundredfold};
 
 pub(super) const FORMAT: FileFormat = FileFormat { layout, column };
 
+/// Recognises HdrHistogram's output by its header. Fails if the text has more than one table.
 fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
     let mut heads = lines(text).filter(|(_, line)| is_head(line));
     let first = heads.next();
@@ -17,24 +18,26 @@ fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
     }
 }
 
+/// Reads the rows between the header and the summary, which begins with `#` or `-`.
 fn column(text: &str, _: &str) -> Result<RawColumn, TableError> {
-    let mut found = RawColumn::percentiles();
-    found.cells.prefers_comma = true;
+    let mut raw = RawColumn::percentiles();
+    raw.cells.prefers_comma = true;
     let rows = lines(text).skip_while(|(_, line)| !is_head(line)).skip(1);
     for (line, row) in rows.take_while(|(_, row)| !row.starts_with(['#', '-'])) {
         let read = || {
             let mut cells = row.split_whitespace();
-            let (time, share) = (cells.next()?, cells.next()?.replace(',', ".").parse().ok()?);
+            let time = cells.next()?;
+            let share = cells.next()?.replace(',', ".").parse().ok()?;
             (0.0..=1.0)
                 .contains(&share)
                 .then_some((time, share, cells.next()?.parse().ok()?))
         };
         let wrong = || TableError::new(line, "the row is not a value, a share and a count");
         let (time, share, count) = read().ok_or_else(wrong)?;
-        found.push_percentile(line, hundredfold(share), time);
-        found.count = (share == 1.0).then_some(count);
+        raw.push_percentile(line, hundredfold(share), time);
+        raw.count = (share == 1.0).then_some(count);
     }
-    Ok(found)
+    Ok(raw)
 }
 
 fn is_head(line: &str) -> bool {

@@ -8,6 +8,7 @@ use serde::Deserialize;
 
 pub(super) const FORMAT: FileFormat = FileFormat { layout, column };
 
+/// Recognises k6's output, and lists each metric that may be a time as a column.
 fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
     let is_k6 = |(_, line): (u64, &str)| {
         let plain = words(line).concat();
@@ -18,11 +19,11 @@ fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
         return Ok(None);
     }
     let mut layout = ColumnLayout::of([""; 0]);
-    each(text, &mut |_, metric, _| {
+    for_each_value(text, &mut |_, metric, _| {
         if !metric.is_empty()
-            && !COUNTS.contains(&metric)
+            && !NON_TIME_METRICS.contains(&metric)
             && !layout.names.iter().any(|name| name == metric)
-            && layout.names.len() < MOST_METRICS
+            && layout.names.len() < MAX_METRICS
         {
             if metric.ends_with("_req_duration") {
                 layout.likely.push(layout.names.len());
@@ -30,33 +31,34 @@ fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
             layout.names.push(metric.to_owned());
         }
     })?;
-    match layout.names.is_empty() {
-        true => Err(TableError::new(
+    if layout.names.is_empty() {
+        return Err(TableError::new(
             1,
             "it is the output of k6, but has no times",
-        )),
-        false => Ok(Some(layout)),
+        ));
     }
+    Ok(Some(layout))
 }
 
+/// Reads all values of the metric called `name`. k6's built-in metrics are in milliseconds.
 fn column(text: &str, name: &str) -> Result<RawColumn, TableError> {
     let is_built_in = ["http_req_", "grpc_req_", "ws_", "iteration_", "group_"]
         .iter()
         .any(|start| name.starts_with(start));
-    let mut found = RawColumn {
+    let mut raw = RawColumn {
         unit: is_built_in.then_some(Unit::MILLISECONDS),
         ..RawColumn::samples()
     };
-    each(text, &mut |line, metric, value| {
+    for_each_value(text, &mut |line, metric, value| {
         if metric == name {
-            found.cells.push(line, value);
+            raw.cells.push(line, value);
         }
     })?;
-    Ok(found)
+    Ok(raw)
 }
 
 /// Calls `take` with the line, the metric and the value of every row.
-fn each(text: &str, take: &mut dyn FnMut(u64, &str, &str)) -> Result<(), TableError> {
+fn for_each_value(text: &str, take: &mut dyn FnMut(u64, &str, &str)) -> Result<(), TableError> {
     if text.trim_start().starts_with(['{', '[']) {
         for (line, row) in lines(text) {
             let wrong = |_| {
@@ -78,9 +80,10 @@ fn each(text: &str, take: &mut dyn FnMut(u64, &str, &str)) -> Result<(), TableEr
     let places = sheet.place(NAME).zip(sheet.place(VALUE));
     let (name, value) = places
         .ok_or_else(|| TableError::new(1, format!("the columns {NAME} and {VALUE} are missing")))?;
-    sheet.each(&mut |line, row| take(line, &row[name], &row[value]))
+    sheet.for_each_row(&mut |line, row| take(line, &row[name], &row[value]))
 }
 
+/// One line of k6's JSON output.
 #[derive(Deserialize)]
 struct Point {
     metric: String,
@@ -94,8 +97,8 @@ struct Data {
 
 const NAME: &str = "metric_name";
 const VALUE: &str = "metric_value";
-/// The built-in metrics that are no times.
-const COUNTS: [&str; 12] = [
+/// k6's built-in metrics that do not measure a time.
+const NON_TIME_METRICS: [&str; 12] = [
     "checks",
     "data_received",
     "data_sent",
@@ -109,4 +112,4 @@ const COUNTS: [&str; 12] = [
     "ws_msgs_sent",
     "ws_sessions",
 ];
-const MOST_METRICS: usize = 1_000;
+const MAX_METRICS: usize = 1_000;

@@ -7,11 +7,13 @@ use super::{ColumnLayout, FileFormat, RawColumn, TableError, percent};
 
 pub(super) const FORMAT: FileFormat = FileFormat { layout, column };
 
+/// Recognises a list of percentiles, which becomes one unnamed column. Fails if the text has more than one list.
 fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
-    let is_redis = lines(text).any(|(_, line)| line.contains("% <= ") && point(line).is_some());
-    // A table with a head is read by its columns.
+    let is_redis =
+        lines(text).any(|(_, line)| line.contains("% <= ") && parse_point(line).is_some());
+    // A text that starts with a header is left to the format for tables. The reports of wrk, ab and hey start with other lines.
     let is_table = lines(text).next().is_some_and(|(_, first)| {
-        point(first).is_none()
+        parse_point(first).is_none()
             && !first.contains(" @ ")
             && !first.starts_with("This is ApacheBench")
             && !first.ends_with(':')
@@ -37,39 +39,47 @@ fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
 }
 
 fn column(text: &str, _: &str) -> Result<RawColumn, TableError> {
-    let mut found = RawColumn::percentiles();
-    found.unit = text
+    let mut raw = RawColumn::percentiles();
+    raw.unit = text
         .contains("within a certain time (ms)")
         .then_some(Unit::MILLISECONDS);
     for (line, (percent, time)) in points(text) {
-        found.push_percentile(line, percent, time);
+        raw.push_percentile(line, percent, time);
     }
-    Ok(found)
+    Ok(raw)
 }
 
-/// redis-benchmark lists each test twice. Its second list is coarser, and is left out.
+/// Every percentile in the text, as `(line, (percent, time))`. redis-benchmark lists each test twice; its coarser second list is left out.
 fn points(text: &str) -> impl Iterator<Item = (u64, (f64, &str))> {
-    let (mut has_points, mut is_repeated) = (false, false);
+    let mut has_points = false;
+    let mut is_repeated = false;
     lines(text).filter_map(move |(line, text)| {
-        let point = point(text);
+        let point = parse_point(text);
         has_points |= point.is_some();
         if point.is_none() {
             is_repeated = has_points && text == "Cumulative distribution of latencies:";
         }
-        Some((line, point.filter(|_| !is_repeated)?))
+        if is_repeated {
+            None
+        } else {
+            Some((line, point?))
+        }
     })
 }
 
-fn point(line: &str) -> Option<(f64, &str)> {
-    let is_between = |letter: char| letter.is_whitespace() || ":=;,<≤".contains(letter);
-    let (label, time) = line.split_once(is_between)?;
-    let time = time.trim_start_matches(is_between);
+/// Parses a line like `99%  12.4ms` into the percent and the text of the time.
+fn parse_point(line: &str) -> Option<(f64, &str)> {
+    let is_separator = |letter: char| letter.is_whitespace() || ":=;,<≤".contains(letter);
+    let (label, time) = line.split_once(is_separator)?;
+    let time = time.trim_start_matches(is_separator);
     let time = time.strip_prefix("in ").unwrap_or(time);
     let time = time.trim_end_matches("(longest request)");
     let time = time.split("(cumulative count").next()?;
     // Words like `Min:` begin other lines of a report as well.
-    let percent =
-        percent(label).filter(|_| label.contains(|letter: char| letter.is_ascii_digit()))?;
+    if !label.contains(|letter: char| letter.is_ascii_digit()) {
+        return None;
+    }
+    let percent = percent(label)?;
     // hey prints this in place of a percentile for which it has too few requests.
     let is_filler = percent == 0.0 && time.starts_with("0.0000 ");
     (is_number(time) && !is_filler).then_some((percent, time))

@@ -1,4 +1,4 @@
-//! The seam of formats in which tools write latencies.
+//! The file formats in which tools write latencies. Each format has its own module.
 
 mod delimited;
 mod hgrm;
@@ -14,35 +14,37 @@ use super::counts::Counts;
 use super::numbers::Cells;
 use super::unit::Unit;
 
+/// The two functions that read one file format.
 pub(super) struct FileFormat {
-    /// The columns of a text; `None` if it has another format.
+    /// Lists the columns in a file's text; `None` if the text is not in this format.
     pub(super) layout: fn(&str) -> Result<Option<ColumnLayout>, TableError>,
-    /// The column of one of those names.
+    /// Reads one column, given the file's text and one of the names that `layout` has listed.
     pub(super) column: fn(&str, &str) -> Result<RawColumn, TableError>,
 }
 
+/// The columns that a file offers.
 pub(super) struct ColumnLayout {
     pub(super) names: Vec<String>,
-    /// The places of the columns that seem to hold latencies.
+    /// The indices of the columns that seem to hold latencies.
     pub(super) likely: Vec<usize>,
 }
 
-/// A column as the file has it.
+/// The cells of a column before they are parsed, with what the file's format says about them.
 pub(super) struct RawColumn {
     pub(super) cells: Cells,
     /// If the cells are percentiles: the percent of each, from 0 to 100.
     pub(super) percents: Option<Vec<f64>>,
-    /// Whether the percents cover all latencies, so that no tail needs to be estimated.
+    /// True if the percents form a complete cumulative distribution, so that no tail needs to be estimated.
     pub(super) is_whole_cdf: bool,
-    /// How many values the percentiles are of.
+    /// The number of measurements behind the percentiles, if the file gives it.
     pub(super) count: Option<u64>,
-    /// The unit, if the format says it rather than the column's name.
+    /// The unit, if the format determines it. Otherwise it is taken from the column's name.
     pub(super) unit: Option<Unit>,
-    /// Whether milliseconds are too unlikely to be assumed.
+    /// True if the user must give the unit when the file does not, because milliseconds are unlikely in this format.
     pub(super) needs_unit: bool,
-    /// The column that may say how often each cell occurred.
+    /// The column that may say how often each latency occurred.
     pub(super) counts: Option<Counts>,
-    /// Why the cells may have been misread.
+    /// Warnings about ways in which the cells may have been misread.
     pub(super) doubts: Vec<String>,
 }
 
@@ -57,6 +59,7 @@ impl ColumnLayout {
 }
 
 impl RawColumn {
+    /// An empty column of single measurements.
     fn samples() -> Self {
         Self {
             cells: Cells::new(),
@@ -70,6 +73,7 @@ impl RawColumn {
         }
     }
 
+    /// An empty column of percentiles.
     fn percentiles() -> Self {
         Self {
             percents: Some(Vec::new()),
@@ -83,7 +87,7 @@ impl RawColumn {
     }
 }
 
-/// The percent that a label like `99%`, `p99.9` or `Max` names. A bare number is none.
+/// The percent that a label like `99%`, `p99.9` or `Max` names; `None` for a bare number.
 fn percent(label: &str) -> Option<f64> {
     let label = label.trim().to_lowercase().replace(',', ".");
     let number = match label.as_str() {
@@ -101,12 +105,12 @@ fn percent(label: &str) -> Option<f64> {
         .filter(|percent| (0.0..=100.0).contains(percent))
 }
 
-/// A share as a percent. 0.999 times 100 would not be exactly 99.9.
+/// Converts a share to a percent by moving the decimal point. Multiplying would not turn 0.999 into exactly 99.9.
 fn hundredfold(share: f64) -> f64 {
     format!("{share}e2").parse().unwrap_or(f64::NAN)
 }
 
-/// Every format. The first one that takes a text reads it.
+/// Every format, in the order in which they are tried. The first one that recognises a text reads it.
 pub(super) const FORMATS: [FileFormat; 7] = [
     k6::FORMAT,
     prometheus::FORMAT,

@@ -6,6 +6,7 @@ use super::{ColumnLayout, FileFormat, RawColumn, TableError, percent};
 
 pub(super) const FORMAT: FileFormat = FileFormat { layout, column };
 
+/// Recognises nodetool's output by its header, and lists its latency columns. Fails if the text has more than one table.
 fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
     let mut heads = lines(text).filter(|(_, line)| is_head(line));
     let Some((_, head)) = heads.next() else {
@@ -24,6 +25,7 @@ fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
     )))
 }
 
+/// Reads the percentiles in the column called `name`, and their unit from a row like `(micros)`.
 fn column(text: &str, name: &str) -> Result<RawColumn, TableError> {
     let mut rows = lines(text).skip_while(|(_, line)| !is_head(line));
     let names = rows.next().map(|(_, head)| names(head)).unwrap_or_default();
@@ -31,20 +33,20 @@ fn column(text: &str, name: &str) -> Result<RawColumn, TableError> {
         .iter()
         .position(|other| other == name)
         .unwrap_or_default();
-    let mut found = RawColumn {
+    let mut raw = RawColumn {
         needs_unit: true,
         ..RawColumn::percentiles()
     };
-    found.cells.prefers_comma = true;
+    raw.cells.prefers_comma = true;
     for (line, row) in rows {
         let cells: Vec<_> = row.split_whitespace().collect();
         // Only some columns have a unit, and those of latencies come first.
-        found.unit = found
+        raw.unit = raw
             .unit
             .or_else(|| Unit::named(cells[0].strip_prefix('(')?.strip_suffix(')')?));
         match percent(cells[0]) {
             Some(percent) if cells.len() == names.len() => {
-                found.push_percentile(line, percent, cells[index])
+                raw.push_percentile(line, percent, cells[index])
             }
             Some(_) => {
                 return Err(TableError::new(
@@ -59,7 +61,7 @@ fn column(text: &str, name: &str) -> Result<RawColumn, TableError> {
             None => {}
         }
     }
-    Ok(found)
+    Ok(raw)
 }
 
 fn is_head(line: &str) -> bool {
@@ -68,7 +70,7 @@ fn is_head(line: &str) -> bool {
         && line.contains("Write Latency")
 }
 
-/// The names in a head. A long one is only one space away from its neighbour.
+/// The column names in a header line. Names are two or more spaces apart, except that a long one may be followed by only one space.
 fn names(head: &str) -> Vec<String> {
     let head = head.replace(LATENCY, "Latency  ");
     let names = head

@@ -18,6 +18,8 @@ struct Sample<'a> {
     value: f64,
 }
 
+/// Offers a column for each metric, and for each series if a metric has several. A column is likely if its metric's name has a unit of
+/// time.
 fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
     let mut metrics = BTreeMap::<(&str, bool), BTreeSet<String>>::new();
     for sample in lines(text).filter_map(|(_, line)| Sample::of(line)) {
@@ -28,12 +30,15 @@ fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
     }
     let mut layout = ColumnLayout::of([""; 0]);
     for ((metric, is_bucket), series) in metrics {
-        let has_whole = is_bucket || series.len() == 1;
+        // The series of a histogram can be added up, but the quantiles of a summary cannot.
+        let has_overall_column = is_bucket || series.len() == 1;
         if Unit::of(metric).is_ok_and(|unit| unit.is_some()) {
-            let count = if has_whole { 1 } else { series.len() };
+            let count = if has_overall_column { 1 } else { series.len() };
             layout.likely.extend((layout.names.len()..).take(count));
         }
-        layout.names.extend(has_whole.then(|| metric.to_owned()));
+        if has_overall_column {
+            layout.names.push(metric.to_owned());
+        }
         if series.len() > 1 {
             layout.names.extend(series);
         }
@@ -41,34 +46,50 @@ fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
     Ok(Some(layout).filter(|layout| !layout.names.is_empty()))
 }
 
+/// A histogram's bucket, summed over all selected series.
+struct Bucket {
+    /// The first line on which the bucket appears.
+    line: u64,
+    /// The number of values up to the bucket's bound.
+    count: f64,
+}
+
+/// Reads the percentiles of the metric or series called `name`.
 fn column(text: &str, name: &str) -> Result<RawColumn, TableError> {
-    let mut found = RawColumn {
+    let mut raw = RawColumn {
         needs_unit: true,
         ..RawColumn::percentiles()
     };
-    // The bits of a bound sort as it does.
-    let mut buckets = BTreeMap::<u64, (u64, f64)>::new();
+    // The key is the bits of the upper bound: floats that are not negative sort like their bits.
+    let mut buckets = BTreeMap::<u64, Bucket>::new();
     for (line, text) in lines(text) {
-        let Some(sample) = Sample::of(text).filter(|it| it.metric == name || it.series == name)
+        let Some(sample) =
+            Sample::of(text).filter(|sample| sample.metric == name || sample.series == name)
         else {
             continue;
         };
-        found.unit = Unit::of(sample.metric).unwrap_or_default();
-        match sample.is_bucket {
-            true => {
-                buckets
-                    .entry(sample.label.to_bits())
-                    .or_insert((line, 0.0))
-                    .1 += sample.value
-            }
-            false if sample.value.is_nan() => {}
-            false => {
-                found.push_percentile(line, hundredfold(sample.label), &sample.value.to_string())
-            }
+        raw.unit = Unit::of(sample.metric).unwrap_or_default();
+        if sample.is_bucket {
+            let bucket = buckets
+                .entry(sample.label.to_bits())
+                .or_insert(Bucket { line, count: 0.0 });
+            bucket.count += sample.value;
+        } else if !sample.value.is_nan() {
+            raw.push_percentile(line, hundredfold(sample.label), &sample.value.to_string());
         }
     }
-    let Some((top, (line, all))) = buckets.pop_last() else {
-        return Ok(found);
+    add_histogram(raw, name, buckets)
+}
+
+/// Converts the cumulative buckets of the histogram `name` into percentiles, and adds them to `raw`. The keys are the bits of the
+/// bounds.
+fn add_histogram(
+    mut raw: RawColumn,
+    name: &str,
+    mut buckets: BTreeMap<u64, Bucket>,
+) -> Result<RawColumn, TableError> {
+    let Some((top, Bucket { line, count: total })) = buckets.pop_last() else {
+        return Ok(raw);
     };
     let refuse = |reason: &str| Err(TableError::new(line, format!("{name} {reason}")));
     if top != f64::INFINITY.to_bits() {
@@ -76,31 +97,35 @@ fn column(text: &str, name: &str) -> Result<RawColumn, TableError> {
     }
     let counts: Vec<f64> = buckets
         .values()
-        .map(|(_, count)| *count)
-        .chain([all])
+        .map(|bucket| bucket.count)
+        .chain([total])
         .collect();
     if !counts.is_sorted() {
         return refuse("has buckets that do not include the lower ones");
     }
-    if all <= 0.0 {
+    if total <= 0.0 {
         return refuse("has counted nothing");
     }
-    found.count = (all.fract() == 0.0).then_some(all as u64);
-    for (index, (bound, (line, count))) in buckets.into_iter().enumerate() {
-        // Within a run of empty buckets, only its ends say something: the values before end there, and those after begin there.
-        let (rose, rises) = (
-            count > index.checked_sub(1).map_or(0.0, |before| counts[before]),
-            counts[index + 1] > count,
-        );
-        if rose || rises {
-            let percent = 100.0 * count / all + if rose { 0.0 } else { EMPTY };
-            found.push_percentile(line, percent, &f64::from_bits(bound).to_string());
+    raw.count = (total.fract() == 0.0).then_some(total as u64);
+    for (index, (bound, Bucket { line, count })) in buckets.into_iter().enumerate() {
+        // Of a run of empty buckets, only the two ends matter: the values below end at one, and the values above begin at the other.
+        let has_values = count > index.checked_sub(1).map_or(0.0, |before| counts[before]);
+        let next_has_values = counts[index + 1] > count;
+        if has_values || next_has_values {
+            let percent = 100.0 * count / total
+                + if has_values {
+                    0.0
+                } else {
+                    EMPTY_BUCKETS_PERCENT
+                };
+            raw.push_percentile(line, percent, &f64::from_bits(bound).to_string());
         }
     }
-    Ok(found)
+    Ok(raw)
 }
 
 impl<'a> Sample<'a> {
+    /// Parses a line like `rtt_seconds_bucket{le="0.01"} 990`; `None` unless it has the label `le` or `quantile`.
     fn of(line: &'a str) -> Option<Self> {
         let (metric, rest) = line.split_once('{')?;
         let (labels, rest) = rest.rsplit_once('}')?;
@@ -111,14 +136,15 @@ impl<'a> Sample<'a> {
         let labels = labels
             .split("\",")
             .map(|label| label.trim().trim_end_matches('"'));
-        let (own, others): (Vec<_>, Vec<_>) = labels
+        let (matching, others): (Vec<_>, Vec<_>) = labels
             .filter(|label| !label.is_empty())
             .partition(|label| label.split('=').next() == Some(key));
         let others: Vec<_> = others
             .iter()
             .map(|label| label.replacen('"', "", 1))
             .collect();
-        let label: f64 = own.first()?.split_once('"')?.1.parse().ok()?;
+        let (_, label_value) = matching.first()?.split_once('"')?;
+        let label: f64 = label_value.parse().ok()?;
         (label >= 0.0 && metric.chars().all(is_name)).then_some(Self {
             metric,
             series: format!("{metric}{{{}}}", others.join(",")),
@@ -129,5 +155,5 @@ impl<'a> Sample<'a> {
     }
 }
 
-/// The percent of all values that a run of empty buckets is taken to hold.
-const EMPTY: f64 = 1e-9;
+/// The tiny percentage assigned to a run of empty buckets, so that its two ends are different percentiles.
+const EMPTY_BUCKETS_PERCENT: f64 = 1e-9;

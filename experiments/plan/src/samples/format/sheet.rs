@@ -10,26 +10,31 @@ use super::super::unit::{Unit, words};
 use csv::StringRecord;
 use std::collections::BTreeSet;
 
+/// A table in a text file, split into its header and its rows.
 pub(crate) struct Sheet<'a> {
     pub(crate) names: Vec<String>,
     pub(crate) separator: u8,
     /// The unit that the title names.
     pub(super) unit: Option<Unit>,
-    /// The rows, and how many lines come before them.
-    pub(crate) rows: (&'a str, u64),
+    /// The text below the header.
+    rows: &'a str,
+    /// The number of lines above the first row.
+    pub(crate) header_lines: u64,
 }
 
 impl<'a> Sheet<'a> {
-    /// `None` if the text has no rows.
+    /// Detects the separator and the column names of a table; `None` if the text has no rows.
     pub(crate) fn of(text: &'a str) -> Result<Option<Self>, TableError> {
-        let named = |line: &str| {
+        // Excel's first line `sep=;` declares the separator.
+        let declared_separator = |line: &str| {
             let rest = line.trim_matches('"').strip_prefix("sep=")?;
             Some(rest.bytes().next().unwrap_or(b'\t'))
         };
         let mut lines = lines(text).filter(|(_, line)| !is_blank(line)).peekable();
-        let given = lines.next_if(|(_, line)| named(line).is_some());
-        let given = given.and_then(|(_, line)| named(line));
-        let (mut comment, mut unit) = (None, None);
+        let declared = lines.next_if(|(_, line)| declared_separator(line).is_some());
+        let declared = declared.and_then(|(_, line)| declared_separator(line));
+        let mut comment = None;
+        let mut unit = None;
         while let Some((_, line)) = lines.next_if(|(_, line)| is_comment(line)) {
             comment = Some(line.trim_start_matches('#').trim());
         }
@@ -39,50 +44,33 @@ impl<'a> Sheet<'a> {
         let Some((line, _)) = lines.peek().copied() else {
             return Ok(None);
         };
-        let after = |line: u64| {
+        let rest_after = |line: u64| {
             let lines = text.split_inclusive('\n').take(line as usize);
             &text[lines.map(str::len).sum::<usize>()..]
         };
-        let whole = |line: u64| after(line - 1).lines().next().unwrap_or_default();
+        // `lines` trims each line, which would lose empty fields between tabs at its ends.
+        let untrimmed = |line: u64| rest_after(line - 1).lines().next().unwrap_or_default();
         let rows = lines.clone().map(|(_, line)| line);
-        let separator = given.unwrap_or_else(|| separator(whole(line), rows));
-        let (mut names, mut before) = (fields(whole(line), separator), line);
-        let is_datum = |name: &String| is_number(name) || is_spoilt(name);
-        // The rows of a log may also have a time of day, or the same word.
-        let below = lines.clone().nth(1).map(|(_, row)| fields(row, separator));
-        let is_logged = |name: &String| {
-            name.starts_with(|it: char| it.is_ascii_digit()) && name.contains(':')
-                || below.as_ref().is_some_and(|row| row.contains(name))
-        };
-        let has_datum = names.iter().any(is_datum);
-        if names
-            .iter()
-            .all(|name| name.is_empty() || is_datum(name) || has_datum && is_logged(name))
+        let separator = declared.unwrap_or_else(|| detect_separator(untrimmed(line), rows));
+
+        let mut names = fields(untrimmed(line), separator);
+        let mut header_lines = line;
+        let second = lines.nth(1);
+        let second_row = second.map(|(_, row)| fields(row, separator));
+        if is_data_row(&names, second_row.as_deref()) {
+            header_lines -= 1;
+            names = names_without_header(&names, comment, separator);
+        } else if let Some((second_line, _)) = second
+            && let Some(units) = unit_row(fields(untrimmed(second_line), separator), names.len())
         {
-            before -= 1;
-            // NumPy and gnuplot write the names as a comment.
-            let commented = comment.map(|comment| fields(comment, separator));
-            let count = names.len();
-            names = match commented.filter(|commented| commented.len() == count) {
-                Some(commented) => commented,
-                None if names[1..].iter().all(String::is_empty) => vec![String::new(); count],
-                None => (1..=count)
-                    .map(|number| format!("column {number}"))
-                    .collect(),
-            };
-        } else if let Some((next, _)) = lines.nth(1) {
-            let mut units = fields(whole(next), separator);
-            let dashes = units
-                .iter_mut()
-                .filter(|it| ["-", "–", "—"].contains(&it.as_str()));
-            dashes.for_each(String::clear);
-            if units.len() == names.len() && units.iter().all(|it| it.is_empty() || is_unit(it)) {
-                before = next;
-                for (name, unit) in names.iter_mut().zip(&units).filter(|it| !it.1.is_empty()) {
+            header_lines = second_line;
+            for (name, unit) in names.iter_mut().zip(&units) {
+                if !unit.is_empty() {
                     *name = format!("{name} ({})", words(unit).concat());
                 }
             }
         }
+
         let mut seen = BTreeSet::new();
         if let Some(twice) = names
             .iter()
@@ -93,41 +81,44 @@ impl<'a> Sheet<'a> {
                 format!("two columns are called {twice:?}"),
             ));
         }
-        let rows = (after(before), before);
         Ok(Some(Self {
             names,
             separator,
             unit,
-            rows,
+            rows: rest_after(header_lines),
+            header_lines,
         }))
     }
 
-    /// The column of a name, whatever its letter case and the signs between its words.
+    /// The index of the column called `name`, ignoring letter case and the punctuation between words.
     pub(crate) fn place(&self, name: &str) -> Option<usize> {
         self.names
             .iter()
             .position(|other| words(other).concat() == words(name).concat())
     }
 
-    /// Calls `take` with the line and the fields of every row.
-    pub(super) fn each(&self, take: &mut dyn FnMut(u64, &StringRecord)) -> Result<(), TableError> {
-        let (rows, before) = self.rows;
-        let (mut reader, mut row) = (reader(rows, self.separator), StringRecord::new());
+    /// Calls `take` with the line number and the fields of every data row. Skips comments and summary rows, and fails on a malformed row.
+    pub(super) fn for_each_row(
+        &self,
+        take: &mut dyn FnMut(u64, &StringRecord),
+    ) -> Result<(), TableError> {
+        let mut reader = reader(self.rows, self.separator);
+        let mut row = StringRecord::new();
         loop {
             let start = reader.position().clone();
             let read = reader.read_record(&mut row);
-            // The reader is behind the row by now, whatever blank lines came before it.
-            let line = before + reader.position().line().max(2) - 1;
+            // The line is taken after reading, because the reader skips blank lines before a row.
+            let line = self.header_lines + reader.position().line().max(2) - 1;
             if !read.map_err(|error| TableError::new(line, error))? {
                 return Ok(());
             }
             if let Some(cell) = row.iter().find(|cell| cell.contains('\n')) {
-                let text = &rows[start.byte() as usize..reader.position().byte() as usize];
-                if !quotes_are_closed(text, self.separator) || self.has_rows(cell) {
+                let text = &self.rows[start.byte() as usize..reader.position().byte() as usize];
+                if !quotes_are_closed(text, self.separator) || self.has_swallowed_rows(cell) {
                     let blank = text.len() - text.trim_start_matches('\n').len();
                     let reason = "a quote opens here and is not closed, so the rows below it would be lost; close or remove it";
                     return Err(TableError::new(
-                        before + start.line() + blank as u64,
+                        self.header_lines + start.line() + blank as u64,
                         reason,
                     ));
                 }
@@ -135,31 +126,75 @@ impl<'a> Sheet<'a> {
             if self.separator == b' ' {
                 row = row.iter().filter(|field| !field.is_empty()).collect();
             }
-            let (has, needs) = (row.len(), self.names.len());
+            let field_count = row.len();
+            let column_count = self.names.len();
             let Some(first) = row.iter().find(|field| !field.is_empty()) else {
                 continue;
             };
-            let is_remark = is_comment(first) && (has != needs || needs == 1);
-            if is_remark || SUMS.iter().any(|sum| first.eq_ignore_ascii_case(sum)) && needs > 1 {
+            let is_remark = is_comment(first) && (field_count != column_count || column_count == 1);
+            let is_summary = column_count > 1
+                && SUMMARY_ROW_LABELS
+                    .iter()
+                    .any(|label| first.eq_ignore_ascii_case(label));
+            if is_remark || is_summary {
                 continue;
             }
-            if has != needs {
+            if field_count != column_count {
                 return Err(TableError::new(
                     line,
-                    format!("there are {has} fields, but {needs} columns"),
+                    format!("there are {field_count} fields, but {column_count} columns"),
                 ));
             }
             take(line, &row);
         }
     }
 
-    /// Whether a cell of several lines has swallowed rows, because a second stray quote seems to close it.
-    fn has_rows(&self, cell: &str) -> bool {
+    /// True if a multi-line cell contains what looks like whole rows. That happens when a second stray quote seems to close the first.
+    fn has_swallowed_rows(&self, cell: &str) -> bool {
         cell.lines().skip(1).any(|line| {
             let fields = fields(line, self.separator);
             fields.len() == self.names.len() && fields.iter().any(|field| is_number(field))
         })
     }
+}
+
+/// True if the first row of a table holds data, and not column names. `second_row` is the row below it.
+fn is_data_row(row: &[String], second_row: Option<&[String]>) -> bool {
+    let is_value = |field: &String| is_number(field) || is_malformed_number(field);
+    // Besides numbers, a row of a log may have a time of day, or a word that the next row repeats.
+    let is_log_field = |field: &String| {
+        let is_time_of_day =
+            field.starts_with(|letter: char| letter.is_ascii_digit()) && field.contains(':');
+        is_time_of_day || second_row.is_some_and(|row| row.contains(field))
+    };
+    let has_value = row.iter().any(is_value);
+    row.iter()
+        .all(|field| field.is_empty() || is_value(field) || has_value && is_log_field(field))
+}
+
+/// Column names for a table without a header: from the `comment` above it, or else `column 1` and so on. A single column stays unnamed.
+fn names_without_header(first_row: &[String], comment: Option<&str>, separator: u8) -> Vec<String> {
+    let count = first_row.len();
+    // NumPy and gnuplot write the names as a comment.
+    let commented = comment.map(|comment| fields(comment, separator));
+    match commented.filter(|commented| commented.len() == count) {
+        Some(commented) => commented,
+        None if first_row[1..].iter().all(String::is_empty) => vec![String::new(); count],
+        None => (1..=count)
+            .map(|number| format!("column {number}"))
+            .collect(),
+    }
+}
+
+/// The unit of each column, if `row` has nothing but units; a column without a unit has an empty string. A dash counts as no unit.
+fn unit_row(mut row: Vec<String>, column_count: usize) -> Option<Vec<String>> {
+    for field in &mut row {
+        if ["-", "–", "—"].contains(&field.as_str()) {
+            field.clear();
+        }
+    }
+    let has_only_units = row.iter().all(|field| field.is_empty() || is_unit(field));
+    (row.len() == column_count && has_only_units).then_some(row)
 }
 
 /// Whether every quoted field of a row ends with its closing quote (RFC 4180 §2).
@@ -192,54 +227,54 @@ fn quotes_are_closed(row: &str, separator: u8) -> bool {
     }
 }
 
-/// How many lines stand above the names: those before a blank line, or those with fewer fields than the names have.
+/// The number of title lines above the column names. A line is a title if a blank line follows it, or a line with more fields.
 fn title_lines<'a>(lines: impl Iterator<Item = (u64, &'a str)>) -> usize {
-    let filled = |line: &str| {
-        let separator = separator(line, std::iter::empty());
-        let mut fields = fields(line, if separator == b' ' { NONE } else { separator });
+    let text_field_count = |line: &str| {
+        let separator = detect_separator(line, std::iter::empty());
+        let mut fields = fields(
+            line,
+            if separator == b' ' {
+                NO_SEPARATOR
+            } else {
+                separator
+            },
+        );
         fields.retain(|field| !field.is_empty());
-        let is_text = |field: &String| !is_number(field) && !is_spoilt(field) && !is_unit(field);
+        let is_text =
+            |field: &String| !is_number(field) && !is_malformed_number(field) && !is_unit(field);
         fields.iter().all(is_text).then_some(fields.len())
     };
     let heads = lines
-        .take(MOST_ABOVE)
-        .map_while(|(line, text)| Some((line, filled(text)?)));
+        .take(MAX_HEADER_LINES)
+        .map_while(|(line, text)| Some((line, text_field_count(text)?)));
     let heads: Vec<_> = heads.collect();
-    let is_title = |pair: &[(u64, usize)]| pair[0].1 < pair[1].1 || pair[0].0 + 1 < pair[1].0;
+    let is_title = |pair: &[(u64, usize)]| {
+        let (line, field_count) = pair[0];
+        let (next_line, next_field_count) = pair[1];
+        field_count < next_field_count || line + 1 < next_line
+    };
     heads
         .windows(2)
         .rposition(is_title)
         .map_or(0, |last| last + 1)
 }
 
-/// The separator of a table with this first line. [`NONE`] if it has one column.
-fn separator<'a>(first: &str, lines: impl Iterator<Item = &'a str>) -> u8 {
-    let mut lines = lines.take(LOOKED_AT);
-    let found = b"\t;|,"
+/// Guesses a table's separator from its `first` line and from `lines`, which begin with that line. Returns [`NO_SEPARATOR`] for a single
+/// column.
+fn detect_separator<'a>(first: &str, lines: impl Iterator<Item = &'a str>) -> u8 {
+    let mut lines = lines.take(SAMPLED_ROWS);
+    let candidate = b"\t;|,"
         .iter()
         .copied()
         .find(|separator| fields(first, *separator).len() > 1);
-    match found {
-        // `0,05` is one number, and so is `1,5` above `2`.
-        Some(b',')
-            if is_number(first)
-                && lines.any(|line| {
-                    !line.contains(',')
-                        || line.split(',').nth(1).is_some_and(|rest| {
-                            rest.len() > 1 && rest.starts_with('0') && !rest.contains('.')
-                        })
-                        || line.ends_with('s')
-                }) =>
-        {
-            NONE
-        }
+    match candidate {
+        Some(b',') if is_number(first) && lines.any(suggests_decimal_comma) => NO_SEPARATOR,
         Some(separator) => separator,
         None if is_number(first) => {
-            match first.contains(' ') && (are_several(first) || lines.any(are_several)) {
-                true => b' ',
-                false => NONE,
-            }
+            let is_spaced = first.contains(' ') && (are_several(first) || lines.any(are_several));
+            if is_spaced { b' ' } else { NO_SEPARATOR }
         }
+        // The first line is a name. Its spaces separate columns only if every row has as many words, and none of them is a unit.
         None => {
             let count = fields(first, b' ').len();
             let is_row = |line: &str| {
@@ -252,11 +287,21 @@ fn separator<'a>(first: &str, lines: impl Iterator<Item = &'a str>) -> u8 {
                 && lines
                     .skip(1)
                     .all(|line| line.starts_with('#') || is_row(line));
-            if is_spaced { b' ' } else { NONE }
+            if is_spaced { b' ' } else { NO_SEPARATOR }
         }
     }
 }
 
+/// True if this line shows that a file's commas are decimal marks: it has no comma at all, or is like `0,05` or `1,5 ms`.
+fn suggests_decimal_comma(line: &str) -> bool {
+    let has_leading_zero =
+        |rest: &str| rest.len() > 1 && rest.starts_with('0') && !rest.contains('.');
+    !line.contains(',')
+        || line.split(',').nth(1).is_some_and(has_leading_zero)
+        || line.ends_with('s')
+}
+
+/// Splits one line into trimmed fields, with CSV's rules for quotes. A run of spaces counts as one separator.
 pub(crate) fn fields(line: &str, separator: u8) -> Vec<String> {
     let row = reader(line, separator)
         .into_records()
@@ -278,26 +323,30 @@ fn reader(text: &str, separator: u8) -> csv::Reader<&[u8]> {
     builder.delimiter(separator).from_reader(text.as_bytes())
 }
 
+/// True if a line has only separators, quotes and whitespace.
 fn is_blank(line: &str) -> bool {
     line.chars()
         .all(|letter| ",;|\"".contains(letter) || letter.is_whitespace())
 }
 
-/// A column may be called `#`, and a spreadsheet's errors begin with it.
+/// True if a line is a comment. A column called `#` and a spreadsheet error like `#DIV/0!` also begin with `#`, but are no comments.
 fn is_comment(line: &str) -> bool {
     let rest = line.strip_prefix('#');
-    rest.is_some_and(|rest| !rest.starts_with([',', ';', '\t'])) && !is_spoilt(line)
+    rest.is_some_and(|rest| !rest.starts_with([',', ';', '\t'])) && !is_malformed_number(line)
 }
 
 fn is_unit(field: &str) -> bool {
     matches!(&words(field)[..], [word] if Unit::named(word).is_some())
 }
 
-/// Whether a field stands where a number should, and so is no name.
-fn is_spoilt(field: &str) -> bool {
+/// True if a field is a broken or missing number, like `#DIV/0!`, `n/a` or `about 1.5`. Such a field is data, and not a column name.
+fn is_malformed_number(field: &str) -> bool {
     let is_error = field.starts_with('#') && !field.contains(' ') && field.ends_with(['!', '?']);
     let is_fraction = |word: &str| {
-        word.contains(['.', '．']) && word.chars().all(|it| it.is_numeric() || ".．".contains(it))
+        word.contains(['.', '．'])
+            && word
+                .chars()
+                .all(|letter| letter.is_numeric() || ".．".contains(letter))
     };
     is_error
         || field.parse::<f64>().is_ok()
@@ -305,10 +354,11 @@ fn is_spoilt(field: &str) -> bool {
         || field.split(' ').next_back().is_some_and(is_fraction)
 }
 
-/// No text has this byte.
-const NONE: u8 = 0;
-/// How many rows decide what a table looks like.
-pub(super) const LOOKED_AT: usize = 1_000;
-const MOST_ABOVE: usize = 10;
-/// What a spreadsheet's row that sums up the others begins with.
-const SUMS: [&str; 6] = ["total", "total:", "grand total", "sum", "average", "mean"];
+/// The separator of a table with one column: a byte that no text contains.
+const NO_SEPARATOR: u8 = 0;
+/// How many rows are inspected to decide on a table's separator and its numeric columns.
+pub(super) const SAMPLED_ROWS: usize = 1_000;
+/// How many lines at the top of a file are searched for titles and column names.
+const MAX_HEADER_LINES: usize = 10;
+/// The labels of rows in which a spreadsheet sums up the other rows.
+const SUMMARY_ROW_LABELS: [&str; 6] = ["total", "total:", "grand total", "sum", "average", "mean"];

@@ -1,4 +1,4 @@
-//! The formats of traces: which column says what, and what a row means.
+//! The file formats of traces: which column holds what, and how a row is parsed.
 
 use super::options::TraceOptions;
 use crate::samples::{Sheet, Unit, fields, number, split, subject};
@@ -10,223 +10,189 @@ use tidemark_core::event::OperationKind;
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_history::Key;
 
+/// One recorded operation.
 #[derive(Clone, Debug)]
 pub struct TraceRow {
+    /// When the operation began, on the trace's own clock.
     pub(super) time_ns: i64,
     pub kind: OperationKind,
     pub key: Bytes,
+    /// The size of the value, if the trace gives it.
     pub value_bytes: Option<u64>,
+    /// The name of the client, if the trace gives it.
     pub(super) client: Option<String>,
+    /// Set if a person issued the operation by hand in a recorded run.
     pub by_hand: Option<ManualRequest>,
+    /// True if the recorded operation did more than `kind` says, such as a compare-and-set that is replayed as a put.
     pub(super) is_simplified: bool,
-    /// Whether it wrote an initial key of a run.
+    /// True if the operation wrote an initial key of a recorded run.
     pub(super) is_preload: bool,
 }
 
-/// What a person chose for a request, where a plan decides for its clients.
+/// The details of a request that a person issued by hand. For a plan's clients, the plan decides these.
 #[derive(Clone, Copy, Debug)]
 pub struct ManualRequest {
     pub id: OperationId,
+    /// The node that was asked.
     pub node: NodeId,
+    /// The operation whose context the request carried.
     pub context_from: Option<OperationId>,
-    /// Whether it was told of siblings, which its context then covers.
+    /// True if the reply had siblings, so that its context covers them.
     pub saw_siblings: bool,
-    /// When it began and ended in the trace.
+    /// When the request began and ended, on the trace's own clock.
     pub span_ns: [i64; 2],
 }
 
+/// How to parse the rows of one trace file.
 pub(super) struct TraceLayout {
     pub(super) format: TraceFormat,
     /// The number of lines above the first row.
     pub(super) head: u64,
     separator: u8,
+    /// The number of columns.
     width: usize,
-    /// The columns of time, operation and key, and those of size and client.
-    required: [usize; 3],
-    pub(super) optional: [Option<usize>; 2],
+    pub(super) columns: TraceColumns,
+    /// The nanoseconds in one unit of the time column.
     unit_ns: f64,
+    /// The plan's own words for operations, in lower case, each with `get`, `put` or `delete`.
     words: BTreeMap<String, String>,
+}
+
+/// The index of each column that every format of trace can have.
+#[derive(Clone, Copy)]
+pub(super) struct TraceColumns {
+    time: usize,
+    operation: usize,
+    key: usize,
+    pub(super) size: Option<usize>,
+    client: Option<usize>,
+}
+
+/// The indices of the further columns in a run's `ops.csv`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct HistoryColumns {
+    id: usize,
+    purpose: usize,
+    asked_node: usize,
+    context_from: usize,
+    versions: usize,
+    returned_ns: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum TraceFormat {
+    /// Any table with named columns.
     Table,
+    /// One of Twitter's cache traces, which have fixed columns without names.
+    ///
     /// Reference: Yang, Yue and Rashmi, A large scale analysis of hundreds of in-memory cache clusters at Twitter, OSDI 2020.
     Twitter,
-    /// A run's `ops.csv`, with its columns `operation`, `purpose`, `asked`, `context_from`, `versions` and `returned_ns`.
-    History([usize; 6]),
+    /// The `ops.csv` of a Tidemark run.
+    History(HistoryColumns),
 }
 
 impl TraceLayout {
-    /// Finds the layout from the beginning of a file.
+    /// Detects the layout from `head`, the beginning of a file.
     pub(super) fn of(head: &str, options: &TraceOptions) -> Result<Self, String> {
         let head = head.replace("\r\n", "\n");
         let words = options
             .operations
             .iter()
-            .map(|it| (it.0.to_lowercase(), it.1.clone()))
+            .map(|(word, kind)| (word.to_lowercase(), kind.clone()))
             .collect();
         let twitter = Self {
             format: TraceFormat::Twitter,
             head: 0,
             separator: b',',
             width: 7,
-            required: [0, 5, 1],
-            optional: [Some(3), Some(4)],
+            columns: TraceColumns {
+                time: 0,
+                operation: 5,
+                key: 1,
+                size: Some(3),
+                client: Some(4),
+            },
             unit_ns: 1e9,
             words,
         };
         let first = head
             .lines()
             .map(str::trim)
-            .find(|it| !it.is_empty() && !it.starts_with('#'))
+            .find(|line| !line.is_empty() && !line.starts_with('#'))
             .ok_or("it has no rows")?;
         let is_twitter = |cells: Vec<Cow<'_, str>>| {
-            [0, 2, 3, 6]
+            TWITTER_NUMERIC_COLUMNS
                 .iter()
-                .all(|it| cells[*it].parse::<u64>().is_ok())
+                .all(|column| cells[*column].parse::<u64>().is_ok())
         };
         if twitter.cells(first).is_ok_and(is_twitter) {
-            return match options.columns.is_empty() {
-                true => Ok(twitter),
-                false => Err("it is one of Twitter's traces, whose columns have no names; leave out workload.columns".to_owned()),
-            };
+            if !options.columns.is_empty() {
+                return Err("it is one of Twitter's traces, whose columns have no names; leave out workload.columns".to_owned());
+            }
+            return Ok(twitter);
         }
+
         let sheet = Sheet::of(&head)
             .map_err(|error| format!("line {error}"))?
             .ok_or("it has no rows")?;
         let table = Self {
             format: TraceFormat::Table,
-            head: sheet.rows.1,
+            head: sheet.header_lines,
             separator: sheet.separator,
             width: sheet.names.len(),
             ..twitter
         };
-        let of_history = [
-            "intended_ns",
-            "kind",
-            "key",
-            "operation",
-            "purpose",
-            "asked",
-            "context_from",
-            "versions",
-            "returned_ns",
-        ]
-        .map(|it| sheet.place(it));
-        if let Some(&[time, kind, key, id, purpose, asked, context, versions, end]) = of_history
-            .into_iter()
-            .collect::<Option<Vec<_>>>()
-            .as_deref()
-        {
-            let format = TraceFormat::History([id, purpose, asked, context, versions, end]);
+        if let Some((columns, history)) = history_columns(&sheet) {
             return Ok(Self {
-                format,
-                required: [time, kind, key],
-                optional: [sheet.place("value_bytes"), None],
+                format: TraceFormat::History(history),
+                columns,
                 unit_ns: 1.0,
                 ..table
             });
         }
-        let mut places = Vec::new();
-        for (role, usual) in COLUMNS {
-            let given = options.columns.get(role);
-            let find = |name| {
-                sheet
-                    .names
-                    .iter()
-                    .position(|it| subject(it).concat() == name)
-            };
-            let place = given.map_or_else(|| usual.split(' ').find_map(find), |it| sheet.place(it));
-            if place.is_none() && (given.is_some() || places.len() < 3) {
-                let (name, all) = (given.map_or(role, String::as_str), sheet.names.join(", "));
-                return Err(format!(
-                    "no column is called {name:?}, only {all:.200}; name it in the first row, or set workload.columns.{role}"
-                ));
-            }
-            places.push(place);
-        }
-        let required = [0, 1, 2].map(|it| places[it].unwrap_or(0));
-        let unit_ns = Unit::of(&sheet.names[required[0]])?.map_or(1e9, |it| it.ns);
+        let columns = table_columns(&sheet, options)?;
+        // Times are in seconds, unless the column's name has a unit.
+        let unit_ns = Unit::of(&sheet.names[columns.time])?.map_or(1e9, |unit| unit.ns);
         Ok(Self {
-            required,
-            optional: [places[3], places[4]],
+            columns,
             unit_ns,
             ..table
         })
     }
 
-    /// `None` for an operation that clients add by themselves, such as the read before a write.
+    /// Parses one line. Returns `None` for an operation that the replaying clients add by themselves, such as the read before a write.
     pub(super) fn row(&self, line: &str) -> Result<Option<TraceRow>, String> {
         let cells = self.cells(line)?;
-        let [time, word, key] = self.required.map(|it| &*cells[it]);
-        let [size, client] = self
-            .optional
-            .map(|it| Some(&*cells[it?]).filter(|it| !it.is_empty()));
-        let lower = word.to_lowercase();
-        let meant = self.words.get(&lower).unwrap_or(&lower);
-        let Some((kind, is_simplified, _)) = WORDS
-            .into_iter()
-            .find(|it| it.2.split(' ').any(|known| known == meant))
-        else {
+        let optional_cell =
+            |column: Option<usize>| Some(&*cells[column?]).filter(|cell| !cell.is_empty());
+        let time = &*cells[self.columns.time];
+        let key = &*cells[self.columns.key];
+        let (kind, is_simplified) = self.operation(&cells[self.columns.operation])?;
+        let Some(time_ns) = self.time(time) else {
             return Err(format!(
-                "the operation “{word:.40}” is unknown; name it as get, put or delete in workload.operations"
+                "the time “{time:.40}” cannot be read; write seconds with a decimal point, or a date in UTC, or name the column like time_ms"
             ));
         };
-        let bytes = |size: &str| {
-            // A size is whole, so a mark before three digits separates thousands, unless it must be a decimal mark.
-            let groups = Vec::from_iter(size.split([',', '.', ' ', '\u{a0}', '\u{202f}']));
-            let is_fraction = size.starts_with('0')
-                || size.ends_with(".000")
-                || self.separator == b',' && size.contains('.');
-            let is_grouped = groups[1..].iter().all(|it| it.len() == 3) && !is_fraction;
-            let digits = if is_grouped {
-                groups.concat()
-            } else {
-                size.trim_end_matches(".0").to_owned()
-            };
-            digits
-                .parse::<u32>()
-                .map(u64::from)
-                .map_err(|_| format!("the size “{size:.40}” is no number of bytes"))
-        };
         let mut row = TraceRow {
-            time_ns: self.time(time).ok_or_else(|| format!("the time “{time:.40}” cannot be read; write seconds with a decimal point, or a date in UTC, or name the column like time_ms"))?,
+            time_ns,
             kind,
             key: Bytes::copy_from_slice(key.as_bytes()),
-            value_bytes: size.map(bytes).transpose()?,
-            client: client.map(str::to_owned),
+            value_bytes: optional_cell(self.columns.size)
+                .map(|size| self.size(size))
+                .transpose()?,
+            client: optional_cell(self.columns.client).map(str::to_owned),
             by_hand: None,
             is_simplified,
             is_preload: false,
         };
         if let TraceFormat::History(columns) = self.format {
-            let [id, purpose, asked, context, versions, end] = columns.map(|it| &*cells[it]);
-            let unreadable = |name| format!("its {name} cannot be read");
-            match purpose {
-                "load" | "preload" => row.is_preload = purpose == "preload",
+            match &*cells[columns.purpose] {
+                "load" => {}
+                "preload" => row.is_preload = true,
                 "read-first" | "reconcile" => return Ok(None),
                 _ => return Err(unreadable("purpose")),
             }
-            let (id, context_from): (OperationId, _) = (
-                id.parse().map_err(|_| unreadable("operation"))?,
-                context.parse().ok(),
-            );
-            let node = asked.parse().map_err(|_| unreadable("asked node"))?;
-            row.key = Key::parse(key).ok_or_else(|| unreadable("key"))?;
-            (row.client, row.is_simplified) = (
-                Some(id.issuer().number().to_string()),
-                context_from == Some(id),
-            );
-            row.by_hand = (id.issuer().role() != Role::Client).then_some(ManualRequest {
-                id,
-                node,
-                context_from,
-                saw_siblings: !versions.is_empty(),
-                span_ns: [row.time_ns, end.parse().unwrap_or(0)],
-            });
-            // A write that was never sent has no size.
-            row.value_bytes.take_if(|it| *it == 0);
+            columns.complete_row(&mut row, &cells, key)?;
         }
         if row.key.is_empty() {
             Err("the key is empty".to_owned())
@@ -235,15 +201,49 @@ impl TraceLayout {
         }
     }
 
+    /// The kind of operation that a word means, and whether that kind simplifies it (see [`TraceRow::is_simplified`]).
+    fn operation(&self, word: &str) -> Result<(OperationKind, bool), String> {
+        let lower = word.to_lowercase();
+        let translated = self.words.get(&lower).unwrap_or(&lower);
+        for (kind, is_simplified, words) in WORDS {
+            if words.split(' ').any(|known| known == translated) {
+                return Ok((kind, is_simplified));
+            }
+        }
+        Err(format!(
+            "the operation “{word:.40}” is unknown; name it as get, put or delete in workload.operations"
+        ))
+    }
+
+    /// Parses a size in bytes, which may have separators of thousands, or a trailing `.0`.
+    fn size(&self, size: &str) -> Result<u64, String> {
+        // A size is whole, so a mark before three digits separates thousands, unless it must be a decimal mark.
+        let groups = Vec::from_iter(size.split([',', '.', ' ', '\u{a0}', '\u{202f}']));
+        let is_fraction = size.starts_with('0')
+            || size.ends_with(".000")
+            || self.separator == b',' && size.contains('.');
+        let is_grouped = groups[1..].iter().all(|group| group.len() == 3) && !is_fraction;
+        let digits = if is_grouped {
+            groups.concat()
+        } else {
+            size.trim_end_matches(".0").to_owned()
+        };
+        digits
+            .parse::<u32>()
+            .map(u64::from)
+            .map_err(|_| format!("the size “{size:.40}” is no number of bytes"))
+    }
+
+    /// Splits a line into its cells. Fails unless there is one for each column.
     fn cells<'a>(&self, line: &'a str) -> Result<Vec<Cow<'a, str>>, String> {
         let mut cells = Vec::with_capacity(self.width);
         if self.format == TraceFormat::Twitter {
-            // Nothing is quoted, and a key may have commas.
+            // Nothing is quoted, and the key in the second column may have commas, so the later columns are split off from the right.
             let (time, rest) = line.split_once(',').unwrap_or((line, ""));
             cells.extend(
                 rest.rsplitn(6, ',')
                     .chain([time])
-                    .map(|it| it.trim().into()),
+                    .map(|cell| cell.trim().into()),
             );
             cells.reverse();
         } else if line.matches('"').count() % 2 == 1 {
@@ -253,40 +253,43 @@ impl TraceLayout {
         } else {
             cells.extend(
                 line.split(char::from(self.separator))
-                    .map(|it| it.trim().into()),
+                    .map(|cell| cell.trim().into()),
             );
         }
-        match cells.len() {
-            has if has == self.width => Ok(cells),
-            has => Err(format!(
-                "there are {has} fields, but {} columns",
+        if cells.len() != self.width {
+            return Err(format!(
+                "there are {} fields, but {} columns",
+                cells.len(),
                 self.width
-            )),
+            ));
         }
+        Ok(cells)
     }
 
+    /// Parses a time into nanoseconds: a number with or without a unit, or a date in UTC. `None` if it is invalid, ambiguous or out of
+    /// range.
     fn time(&self, text: &str) -> Option<i64> {
         let (digits, word) = split(text);
         // In a file with commas, "1,500" may be thousands or a fraction.
         if self.separator == b','
             && !digits.contains('.')
-            && digits.rsplit_once(',').is_some_and(|it| it.1.len() == 3)
+            && digits
+                .rsplit_once(',')
+                .is_some_and(|(_, last_group)| last_group.len() == 3)
         {
             return None;
         }
         let unit = if word.is_empty() {
             Some(self.unit_ns)
         } else {
-            Unit::named(word).map(|it| it.ns)
+            Unit::named(word).map(|unit| unit.ns)
         };
-        let ns = match unit.zip(number(
-            digits.trim(),
-            if digits.contains(',') && !digits.contains('.') {
-                ','
-            } else {
-                '.'
-            },
-        )) {
+        let decimal_mark = if digits.contains(',') && !digits.contains('.') {
+            ','
+        } else {
+            '.'
+        };
+        let ns = match unit.zip(number(digits.trim(), decimal_mark)) {
             // A float has too few digits for nanoseconds since 1970.
             Some((unit, _)) if let Ok(whole) = digits.parse::<i64>() => {
                 whole.saturating_mul(unit as i64)
@@ -300,11 +303,107 @@ impl TraceLayout {
                 .try_into()
                 .ok()?,
         };
+        // This bound lets the difference of any two times fit into an `i64`.
         (ns.unsigned_abs() < 1 << 62).then_some(ns)
     }
 }
 
-/// What a column can hold, and its usual names.
+impl HistoryColumns {
+    /// Fills in the parts of `row` that only a run's `ops.csv` has. `key` is the text of the row's key.
+    fn complete_row(
+        &self,
+        row: &mut TraceRow,
+        cells: &[Cow<'_, str>],
+        key: &str,
+    ) -> Result<(), String> {
+        let id: OperationId = cells[self.id]
+            .parse()
+            .map_err(|_| unreadable("operation"))?;
+        let context_from = cells[self.context_from].parse().ok();
+        let node = cells[self.asked_node]
+            .parse()
+            .map_err(|_| unreadable("asked node"))?;
+        row.key = Key::parse(key).ok_or_else(|| unreadable("key"))?;
+        row.client = Some(id.issuer().number().to_string());
+        row.is_simplified = context_from == Some(id);
+        if id.issuer().role() != Role::Client {
+            row.by_hand = Some(ManualRequest {
+                id,
+                node,
+                context_from,
+                saw_siblings: !cells[self.versions].is_empty(),
+                span_ns: [row.time_ns, cells[self.returned_ns].parse().unwrap_or(0)],
+            });
+        }
+        // A write that was never sent has no size.
+        if row.value_bytes == Some(0) {
+            row.value_bytes = None;
+        }
+        Ok(())
+    }
+}
+
+/// The error for a cell of `ops.csv` that cannot be parsed.
+fn unreadable(name: &str) -> String {
+    format!("its {name} cannot be read")
+}
+
+/// Finds the columns of a run's `ops.csv`; `None` if the table lacks any of them.
+fn history_columns(sheet: &Sheet<'_>) -> Option<(TraceColumns, HistoryColumns)> {
+    let columns = TraceColumns {
+        time: sheet.place("intended_ns")?,
+        operation: sheet.place("kind")?,
+        key: sheet.place("key")?,
+        size: sheet.place("value_bytes"),
+        client: None,
+    };
+    let history = HistoryColumns {
+        id: sheet.place("operation")?,
+        purpose: sheet.place("purpose")?,
+        asked_node: sheet.place("asked")?,
+        context_from: sheet.place("context_from")?,
+        versions: sheet.place("versions")?,
+        returned_ns: sheet.place("returned_ns")?,
+    };
+    Some((columns, history))
+}
+
+/// Finds the columns of a plain table, by the names in `workload.columns` or else by their usual names.
+fn table_columns(sheet: &Sheet<'_>, options: &TraceOptions) -> Result<TraceColumns, String> {
+    let missing = |role: &str| {
+        let name = options.columns.get(role).map_or(role, String::as_str);
+        let names = sheet.names.join(", ");
+        format!(
+            "no column is called {name:?}, only {names:.200}; name it in the first row, or set workload.columns.{role}"
+        )
+    };
+    let find_usual = |usual: &str| {
+        sheet
+            .names
+            .iter()
+            .position(|name| subject(name).concat() == usual)
+    };
+    // A column that the plan names must exist, even if it is optional.
+    let optional = |(role, usual_names): (&str, &str)| match options.columns.get(role) {
+        Some(name) => sheet.place(name).map(Some).ok_or_else(|| missing(role)),
+        None => Ok(usual_names.split(' ').find_map(find_usual)),
+    };
+    let required =
+        |(role, usual_names)| optional((role, usual_names))?.ok_or_else(|| missing(role));
+    let [time, operation, key, size, client] = COLUMNS;
+    Ok(TraceColumns {
+        time: required(time)?,
+        operation: required(operation)?,
+        key: required(key)?,
+        size: optional(size)?,
+        client: optional(client)?,
+    })
+}
+
+/// The columns of a Twitter trace that are always whole numbers: the time, the key's size, the value's size and the TTL.
+const TWITTER_NUMERIC_COLUMNS: [usize; 4] = [0, 2, 3, 6];
+
+/// Each role that a column can have, with the usual names of such a column, separated by spaces.
 pub(super) const COLUMNS: [(&str, &str); 5] = [
     ("time", "time timestamp ts at"),
     ("operation", "operation op command cmd kind method type"),
@@ -313,7 +412,8 @@ pub(super) const COLUMNS: [(&str, &str); 5] = [
     ("client", "client clientid"),
 ];
 
-/// The words for each kind, and whether they mean more than that kind does.
+/// The words that traces use for operations: the kind as which they are replayed, whether that simplifies them, and the words, separated
+/// by spaces.
 const WORDS: [(OperationKind, bool, &str); 4] = [
     (OperationKind::Get, false, "get gets read r"),
     (OperationKind::Put, false, "put set write w update insert"),

@@ -1,4 +1,4 @@
-//! Replays recorded operations. The memory that it takes grows with the keys of a trace, and not with its rows.
+//! Replays recorded operations. Its memory use grows with the number of keys in a trace, but not with the number of rows.
 
 mod layout;
 mod options;
@@ -27,53 +27,58 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     promises: &[],
     resolve,
     schema: schema::<TraceOptions>,
-    // It opens no file, so that a result opens without its trace.
+    // Building opens no file, so that stored results can be read without their trace.
     build: |options| {
         let options: TraceOptions = parse(options)?;
         Ok(Box::new(Trace {
-            found: options.found.clone().unwrap_or_default(),
+            summary: options.found.clone().unwrap_or_default(),
             options,
         }))
     },
 };
 
+/// The workload that replays a trace file.
 #[derive(Clone)]
 pub struct Trace {
     options: TraceOptions,
-    found: TraceSummary,
+    summary: TraceSummary,
 }
 
-/// A row, with its time in the run and the index of its client, if it names one.
+/// One operation of a trace, ready to be replayed.
 pub struct TraceOperation {
+    /// When the operation begins, counted from the start of the run.
     pub at: Duration,
+    /// The index of the client that issues the operation, if the trace names one.
     pub client: Option<usize>,
     pub row: TraceRow,
 }
 
 impl Trace {
+    /// The counts and times that were found in the file when the plan was resolved.
     #[must_use]
     pub fn summary(&self) -> &TraceSummary {
-        &self.found
+        &self.summary
     }
 
-    /// Its keys. Fails if the file has changed since the plan was read.
+    /// Reads the whole file for its keys. Fails if the file has changed since the plan was resolved.
     pub fn scan(&self) -> anyhow::Result<Arc<TraceScan>> {
         scan(&self.options).map_err(anyhow::Error::msg)
     }
 
-    /// When its last operation begins at the latest, in a plan that is not scaled.
+    /// The latest time at which the last operation can begin. `warmup` and the result are the plan's times, before `time_scale` is
+    /// applied.
     pub(crate) fn end(&self, warmup: Duration, time_scale: f64) -> Duration {
-        self.time_of(
-            self.found.last_ns + i64::from(self.found.is_spread) * (SECOND_NS - 1),
-            (Span(warmup).scaled(time_scale).0, time_scale),
-        )
-        .div_f64(time_scale.max(1e-9))
+        // Spreading can move a row to the very end of its second.
+        let last_ns = self.summary.last_ns + i64::from(self.summary.is_spread) * (SECOND_NS - 1);
+        let scaled_warmup = Span(warmup).scaled(time_scale).0;
+        self.time_in_run(last_ns, scaled_warmup, time_scale)
+            .div_f64(time_scale.max(1e-9))
     }
 
-    /// Its operations in order of time. A thread reads ahead, so that a real run does not wait for the disk.
+    /// The trace's operations in order of time. A thread reads ahead, so that a real run does not wait for the disk.
     ///
     /// # Panics
-    /// The iterator does if the file can no longer be read.
+    /// The iterator panics if the file can no longer be read.
     #[expect(
         clippy::disallowed_methods,
         reason = "the order of the rows does not depend on the thread"
@@ -83,69 +88,85 @@ impl Trace {
         warmup: Duration,
         time_scale: f64,
     ) -> impl Iterator<Item = TraceOperation> + Send + use<> {
-        let (trace, (sender, receiver)) = (self.clone(), sync_channel(4));
+        let trace = self.clone();
+        let (sender, receiver) = sync_channel(4);
         std::thread::spawn(move || {
-            let ended = trace.read((warmup, time_scale), &mut |batch| {
+            let result = trace.read_batches(warmup, time_scale, &mut |batch| {
                 sender.send(Ok(batch)).is_ok()
             });
-            _ = sender.send(ended.map(|()| Vec::new()));
+            // Sending fails only if the iterator was dropped, and then nobody needs the result.
+            let _ = sender.send(result.map(|()| Vec::new()));
         });
         receiver.into_iter().flat_map(|batch| {
             batch.unwrap_or_else(|reason| panic!("the trace changed during the run: {reason}"))
         })
     }
 
-    /// Hands on batches for as long as `take` wants them. A row waits until no earlier one can follow.
-    fn read(
+    /// Reads the file, and passes its operations to `take` in batches, in order of time. Stops early if `take` returns false.
+    fn read_batches(
         &self,
-        pace: (Duration, f64),
+        warmup: Duration,
+        time_scale: f64,
         take: &mut dyn FnMut(Vec<TraceOperation>) -> bool,
     ) -> Result<(), String> {
-        let (mut reader, mut waiting) = (
-            TraceReader::open(&self.options)?,
-            BTreeMap::<i64, Vec<TraceRow>>::new(),
-        );
-        let (mut clients, mut batch, mut reached) = (BTreeMap::new(), Vec::new(), i64::MIN);
-        while reached < i64::MAX {
+        let mut reader = TraceReader::open(&self.options)?;
+        // Rows may be out of order by up to `disorder_ns`. They wait here until the watermark passes them: no unread row is earlier than
+        // it.
+        let mut rows_by_time = BTreeMap::<i64, Vec<TraceRow>>::new();
+        let mut watermark_ns = i64::MIN;
+        let mut client_indices = BTreeMap::new();
+        let mut batch = Vec::new();
+        while watermark_ns < i64::MAX {
             match reader.next()? {
                 Some(row) if row.is_preload => {}
                 Some(row) => {
-                    reached = reached.max(row.time_ns.saturating_sub(self.found.disorder_ns));
-                    waiting.entry(row.time_ns).or_default().push(row);
+                    watermark_ns =
+                        watermark_ns.max(row.time_ns.saturating_sub(self.summary.disorder_ns));
+                    rows_by_time.entry(row.time_ns).or_default().push(row);
                 }
-                None => reached = i64::MAX,
+                None => watermark_ns = i64::MAX,
             }
-            while let Some(rows) = waiting
-                .first_entry()
-                .filter(|it| *it.key() < reached)
-                .map(|it| it.remove())
+            while let Some(earliest) = rows_by_time.first_entry()
+                && *earliest.key() < watermark_ns
             {
-                let gap = i64::from(self.found.is_spread) * SECOND_NS / rows.len() as i64;
+                let rows = earliest.remove();
+                // With `spread`, the rows of one second are spaced evenly over that second.
+                let gap_ns = i64::from(self.summary.is_spread) * SECOND_NS / rows.len() as i64;
                 for (mut row, index) in rows.into_iter().zip(0..) {
-                    let next = clients.len();
-                    let client = row.client.take().map(|name| match name.parse::<usize>() {
-                        Ok(number @ 1..) if self.found.is_history => number - 1,
-                        _ => *clients.entry(name).or_insert(next),
-                    });
-                    batch.push(TraceOperation {
-                        at: self.time_of(row.time_ns + index * gap, pace),
-                        client,
-                        row,
-                    });
+                    let client = row
+                        .client
+                        .take()
+                        .map(|name| self.client_index(name, &mut client_indices));
+                    let at = self.time_in_run(row.time_ns + index * gap_ns, warmup, time_scale);
+                    batch.push(TraceOperation { at, client, row });
                 }
             }
-            if (batch.len() >= BATCH || reached == i64::MAX) && !take(std::mem::take(&mut batch)) {
+            let is_batch_ready = batch.len() >= BATCH_SIZE || watermark_ns == i64::MAX;
+            if is_batch_ready && !take(std::mem::take(&mut batch)) {
                 break;
             }
         }
         Ok(())
     }
 
-    /// A trace begins when the warm-up ends. The operations of a run keep their times, so that they meet the same faults.
-    fn time_of(&self, ns: i64, (warmup, time_scale): (Duration, f64)) -> Duration {
-        let (origin, scale) = match self.found.is_history {
-            true => (self.found.first_ns.min(warmup.as_nanos() as i64), 1.0),
-            false => (self.found.first_ns, time_scale),
+    /// The index of the client called `name`. The clients of a recorded run keep their numbers. Others are numbered in `indices` as they
+    /// first appear.
+    fn client_index(&self, name: String, indices: &mut BTreeMap<String, usize>) -> usize {
+        let next_index = indices.len();
+        match name.parse::<usize>() {
+            Ok(number @ 1..) if self.summary.is_history => number - 1,
+            _ => *indices.entry(name).or_insert(next_index),
+        }
+    }
+
+    /// Converts a time in the trace to a time in the run.
+    ///
+    /// A trace begins when the warm-up ends. The operations of a recorded run keep their times instead, so that they meet the same faults.
+    fn time_in_run(&self, ns: i64, warmup: Duration, time_scale: f64) -> Duration {
+        let (origin, scale) = if self.summary.is_history {
+            (self.summary.first_ns.min(warmup.as_nanos() as i64), 1.0)
+        } else {
+            (self.summary.first_ns, time_scale)
         };
         warmup + Duration::from_nanos(((ns - origin) as f64 * scale / self.options.speed) as u64)
     }
@@ -153,7 +174,7 @@ impl Trace {
 
 impl Workload for Trace {
     fn records(&self) -> u64 {
-        self.found.initial_keys
+        self.summary.initial_keys
     }
 
     fn next(&mut self, _: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
@@ -169,13 +190,14 @@ impl Workload for Trace {
     }
 }
 
+/// Checks the options, makes the file's path absolute, and records a summary of the file under `found`.
 fn resolve(options: &Options) -> Result<Options, OptionError> {
     let mut options: TraceOptions = parse(options)?;
-    let roles = layout::COLUMNS.map(|it| it.0);
+    let roles = layout::COLUMNS.map(|(role, _)| role);
     if let Some(role) = options
         .columns
         .keys()
-        .find(|it| !roles.contains(&it.as_str()))
+        .find(|role| !roles.contains(&role.as_str()))
     {
         return Err(OptionError::of(
             "columns",
@@ -185,14 +207,14 @@ fn resolve(options: &Options) -> Result<Options, OptionError> {
     if let Some(kind) = options
         .operations
         .values()
-        .find(|it| !["get", "put", "delete"].contains(&it.as_str()))
+        .find(|kind| !["get", "put", "delete"].contains(&kind.as_str()))
     {
         return Err(OptionError::of(
             "operations",
             format!("operations has the value {kind:?}; choose get, put or delete"),
         ));
     }
-    // `results/latest` will soon mean the replay itself.
+    // A path through `results/latest` must be resolved now, because that link will soon point to the results of the replay itself.
     if let Ok(path) = std::fs::canonicalize(&options.file) {
         options.file = path.display().to_string();
     }
@@ -207,4 +229,4 @@ fn resolve(options: &Options) -> Result<Options, OptionError> {
         .map_err(|error| OptionError::new(error.to_string()))
 }
 
-const BATCH: usize = 1_024;
+const BATCH_SIZE: usize = 1_024;

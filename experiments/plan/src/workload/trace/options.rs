@@ -36,7 +36,7 @@ pub(super) struct TraceOptions {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) operations: BTreeMap<String, String>,
     /// Length of a value in bytes, where the trace has no size.
-    #[serde(default = "hundred")]
+    #[serde(default = "default_value_bytes")]
     pub(super) value_bytes: LengthDistribution,
     /// Filled in automatically with the file's hash and counts. A result repeats only while its file has this hash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -44,6 +44,7 @@ pub(super) struct TraceOptions {
     pub(super) found: Option<TraceSummary>,
 }
 
+/// What the first pass over a trace has found. It is stored in the resolved plan.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TraceSummary {
@@ -52,24 +53,28 @@ pub struct TraceSummary {
     pub(super) gets: u64,
     pub(super) puts: u64,
     pub(crate) deletes: u64,
-    /// The puts that stand for a conditional write, an increment or the like.
+    /// The number of puts that stand for a conditional write, an increment or the like.
     pub(super) simplified: u64,
     pub(crate) keys: u64,
-    /// The sizes of the keys at their first use, added up; `None` without a column of sizes.
+    /// The sum of the value sizes at each key's first use; `None` if the trace has no column of sizes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) bytes: Option<u64>,
+    /// The number of keys that must exist before the trace begins.
     pub(super) initial_keys: u64,
+    /// The number of rows that `sample` leaves out.
     pub(super) not_sampled: u64,
     pub(super) bad_rows: u64,
+    /// The line number and the error of the first bad row.
     pub(super) first_bad_row: String,
     pub(crate) longest_key: u64,
     pub(crate) longest_value: u64,
     pub(super) first_ns: i64,
     pub(super) last_ns: i64,
-    /// The most by which a row is earlier than one above it.
+    /// The largest time by which a row is earlier than a row above it.
     pub(super) disorder_ns: i64,
+    /// True if the rows of each whole second are spread evenly over that second.
     pub(super) is_spread: bool,
-    /// Whether its times count from the start of a run.
+    /// True if the trace is the `ops.csv` of a run, so that its times count from the start of that run.
     pub(super) is_history: bool,
 }
 
@@ -87,7 +92,7 @@ impl Display for TraceSummary {
             (self.deletes, "deletes"),
             (self.keys, "keys"),
         ]
-        .map(|it| counted(it.0, it.1));
+        .map(|(number, noun)| counted(number, noun));
         let name = self.file.rsplit('/').next().unwrap_or_default();
         write!(
             f,
@@ -100,7 +105,7 @@ impl Display for TraceSummary {
             (self.not_sampled, "Rows outside the sample"),
             (self.bad_rows, "Bad rows, left out"),
         ];
-        for (number, what) in others.into_iter().filter(|it| it.0 > 0) {
+        for (number, what) in others.into_iter().filter(|(number, _)| *number > 0) {
             write!(f, " {what}: {}.", count(number))?;
         }
         if self.bytes.is_none() {
@@ -120,6 +125,6 @@ fn one() -> f64 {
     1.0
 }
 
-fn hundred() -> LengthDistribution {
+fn default_value_bytes() -> LengthDistribution {
     LengthDistribution::constant(100)
 }

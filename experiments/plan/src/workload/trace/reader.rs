@@ -8,24 +8,34 @@ use std::io::{self, BufRead, BufReader, Read};
 use tidemark_checker::recording::format::input;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+/// Reads a trace file row by row, and counts the rows that it leaves out.
 pub(super) struct TraceReader {
     input: input::Input<'static>,
     pub(super) layout: TraceLayout,
     options: TraceOptions,
+    /// The number of the last line that was read.
     line: u64,
+    /// The number of data rows read so far, which the option `rows` limits.
     rows: u64,
+    /// The number of rows that the option `sample` has left out.
     pub(super) not_sampled: u64,
-    /// How many rows were skipped, and the line and the error of the first.
-    pub(super) bad_rows: (u64, Option<String>),
+    /// The number of bad rows that were skipped.
+    pub(super) bad_rows: u64,
+    /// The line number and the error of the first bad row.
+    pub(super) first_bad_row: Option<String>,
 }
 
 impl TraceReader {
     pub(super) fn open(options: &TraceOptions) -> Result<Self, String> {
         let open = || {
             let mut file = BufReader::new(File::open(&options.file)?);
-            match file.fill_buf()?.starts_with(b"\x28\xb5\x2f\xfd") {
-                true => input::open(BufReader::new(ZstdFrames(file, FrameDecoder::new()))),
-                false => input::open(file),
+            if file.fill_buf()?.starts_with(ZSTD_MAGIC) {
+                input::open(BufReader::new(ZstdFrames {
+                    file,
+                    frame: FrameDecoder::new(),
+                }))
+            } else {
+                input::open(file)
             }
         };
         let (head, input) =
@@ -39,78 +49,95 @@ impl TraceReader {
             line: 0,
             rows: 0,
             not_sampled: 0,
-            bad_rows: (0, None),
+            bad_rows: 0,
+            first_bad_row: None,
         })
     }
 
-    /// The next row of the sample.
+    /// The next row whose key is in the sample; `None` at the end of the file, or at the limit on rows.
     pub(super) fn next(&mut self) -> Result<Option<TraceRow>, String> {
-        while self.options.rows.is_none_or(|most| self.rows < most) {
-            self.line += 1;
-            let (mut bytes, located) = (Vec::new(), |reason: String| {
-                format!("{}:{}: {reason}", self.options.file, self.line)
-            });
-            match (&mut self.input)
-                .take(LONGEST_LINE as u64)
-                .read_until(b'\n', &mut bytes)
-                .map_err(|error| located(error.to_string()))?
-            {
-                0 => break,
-                LONGEST_LINE => {
-                    return Err(located(format!(
-                        "the line is longer than {LONGEST_LINE} bytes"
-                    )));
-                }
-                _ => {}
-            }
-            let line = String::from_utf8(bytes)
-                .unwrap_or_else(|latin| latin.as_bytes().iter().copied().map(char::from).collect());
-            if self.line <= self.layout.head
-                || line
-                    .chars()
-                    .all(|it| it.is_whitespace() || ",;|".contains(it))
-            {
+        while self
+            .options
+            .rows
+            .is_none_or(|max_rows| self.rows < max_rows)
+        {
+            let Some(line) = self.read_line()? else { break };
+            let is_header = self.line <= self.layout.head;
+            let is_blank = line
+                .chars()
+                .all(|letter| letter.is_whitespace() || ",;|".contains(letter));
+            if is_header || is_blank {
                 continue;
             }
             let row = self.layout.row(line.trim_end_matches(['\r', '\n']));
-            if row.is_err() && line.starts_with("# ") {
+            let is_comment = row.is_err() && line.starts_with("# ");
+            if is_comment {
                 continue;
             }
             self.rows += 1;
             match row {
-                // With a seed of its own, because nodes order keys by this hash.
-                Ok(Some(row))
-                    if xxh3_64_with_seed(&row.key, 1) as f64
-                        <= self.options.sample * u64::MAX as f64 =>
-                {
-                    return Ok(Some(row));
-                }
-                Ok(row) => self.not_sampled += u64::from(row.is_some()),
+                Ok(Some(row)) if self.is_sampled(&row.key) => return Ok(Some(row)),
+                Ok(Some(_)) => self.not_sampled += 1,
+                Ok(None) => {}
                 Err(reason) if self.options.skip_bad_rows => {
-                    self.bad_rows.0 += 1;
-                    self.bad_rows
-                        .1
+                    self.bad_rows += 1;
+                    self.first_bad_row
                         .get_or_insert_with(|| format!("{}: {reason}", self.line));
                 }
                 Err(reason) => {
-                    return Err(located(
-                        reason + "; workload.skip_bad_rows = true leaves such rows out",
-                    ));
+                    let reason = reason + "; workload.skip_bad_rows = true leaves such rows out";
+                    return Err(self.error_at_line(&reason));
                 }
             }
         }
         Ok(None)
     }
+
+    /// Reads the next line as UTF-8, or failing that as Latin-1; `None` at the end of the file.
+    fn read_line(&mut self) -> Result<Option<String>, String> {
+        self.line += 1;
+        let mut bytes = Vec::new();
+        let length = (&mut self.input)
+            .take(MAX_LINE_BYTES as u64)
+            .read_until(b'\n', &mut bytes)
+            .map_err(|error| self.error_at_line(&error.to_string()))?;
+        if length == 0 {
+            return Ok(None);
+        }
+        if length == MAX_LINE_BYTES {
+            return Err(
+                self.error_at_line(&format!("the line is longer than {MAX_LINE_BYTES} bytes"))
+            );
+        }
+        let line = String::from_utf8(bytes)
+            .unwrap_or_else(|latin| latin.as_bytes().iter().copied().map(char::from).collect());
+        Ok(Some(line))
+    }
+
+    /// True if the option `sample` keeps this key.
+    fn is_sampled(&self, key: &[u8]) -> bool {
+        // The hash has a seed of its own, because nodes order keys by the same hash function.
+        xxh3_64_with_seed(key, 1) as f64 <= self.options.sample * u64::MAX as f64
+    }
+
+    /// Prefixes an error with the file and the current line.
+    fn error_at_line(&self, reason: &str) -> String {
+        format!("{}:{}: {reason}", self.options.file, self.line)
+    }
 }
 
-/// Unpacks one frame after another. The library's own reader stops after the first, and compares no checksum.
-struct ZstdFrames(BufReader<File>, FrameDecoder);
+/// Unpacks all frames of a zstd file, and verifies their checksums. The library's own reader stops after the first frame, and verifies
+/// nothing.
+struct ZstdFrames {
+    file: BufReader<File>,
+    frame: FrameDecoder,
+}
 
 impl Read for ZstdFrames {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let (Self(file, frame), damaged) = (self, |error| {
-            io::Error::other(format!("its zstd data cannot be unpacked: {error}"))
-        });
+        let Self { file, frame } = self;
+        let damaged =
+            |error| io::Error::other(format!("its zstd data cannot be unpacked: {error}"));
         while frame.can_collect() == 0 {
             if !frame.is_finished() {
                 frame
@@ -118,7 +145,7 @@ impl Read for ZstdFrames {
                     .map_err(damaged)?;
             } else if frame
                 .get_checksum_from_data()
-                .is_some_and(|it| Some(it) != frame.get_calculated_checksum())
+                .is_some_and(|stored| Some(stored) != frame.get_calculated_checksum())
             {
                 return Err(io::Error::other(
                     "its zstd data does not match its checksum",
@@ -133,4 +160,6 @@ impl Read for ZstdFrames {
     }
 }
 
-const LONGEST_LINE: usize = 1 << 20;
+/// The first bytes of a zstd file.
+const ZSTD_MAGIC: &[u8] = b"\x28\xb5\x2f\xfd";
+const MAX_LINE_BYTES: usize = 1 << 20;

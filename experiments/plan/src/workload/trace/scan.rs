@@ -1,6 +1,6 @@
-//! The first pass over a trace, before anything runs: it finds bad rows, counts, and lists the keys.
+//! The first pass over a trace, before anything runs. It finds bad rows, counts the operations, and lists the keys.
 
-use super::layout::TraceFormat;
+use super::layout::{TraceFormat, TraceRow};
 use super::options::{TraceOptions, TraceSummary};
 use super::reader::TraceReader;
 use crate::request::MOST_RECORDS;
@@ -11,12 +11,14 @@ use std::io::Read as _;
 use std::sync::{Arc, Mutex, PoisonError};
 use tidemark_core::event::OperationKind;
 
+/// The result of the first pass over a trace.
 pub struct TraceScan {
     pub(super) summary: TraceSummary,
-    /// Every key, with its earliest row.
+    /// Every key in the trace, with its earliest use.
     pub keys: BTreeMap<Bytes, FirstUse>,
 }
 
+/// The earliest row of a key in a trace.
 #[derive(Clone, Copy)]
 pub struct FirstUse {
     time_ns: i64,
@@ -25,18 +27,21 @@ pub struct FirstUse {
     pub value_bytes: Option<u64>,
 }
 
-/// The cells and seeds of a sweep share one pass, as long as the file stays the same.
+/// Makes the first pass over a trace. Fails if the file differs from the one that `options.found` describes.
+///
+/// The result is cached for as long as the file stays the same, so the cells and seeds of a sweep share one pass.
 pub(super) fn scan(options: &TraceOptions) -> Result<Arc<TraceScan>, String> {
     static SCANS: Mutex<BTreeMap<String, Arc<TraceScan>>> = Mutex::new(BTreeMap::new());
-    let about = std::fs::metadata(&options.file)
+    let metadata = std::fs::metadata(&options.file)
         .map_err(|error| format!("{} cannot be read: {error}", options.file))?;
-    if !about.is_file() {
+    if !metadata.is_file() {
         return Err(format!(
             "{} is not a plain file, and a trace is read more than once",
             options.file
         ));
     }
-    let name = format!(
+    // `found` and `speed` do not affect the pass, so they are left out of the key.
+    let cache_key = format!(
         "{:?}",
         (
             TraceOptions {
@@ -44,28 +49,32 @@ pub(super) fn scan(options: &TraceOptions) -> Result<Arc<TraceScan>, String> {
                 speed: 1.0,
                 ..options.clone()
             },
-            about.len(),
-            about.modified().ok()
+            metadata.len(),
+            metadata.modified().ok()
         )
     );
     let mut scans = SCANS.lock().unwrap_or_else(PoisonError::into_inner);
-    if !scans.contains_key(&name) {
-        scans.insert(name.clone(), Arc::new(read(options)?));
+    if !scans.contains_key(&cache_key) {
+        scans.insert(cache_key.clone(), Arc::new(scan_file(options)?));
     }
-    let now = &scans[&name].summary;
+    let current = &scans[&cache_key].summary;
     match &options.found {
-        Some(then) if then.file == now.file && then.sha256 != now.sha256 => Err(format!(
-            "{} has changed: its SHA-256 was {}; to replay it as it is now, run the plan's own file",
-            then.file, then.sha256
-        )),
-        _ => Ok(Arc::clone(&scans[&name])),
+        Some(recorded) if recorded.file == current.file && recorded.sha256 != current.sha256 => {
+            Err(format!(
+                "{} has changed: its SHA-256 was {}; to replay it as it is now, run the plan's own file",
+                recorded.file, recorded.sha256
+            ))
+        }
+        _ => Ok(Arc::clone(&scans[&cache_key])),
     }
 }
 
-fn read(options: &TraceOptions) -> Result<TraceScan, String> {
-    let (mut reader, mut keys, file) =
-        (TraceReader::open(options)?, BTreeMap::new(), &options.file);
-    let mut found = TraceSummary {
+/// Reads every row of the trace, and collects its summary and its keys.
+fn scan_file(options: &TraceOptions) -> Result<TraceScan, String> {
+    let mut reader = TraceReader::open(options)?;
+    let mut keys = BTreeMap::new();
+    let file = &options.file;
+    let mut summary = TraceSummary {
         file: file.clone(),
         first_ns: i64::MAX,
         last_ns: i64::MIN,
@@ -76,77 +85,87 @@ fn read(options: &TraceOptions) -> Result<TraceScan, String> {
         ..TraceSummary::default()
     };
     while let Some(row) = reader.next()? {
-        let (time_ns, value_bytes) = (row.time_ns, row.value_bytes);
-        // A read of no bytes found nothing.
-        let is_initial = row.is_preload
-            || !found.is_history && row.kind != OperationKind::Put && value_bytes != Some(0);
-        found.longest_key = found.longest_key.max(row.key.len() as u64);
-        let this = FirstUse {
+        let TraceRow {
+            time_ns,
+            value_bytes,
+            ..
+        } = row;
+        // A key must exist beforehand if it is first read or deleted, unless that read found nothing (no bytes). A recorded run marks its
+        // initial keys itself.
+        let implies_existing_key = row.kind != OperationKind::Put && value_bytes != Some(0);
+        let is_initial = row.is_preload || (!summary.is_history && implies_existing_key);
+        summary.longest_key = summary.longest_key.max(row.key.len() as u64);
+        let this_use = FirstUse {
             time_ns,
             is_initial,
             value_bytes,
         };
-        let first = keys.entry(row.key).or_insert(this);
+        let first = keys.entry(row.key).or_insert(this_use);
         if time_ns < first.time_ns {
-            *first = this;
+            *first = this_use;
         }
         if keys.len() as u64 > MOST_RECORDS {
             return Err(format!(
                 "{file} has more than {MOST_RECORDS} keys; set workload.sample or workload.rows"
             ));
         }
-        found.longest_value = found.longest_value.max(
-            value_bytes
-                .filter(|_| is_initial || row.kind == OperationKind::Put)
-                .unwrap_or(0),
-        );
-        *match row.kind {
-            _ if row.is_preload => continue,
-            OperationKind::Get => &mut found.gets,
-            OperationKind::Put => &mut found.puts,
-            OperationKind::Delete => &mut found.deletes,
-        } += 1;
-        found.simplified += u64::from(row.is_simplified);
-        found.is_spread &= time_ns % SECOND_NS == 0;
-        (found.first_ns, found.last_ns) = (found.first_ns.min(time_ns), found.last_ns.max(time_ns));
-        found.disorder_ns = found.disorder_ns.max(found.last_ns - time_ns);
+        let is_written = is_initial || row.kind == OperationKind::Put;
+        if is_written {
+            summary.longest_value = summary.longest_value.max(value_bytes.unwrap_or(0));
+        }
+        if !row.is_preload {
+            summary.count_operation(row.kind, time_ns, row.is_simplified);
+        }
     }
-    (found.not_sampled, found.bad_rows, found.first_bad_row) = (
-        reader.not_sampled,
-        reader.bad_rows.0,
-        reader.bad_rows.1.unwrap_or_default(),
-    );
-    if found.operations() == 0 {
+    summary.not_sampled = reader.not_sampled;
+    summary.bad_rows = reader.bad_rows;
+    summary.first_bad_row = reader.first_bad_row.unwrap_or_default();
+    if summary.operations() == 0 {
         return Err(format!(
             "{file} has no operation to replay: {} rows are bad, and {} outside the sample",
-            found.bad_rows, found.not_sampled
+            summary.bad_rows, summary.not_sampled
         ));
     }
-    if options.spread == Some(true) && !found.is_spread {
+    if options.spread == Some(true) && !summary.is_spread {
         return Err(format!(
             "{file} has times that are no whole seconds; leave out workload.spread"
         ));
     }
-    (found.keys, found.initial_keys) = (
-        keys.len() as u64,
-        keys.values().filter(|it| it.is_initial).count() as u64,
-    );
-    found.bytes =
-        reader.layout.optional[0].map(|_| keys.values().filter_map(|it| it.value_bytes).sum());
-    found.sha256 = sha256(file).map_err(|error| format!("{file} cannot be read: {error}"))?;
-    Ok(TraceScan {
-        summary: found,
-        keys,
-    })
+    summary.keys = keys.len() as u64;
+    summary.initial_keys = keys.values().filter(|first| first.is_initial).count() as u64;
+    if reader.layout.columns.size.is_some() {
+        summary.bytes = Some(keys.values().filter_map(|first| first.value_bytes).sum());
+    }
+    summary.sha256 = sha256(file).map_err(|error| format!("{file} cannot be read: {error}"))?;
+    Ok(TraceScan { summary, keys })
 }
 
-fn sha256(file: &str) -> std::io::Result<String> {
-    let (mut file, mut hash, mut buffer) =
-        (std::fs::File::open(file)?, Sha256::new(), vec![0; 1 << 16]);
-    while let read @ 1.. = file.read(&mut buffer)? {
-        hash.update(&buffer[..read]);
+impl TraceSummary {
+    /// Adds one operation that will be replayed to the counts and the times.
+    fn count_operation(&mut self, kind: OperationKind, time_ns: i64, is_simplified: bool) {
+        match kind {
+            OperationKind::Get => self.gets += 1,
+            OperationKind::Put => self.puts += 1,
+            OperationKind::Delete => self.deletes += 1,
+        }
+        self.simplified += u64::from(is_simplified);
+        // Rows are spread only if all times are whole seconds.
+        self.is_spread &= time_ns % SECOND_NS == 0;
+        self.first_ns = self.first_ns.min(time_ns);
+        self.last_ns = self.last_ns.max(time_ns);
+        self.disorder_ns = self.disorder_ns.max(self.last_ns - time_ns);
     }
-    Ok(Vec::from_iter(hash.finalize().iter().map(|it| format!("{it:02x}"))).concat())
+}
+
+/// The SHA-256 of a file's contents, in hexadecimal.
+fn sha256(file: &str) -> std::io::Result<String> {
+    let mut file = std::fs::File::open(file)?;
+    let mut hash = Sha256::new();
+    let mut buffer = vec![0; 1 << 16];
+    while let length @ 1.. = file.read(&mut buffer)? {
+        hash.update(&buffer[..length]);
+    }
+    Ok(Vec::from_iter(hash.finalize().iter().map(|byte| format!("{byte:02x}"))).concat())
 }
 
 pub(super) const SECOND_NS: i64 = 1_000_000_000;

@@ -1,15 +1,15 @@
 //! The syntax of Java's `.properties` files, as `java.util.Properties.load` reads it.
 
-/// A property's key and value, or what is wrong with it.
+/// A property's key and value, or the reason why its line is invalid.
 type Property = Result<(String, String), String>;
 
-/// Each property, with the number of its first line.
+/// Parses a properties file. Returns each property with the number of its first line.
 pub(super) fn properties(bytes: &[u8]) -> Vec<(usize, Property)> {
     // The encoding is Latin-1.
     let text: String = bytes.iter().map(|byte| char::from(*byte)).collect();
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut lines = text.split('\n').zip(1..);
-    let mut found = Vec::new();
+    let mut properties = Vec::new();
     while let Some((line, number)) = lines.next() {
         let mut line = line.trim_start_matches(BLANKS).to_owned();
         if line.is_empty() || line.starts_with(['#', '!']) {
@@ -20,16 +20,17 @@ pub(super) fn properties(bytes: &[u8]) -> Vec<(usize, Property)> {
             let next = lines.next().map_or("", |(next, _)| next);
             line += next.trim_start_matches(BLANKS);
         }
-        found.push((number, property(&line)));
+        properties.push((number, property(&line)));
     }
-    found
+    properties
 }
 
+/// True if a line ends with an odd number of backslashes, so that it continues on the next line.
 fn ends_in_escape(line: &str) -> bool {
     (line.len() - line.trim_end_matches('\\').len()) % 2 == 1
 }
 
-/// The key ends at the first `=`, `:` or blank that is not escaped.
+/// Splits a line into a key and a value. The key ends at the first `=`, `:` or blank that is not escaped.
 fn property(line: &str) -> Property {
     let mut is_escaped = false;
     let end = line.find(|next: char| {
@@ -46,11 +47,12 @@ fn property(line: &str) -> Property {
     ))
 }
 
+/// Replaces Java's escapes, like `\t` and `\u0065`, with their characters.
 fn unescaped(text: &str) -> Result<String, String> {
-    let mut found = String::new();
+    let mut plain = String::new();
     let mut rest = text.chars();
     while let Some(next) = rest.next() {
-        found.push(match next {
+        plain.push(match next {
             '\\' => match rest.next().unwrap_or_default() {
                 't' => '\t',
                 'n' => '\n',
@@ -58,10 +60,14 @@ fn unescaped(text: &str) -> Result<String, String> {
                 'f' => '\u{c}',
                 'u' => {
                     let digits: String = rest.by_ref().take(4).collect();
-                    let code = u32::from_str_radix(&digits, 16);
-                    let is_whole = digits.len() == 4 && !digits.starts_with('+');
-                    let code = code.ok().filter(|_| is_whole);
-                    let letter = code.and_then(char::from_u32);
+                    let is_four_digits = digits.len() == 4 && !digits.starts_with('+');
+                    let letter = if is_four_digits {
+                        u32::from_str_radix(&digits, 16)
+                            .ok()
+                            .and_then(char::from_u32)
+                    } else {
+                        None
+                    };
                     letter.ok_or_else(|| format!("\\u{digits} is not a character"))?
                 }
                 other => other,
@@ -69,7 +75,7 @@ fn unescaped(text: &str) -> Result<String, String> {
             other => other,
         });
     }
-    Ok(found)
+    Ok(plain)
 }
 
 const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];

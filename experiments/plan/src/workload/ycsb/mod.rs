@@ -31,10 +31,10 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     name: "ycsb",
     about: "YCSB's core workload: presets A to F, a property file, or single properties",
     promises: &[],
-    resolve: |options: &Options| resolve::<YcsbOptions>(&laid_over(options)?),
+    resolve: |options: &Options| resolve::<YcsbOptions>(&with_preset_or_file(options)?),
     schema: schema::<YcsbOptions>,
     build: |options: &Options| {
-        let options: YcsbOptions = parse(&laid_over(options)?)?;
+        let options: YcsbOptions = parse(&with_preset_or_file(options)?)?;
         options.check()?;
         Ok(Box::new(options.mix()?))
     },
@@ -54,10 +54,10 @@ struct YcsbOptions {
     #[serde(default)]
     records: u64,
     /// The share of operations that read a record. The five shares sum to 1.
-    #[serde(default = "mostly")]
+    #[serde(default = "default_read")]
     read: f64,
     /// The share of operations that update a record, as `client.update` says.
-    #[serde(default = "rarely")]
+    #[serde(default = "default_update")]
     update: f64,
     /// The share of operations that write a new record.
     #[serde(default)]
@@ -69,38 +69,38 @@ struct YcsbOptions {
     #[serde(default)]
     read_modify_write: f64,
     /// The share of operations that delete a record, which YCSB does not have. The five shares above divide the rest.
-    #[serde(default, skip_serializing_if = "super::is_none")]
+    #[serde(default, skip_serializing_if = "super::is_zero")]
     #[schemars(extend("x-fuzz" = false))]
     deletes: f64,
     /// How popular each record is.
     #[serde(default)]
     request_distribution: RequestDistribution,
     /// Records per scan. A scan stops early if it runs out of records.
-    #[serde(default = "scan_length")]
+    #[serde(default = "default_scan_length")]
     scan_length: LengthDistribution,
     /// How a scan reads its records.
     #[serde(default)]
     scan_by: ScanBy,
     /// Length of a value in bytes: all fields of a record together.
-    #[serde(default = "record_length")]
+    #[serde(default = "default_value_bytes")]
     value_bytes: LengthDistribution,
     /// For `hotspot`: the share of the records that are hot.
-    #[serde(default = "fifth")]
+    #[serde(default = "default_hotspot_data_fraction")]
     hotspot_data_fraction: f64,
     /// For `hotspot`: the share of the operations on hot records.
-    #[serde(default = "four_fifths")]
+    #[serde(default = "default_hotspot_operation_fraction")]
     hotspot_operation_fraction: f64,
     /// For `exponential`: the percentage of the operations on the newest records.
-    #[serde(default = "ninety_five")]
+    #[serde(default = "default_exponential_percentile")]
     exponential_percentile: f64,
     /// For `exponential`: the share of the records that count as the newest.
-    #[serde(default = "six_sevenths")]
+    #[serde(default = "default_exponential_fraction")]
     exponential_fraction: f64,
     /// How a record's key is derived from its number.
     #[serde(default)]
     insert_order: InsertOrder,
     /// The minimum number of digits in a key. Shorter numbers begin with zeros.
-    #[serde(default = "one")]
+    #[serde(default = "default_zero_padding")]
     zero_padding: usize,
     /// Filled in automatically with the YCSB settings that Tidemark ignores.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -135,9 +135,9 @@ enum ScanBy {
     Reads,
 }
 
-/// Puts the options on top of those of their preset or file, and removes its name.
-fn laid_over(options: &Options) -> Result<Options, OptionError> {
-    let mut below = match (options.get("preset"), options.get("file")) {
+/// Merges the plan's options on top of those of their preset or property file. The result has neither the key `preset` nor `file`.
+fn with_preset_or_file(options: &Options) -> Result<Options, OptionError> {
+    let mut merged = match (options.get("preset"), options.get("file")) {
         (Some(_), Some(_)) => {
             return Err(OptionError::of(
                 "file",
@@ -156,16 +156,16 @@ fn laid_over(options: &Options) -> Result<Options, OptionError> {
         }
         (None, None) => Options::new(),
     };
-    let own = options
+    let overrides = options
         .iter()
         .filter(|(name, _)| !["preset", "file"].contains(&name.as_str()));
-    below.extend(own.map(|(name, value)| (name.clone(), value.clone())));
-    if !below.contains_key("records") {
+    merged.extend(overrides.map(|(name, value)| (name.clone(), value.clone())));
+    if !merged.contains_key("records") {
         let reason = "records is missing; say how many there are, or choose a preset (a to f) or \
             a file that says it";
         return Err(OptionError::of("records", reason));
     }
-    Ok(below)
+    Ok(merged)
 }
 
 impl YcsbOptions {
@@ -184,11 +184,11 @@ impl YcsbOptions {
         }
         let sum: f64 = shares.iter().map(|(_, share)| share).sum();
         if (sum - 1.0).abs() > 1e-6 {
-            let said = shares
+            let listed = shares
                 .map(|(name, share)| format!("{name} {share}"))
                 .join(", ");
             let reason =
-                format!("the shares of operations sum to {sum}, but must sum to 1: {said}");
+                format!("the shares of operations sum to {sum}, but must sum to 1: {listed}");
             return Err(OptionError::new(reason));
         }
         check_share("hotspot_data_fraction", self.hotspot_data_fraction)?;
@@ -202,16 +202,16 @@ impl YcsbOptions {
                 "scan_length can come out as 0; choose 1 or more",
             ));
         }
-        if self.scan_length.greatest() > MOST_SCANNED {
+        if self.scan_length.greatest() > MAX_SCAN_LENGTH {
             let reason = format!(
-                "scan_length can reach {}, but the maximum is {MOST_SCANNED}",
+                "scan_length can reach {}, but the maximum is {MAX_SCAN_LENGTH}",
                 self.scan_length.greatest()
             );
             return Err(OptionError::of("scan_length", reason));
         }
-        if self.zero_padding > MOST_DIGITS {
+        if self.zero_padding > MAX_ZERO_PADDING {
             let reason = format!(
-                "zero_padding is {}; at most {MOST_DIGITS}",
+                "zero_padding is {}; at most {MAX_ZERO_PADDING}",
                 self.zero_padding
             );
             return Err(OptionError::of("zero_padding", reason));
@@ -219,6 +219,7 @@ impl YcsbOptions {
         Ok(())
     }
 
+    /// Builds the workload. The deletes take their share first, and YCSB's five shares divide the rest.
     fn mix(self) -> Result<OperationMix, OptionError> {
         let rest = 1.0 - self.deletes;
         Ok(OperationMix {
@@ -239,6 +240,7 @@ impl YcsbOptions {
         })
     }
 
+    /// Builds the distribution that `request_distribution` names, and checks its options.
     fn popularity(&self) -> Result<Box<dyn Popularity>, OptionError> {
         let records = self.records;
         Ok(match self.request_distribution {
@@ -260,8 +262,8 @@ impl YcsbOptions {
                 Box::new(Hotspot { hot, share })
             }
             RequestDistribution::Exponential => {
-                let (percentile, fraction) =
-                    (self.exponential_percentile, self.exponential_fraction);
+                let percentile = self.exponential_percentile;
+                let fraction = self.exponential_fraction;
                 if !(percentile > 0.0 && percentile < 100.0) {
                     let reason = format!(
                         "exponential_percentile is {percentile}; choose one above 0 and below 100"
@@ -281,44 +283,44 @@ impl YcsbOptions {
     }
 }
 
-fn mostly() -> f64 {
+fn default_read() -> f64 {
     0.95
 }
 
-fn rarely() -> f64 {
+fn default_update() -> f64 {
     0.05
 }
 
-fn scan_length() -> LengthDistribution {
+fn default_scan_length() -> LengthDistribution {
     LengthDistribution::uniform(1, 1000)
 }
 
-fn record_length() -> LengthDistribution {
+fn default_value_bytes() -> LengthDistribution {
     LengthDistribution::constant(1000)
 }
 
-fn fifth() -> f64 {
+fn default_hotspot_data_fraction() -> f64 {
     0.2
 }
 
-fn four_fifths() -> f64 {
+fn default_hotspot_operation_fraction() -> f64 {
     0.8
 }
 
-fn ninety_five() -> f64 {
+fn default_exponential_percentile() -> f64 {
     95.0
 }
 
-fn six_sevenths() -> f64 {
+fn default_exponential_fraction() -> f64 {
     0.857_142_857_1
 }
 
-fn one() -> usize {
+fn default_zero_padding() -> usize {
     1
 }
 
-const MOST_SCANNED: u64 = 10_000;
-const MOST_DIGITS: usize = 100;
+const MAX_SCAN_LENGTH: u64 = 10_000;
+const MAX_ZERO_PADDING: usize = 100;
 
 #[cfg(test)]
 mod tests {

@@ -23,6 +23,7 @@ pub(super) enum Preset {
 }
 
 impl Preset {
+    /// The options that this preset stands for.
     pub(super) fn options(self) -> Options {
         let (read, update, insert, scan, read_modify_write) = match self {
             Self::A => (0.5, 0.5, 0.0, 0.0, 0.0),

@@ -7,22 +7,23 @@ use std::path::Path;
 use tidemark_core::registry::{OptionError, Options};
 use tidemark_support::diagnostic::source;
 
-/// The options in a property file. Only the shares of operations get defaults.
+/// Reads a YCSB property file as workload options. The shares of operations get YCSB's defaults; other absent properties stay absent.
 pub(super) fn read(file: &str) -> Result<Options, OptionError> {
     let bytes = source::read(Path::new(file))
         .map_err(|error| OptionError::of("file", format!("{file} cannot be read: {error}")))?;
     Properties::parse(file, &bytes)?.options()
 }
 
-/// The properties of a file that are not translated yet.
+/// The properties of a file that have not been translated yet. Translating a property removes it.
 struct Properties<'a> {
     file: &'a str,
     /// Each property with its line and value. If a property occurs twice, the last one counts.
     values: BTreeMap<String, (usize, String)>,
+    /// One sentence for each setting that is not followed as written.
     unhonoured: Vec<String>,
 }
 
-/// A property's value, or what to choose instead.
+/// A property's parsed value, or advice on what to write instead.
 type ParsedValue<T> = Result<T, String>;
 
 impl<'a> Properties<'a> {
@@ -42,6 +43,7 @@ impl<'a> Properties<'a> {
         })
     }
 
+    /// Translates all properties into options, and lists those that are ignored under `unhonoured`.
     fn options(mut self) -> Result<Options, OptionError> {
         self.take("workload", |class| match class.rsplit('.').next() {
             // go-ycsb calls it `core`.
@@ -49,17 +51,20 @@ impl<'a> Properties<'a> {
             _ => Err("choose site.ycsb.workloads.CoreWorkload, or core".to_owned()),
         })?;
         let mut options = Options::new();
-        for (property, option, reading) in PLAIN {
-            let value = self.take(property, reading)?;
-            options.extend(value.map(|value| ((*option).to_owned(), value)));
+        for (property, option, parse) in DIRECT_PROPERTIES {
+            if let Some(value) = self.take(property, parse)? {
+                options.insert((*option).to_owned(), value);
+            }
         }
         for (share, (_, option, _)) in self.shares()?.into_iter().zip(SHARES) {
             options.insert(option.to_owned(), json!(share));
         }
-        let value_bytes = self.value_bytes()?;
-        options.extend(value_bytes.map(|length| ("value_bytes".to_owned(), length)));
-        let scan_length = self.scan_length()?;
-        options.extend(scan_length.map(|length| ("scan_length".to_owned(), length)));
+        if let Some(length) = self.value_bytes()? {
+            options.insert("value_bytes".to_owned(), length);
+        }
+        if let Some(length) = self.scan_length()? {
+            options.insert("scan_length".to_owned(), length);
+        }
         let unhonoured = self.unhonoured();
         if !unhonoured.is_empty() {
             options.insert("unhonoured".to_owned(), json!(unhonoured));
@@ -67,15 +72,16 @@ impl<'a> Properties<'a> {
         Ok(options)
     }
 
+    /// Removes a property and parses its value; `None` if the file does not have it.
     fn take<T>(
         &mut self,
         property: &str,
-        reading: impl FnOnce(&str) -> ParsedValue<T>,
+        parse: impl FnOnce(&str) -> ParsedValue<T>,
     ) -> Result<Option<T>, OptionError> {
         let Some((line, value)) = self.values.remove(property) else {
             return Ok(None);
         };
-        reading(&value).map(Some).map_err(|why| {
+        parse(&value).map(Some).map_err(|why| {
             let file = self.file;
             OptionError::of(
                 "file",
@@ -84,7 +90,7 @@ impl<'a> Properties<'a> {
         })
     }
 
-    /// The shares of operations, divided by their sum as in YCSB.
+    /// Takes the shares of the five kinds of operations. If they do not sum to 1, they are normalized as in YCSB, and a note says so.
     fn shares(&mut self) -> Result<[f64; 5], OptionError> {
         let mut shares = [0.0; 5];
         for (share, (property, _, default)) in shares.iter_mut().zip(SHARES) {
@@ -96,73 +102,79 @@ impl<'a> Properties<'a> {
             return Err(OptionError::of("file", reason));
         }
         if (sum - 1.0).abs() > 1e-9 {
-            let said = SHARES.iter().zip(shares);
-            let said = said.map(|((property, _, _), share)| format!("{property} {share}"));
+            let listed = SHARES.iter().zip(shares);
+            let listed = listed.map(|((property, _, _), share)| format!("{property} {share}"));
             self.unhonoured.push(format!(
                 "the proportions sum to {sum}, so they are normalized to 1, as in YCSB ({})",
-                said.collect::<Vec<_>>().join(", ")
+                listed.collect::<Vec<_>>().join(", ")
             ));
             shares = shares.map(|share| share / sum);
         }
         Ok(shares)
     }
 
+    /// Translates the properties about fields into the option `value_bytes`; `None` if the file leaves them all at their defaults.
     fn value_bytes(&mut self) -> Result<Option<Value>, OptionError> {
         let count = self.take("fieldcount", positive)?;
         let least = self.take("minfieldlength", whole)?;
         let greatest = self.take("fieldlength", |text| at_least(least, text))?;
-        let law = self.take("fieldlengthdistribution", |text| {
+        let distribution = self.take("fieldlengthdistribution", |text| {
             one_of(&["constant", "uniform", "zipfian"], text)
         })?;
-        if (count, greatest, &law) == (None, None, &None) {
+        if (count, greatest, &distribution) == (None, None, &None) {
             return Ok(None);
         }
-        let (count, greatest) = (count.unwrap_or(10), greatest.unwrap_or(100));
-        Ok(Some(match law.as_deref() {
+        // These are YCSB's defaults.
+        let count = count.unwrap_or(10);
+        let greatest = greatest.unwrap_or(100);
+        Ok(Some(match distribution.as_deref() {
             None | Some("constant") => json!(count.saturating_mul(greatest)),
-            Some(law) => {
+            Some(distribution) => {
                 let bounds = json!({ "from": least.unwrap_or(1), "to": greatest });
-                json!({ "fields": { "count": count, "length": { law: bounds } } })
+                json!({ "fields": { "count": count, "length": { distribution: bounds } } })
             }
         }))
     }
 
+    /// Translates the properties about scan lengths into the option `scan_length`; `None` if the file has none of them.
     fn scan_length(&mut self) -> Result<Option<Value>, OptionError> {
         let least = self.take("minscanlength", positive)?;
         let greatest = self.take("maxscanlength", |text| at_least(least, text))?;
-        let law = self.take("scanlengthdistribution", |text| {
+        let distribution = self.take("scanlengthdistribution", |text| {
             one_of(&["uniform", "zipfian"], text)
         })?;
-        if (least, greatest, &law) == (None, None, &None) {
+        if (least, greatest, &distribution) == (None, None, &None) {
             return Ok(None);
         }
         let bounds = json!({ "from": least.unwrap_or(1), "to": greatest.unwrap_or(1000) });
-        Ok(Some(json!({ law.unwrap_or("uniform".to_owned()): bounds })))
+        Ok(Some(
+            json!({ distribution.unwrap_or("uniform".to_owned()): bounds }),
+        ))
     }
 
-    /// The ignored settings, in the order of the file. Properties that ask for what is done anyway are left out.
+    /// One sentence for each ignored setting, in the order of the file. A property that asks for what Tidemark does anyway is not listed.
     fn unhonoured(mut self) -> Vec<String> {
-        for (property, value) in ANYWAY {
+        for (property, value) in REDUNDANT_SETTINGS {
             if self
                 .values
                 .get(*property)
-                .is_some_and(|(_, said)| said == value)
+                .is_some_and(|(_, written)| written == value)
             {
                 self.values.remove(*property);
             }
         }
-        let mut left: Vec<_> = self.values.into_iter().collect();
-        left.sort_by_key(|(_, (line, _))| *line);
+        let mut ignored: Vec<_> = self.values.into_iter().collect();
+        ignored.sort_by_key(|(_, (line, _))| *line);
         let why = |property: &str| {
-            let known = INSTEAD
+            let known = IGNORED_PROPERTIES
                 .iter()
                 .find(|(start, _)| property.starts_with(start));
             known.map_or("not a property of the core workload", |(_, why)| *why)
         };
-        let left = left
+        let ignored = ignored
             .iter()
             .map(|(property, (_, value))| format!("{property} = {value}: {}", why(property)));
-        self.unhonoured.extend(left);
+        self.unhonoured.extend(ignored);
         self.unhonoured
     }
 }
@@ -197,10 +209,11 @@ fn one_of(choices: &[&str], text: &str) -> ParsedValue<String> {
     Err(format!("choose one of: {}", choices.join(", ")))
 }
 
-/// A property, the option for it, and how its value is read.
+/// A YCSB property, the option that it becomes, and the parser of its value.
 type PropertyMapping = (&'static str, &'static str, fn(&str) -> ParsedValue<Value>);
 
-const PLAIN: &[PropertyMapping] = &[
+/// The properties that translate directly into one option each.
+const DIRECT_PROPERTIES: &[PropertyMapping] = &[
     ("recordcount", "records", |text| {
         positive(text).map(Value::from)
     }),
@@ -234,7 +247,7 @@ const PLAIN: &[PropertyMapping] = &[
         not_negative(text).map(Value::from)
     }),
 ];
-/// A property, the option for it, and YCSB's default.
+/// For each kind of operation: its YCSB property, the option that it becomes, and YCSB's default.
 const SHARES: [(&str, &str, f64); 5] = [
     ("readproportion", "read", 0.95),
     ("updateproportion", "update", 0.05),
@@ -242,16 +255,16 @@ const SHARES: [(&str, &str, f64); 5] = [
     ("scanproportion", "scan", 0.0),
     ("readmodifywriteproportion", "read_modify_write", 0.0),
 ];
-/// Values that ask for what is done anyway.
-const ANYWAY: &[(&str, &str)] = &[
+/// Properties with the values that ask for what Tidemark does anyway.
+const REDUNDANT_SETTINGS: &[(&str, &str)] = &[
     ("dataintegrity", "false"),
     ("insertstart", "0"),
     ("readallfields", "true"),
     ("readallfieldsbyname", "false"),
     ("writeallfields", "true"),
 ];
-/// The beginnings of ignored properties, and what applies instead.
-const INSTEAD: &[(&str, &str)] = &[
+/// The prefixes of properties that Tidemark ignores, each with the reason.
+const IGNORED_PROPERTIES: &[(&str, &str)] = &[
     ("operationcount", "the load ends with the plan's duration"),
     ("maxexecutiontime", "the load ends with the plan's duration"),
     (
@@ -393,10 +406,10 @@ mod tests {
         let options = read("readproportion=1").unwrap();
         assert_eq!(options["read"], json!(1.0 / 1.05));
         assert_eq!(options["update"], json!(0.05 / 1.05));
-        let said = options["unhonoured"][0].as_str().unwrap();
+        let note = options["unhonoured"][0].as_str().unwrap();
         assert!(
-            said.contains("sum to 1.05") && said.contains("updateproportion 0.05"),
-            "{said}"
+            note.contains("sum to 1.05") && note.contains("updateproportion 0.05"),
+            "{note}"
         );
     }
 
