@@ -16,10 +16,10 @@ use tidemark_core::span::Span;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MemberChange {
-    /// Its name in results; if `None`, it says what changes, like `n6 joins`.
+    /// The change's name in results; if `None`, the name says what changes, like `n6 joins`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// When it is requested. It starts once the previous change has finished.
+    /// When the change is requested. It starts once the previous change has finished.
     pub at: Span,
     /// The nodes that join.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -74,10 +74,10 @@ pub struct Replacement {
 }
 
 impl MemberChange {
-    /// The keys of the changes in a plan.
+    /// The plan's key for each kind of membership change.
     pub const KINDS: [&str; 3] = ["join", "leave", "replace"];
 
-    /// What each of them does.
+    /// A description of each kind of change, in the order of [`Self::KINDS`].
     pub const ABOUT: [&str; 3] = [
         "makes a spare node a member; keys move to it while clients read and write",
         "removes a member for good, once the others have its keys",
@@ -100,30 +100,32 @@ impl MemberChange {
         }
     }
 
+    /// The schema of a `[[fault]]` table for each kind of membership change: `name` and `at`, plus the key of that kind.
     pub(super) fn schemas() -> Vec<Schema> {
-        let who = [
+        let target_schemas = [
             schema::<OneOrMoreNodes>(),
             schema::<OneOrMoreNodes>(),
             schema::<Replacement>(),
         ];
-        let kinds = Self::KINDS.into_iter().zip(Self::ABOUT).zip(who);
-        let table = |((kind, about), mut who): ((&str, &str), Schema)| {
-            let definitions = who.remove("$defs");
-            who.remove("$schema");
-            who.remove("title");
-            who.insert("description".to_owned(), about.into());
+        let kinds = Self::KINDS.into_iter().zip(Self::ABOUT).zip(target_schemas);
+        let table = |((kind, about), mut targets): ((&str, &str), Schema)| {
+            let definitions = targets.remove("$defs");
+            targets.remove("$schema");
+            targets.remove("title");
+            targets.insert("description".to_owned(), about.into());
             let mut table = schema::<ChangeTable>();
             let keys = table.get_mut("properties").and_then(Value::as_object_mut);
             keys.expect("it has keys")
-                .insert(kind.to_owned(), who.to_value());
+                .insert(kind.to_owned(), targets.to_value());
             table.insert("description".to_owned(), about.into());
             table.insert("additionalProperties".to_owned(), false.into());
             table.insert("required".to_owned(), json!([kind, "at"]));
             if let Some(definitions) = definitions {
-                let own = table.ensure_object().entry("$defs").or_insert(json!({}));
-                if let (Some(own), Value::Object(definitions)) = (own.as_object_mut(), definitions)
+                let table_definitions = table.ensure_object().entry("$defs").or_insert(json!({}));
+                if let (Some(table_definitions), Value::Object(definitions)) =
+                    (table_definitions.as_object_mut(), definitions)
                 {
-                    own.extend(definitions);
+                    table_definitions.extend(definitions);
                 }
             }
             table

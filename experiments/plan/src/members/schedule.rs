@@ -1,4 +1,4 @@
-//! A plan's membership changes, step by step. They follow from the plan alone, so that both back-ends do the same.
+//! Schedules a plan's membership changes, one node at a time. The schedule depends only on the plan, so all back-ends agree.
 
 use super::{MemberChange, NodeTarget, OneOrMoreNodes, RandomNode, Replacement};
 use crate::Fault;
@@ -18,16 +18,16 @@ use tidemark_support::diagnostic::path::Path;
 /// One membership change to request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScheduledChange {
-    /// When to request it.
+    /// When the change is requested.
     pub at: Duration,
-    /// Its name in results.
+    /// The change's name in results.
     pub name: String,
     /// The change.
     pub change: MembershipChange,
 }
 
 impl ScheduledChange {
-    /// Creates a step. By default, its name says what changes, like `n6 joins`.
+    /// Creates a scheduled change. Without a `name`, it is named after what changes, like `n6 joins`.
     #[must_use]
     pub fn new(at: Duration, name: Option<String>, change: MembershipChange) -> Self {
         let name = name.unwrap_or_else(|| match change {
@@ -42,15 +42,16 @@ impl ScheduledChange {
 /// Every membership change of the plan, in order of time.
 #[must_use]
 pub fn steps(plan: &Plan) -> Vec<ScheduledChange> {
-    course(plan).0
+    schedule_all(plan).steps
 }
 
-/// The impossible membership changes of a plan whose tables are well formed.
+/// Reports the membership changes that are impossible at their time. The plan must have passed the schema.
 pub(crate) fn check(plan: &Plan) -> Vec<PlanError> {
-    course(plan).1
+    schedule_all(plan).errors
 }
 
-fn course(plan: &Plan) -> (Vec<ScheduledChange>, Vec<PlanError>) {
+/// Plays through all membership changes in order of time.
+fn schedule_all(plan: &Plan) -> ChangeScheduler<'_> {
     let changes = plan.fault.iter().enumerate();
     let mut changes: Vec<(usize, &MemberChange)> = changes
         .filter_map(|(index, fault)| match fault {
@@ -59,29 +60,32 @@ fn course(plan: &Plan) -> (Vec<ScheduledChange>, Vec<PlanError>) {
         })
         .collect();
     changes.sort_by_key(|(_, change)| change.at);
-    let mut course = ChangeScheduler {
+    let mut scheduler = ChangeScheduler {
         plan,
-        roster: MemberList::of(plan.nodes()),
+        members: MemberList::of(plan.nodes()),
         steps: Vec::new(),
         errors: Vec::new(),
     };
     for (number, (index, change)) in changes.into_iter().enumerate() {
         let purpose = format!("members {}", number + 1);
-        let mut chance = random::stream(plan.seed, &purpose, NodeId::client(1));
-        course.follow(index, change, &mut chance);
+        let mut rng = random::stream(plan.seed, &purpose, NodeId::client(1));
+        scheduler.schedule(index, change, &mut rng);
     }
-    (course.steps, course.errors)
+    scheduler
 }
 
+/// Tracks the members while a plan's changes are applied one after another.
 struct ChangeScheduler<'a> {
     plan: &'a Plan,
-    roster: MemberList,
+    /// The members after the changes so far.
+    members: MemberList,
     steps: Vec<ScheduledChange>,
     errors: Vec<PlanError>,
 }
 
 impl ChangeScheduler<'_> {
-    fn follow(&mut self, index: usize, change: &MemberChange, chance: &mut Xoshiro256PlusPlus) {
+    /// Schedules the joins, leaves or replacement in one table, which has this `index` in the plan's `fault` list.
+    fn schedule(&mut self, index: usize, change: &MemberChange, rng: &mut Xoshiro256PlusPlus) {
         let table = at("fault").index(index);
         let MemberChange {
             join,
@@ -89,105 +93,111 @@ impl ChangeScheduler<'_> {
             replace,
             ..
         } = change;
-        for (path, who) in each(join.as_ref(), &table.key("join")) {
-            if let Some(node) = self.spare(who, &path, change.at, chance) {
+        for (path, target) in targets_with_paths(join.as_ref(), &table.key("join")) {
+            if let Some(node) = self.pick_spare(target, &path, change.at, rng) {
                 self.add_change(change, MembershipChange::Join(node), &path);
             }
         }
-        for (path, who) in each(leave.as_ref(), &table.key("leave")) {
-            if let Some(node) = self.member(who, &path, change.at, chance) {
+        for (path, target) in targets_with_paths(leave.as_ref(), &table.key("leave")) {
+            if let Some(node) = self.pick_member(target, &path, change.at, rng) {
                 self.add_change(change, MembershipChange::Leave(node), &path);
             }
         }
         if let Some(Replacement { node, by }) = replace {
             let path = table.key("replace");
-            let old = self.member(*node, &path.key("node"), change.at, chance);
-            let new = self.spare(*by, &path.key("by"), change.at, chance);
+            let old = self.pick_member(*node, &path.key("node"), change.at, rng);
+            let new = self.pick_spare(*by, &path.key("by"), change.at, rng);
             if let (Some(old), Some(new)) = (old, new) {
                 self.add_change(change, MembershipChange::Replace { old, new }, &path);
             }
         }
     }
 
-    /// Finds the node that joins, or notes why it cannot.
-    fn spare(
+    /// Picks the node that joins. Records an error and returns `None` if `target` is not a spare at that time.
+    fn pick_spare(
         &mut self,
-        who: NodeTarget,
+        target: NodeTarget,
         path: &Path,
         at_time: Span,
-        chance: &mut Xoshiro256PlusPlus,
+        rng: &mut Xoshiro256PlusPlus,
     ) -> Option<NodeId> {
-        let members = self.roster.nodes();
-        let all = [self.plan.nodes(), self.plan.spares()].concat();
-        let free: Vec<_> = all.into_iter().filter(|id| !members.contains(id)).collect();
-        let found = chosen(who, &free, chance);
-        if found.is_none() {
-            let is = self.said(who, at_time, "is not a spare");
+        let members = self.members.nodes();
+        let nodes = [self.plan.nodes(), self.plan.spares()].concat();
+        let free: Vec<_> = nodes
+            .into_iter()
+            .filter(|id| !members.contains(id))
+            .collect();
+        let picked = pick(target, &free, rng);
+        if picked.is_none() {
+            let explanation = self.explain_unavailable(target, at_time, "is not a spare");
             let choices = match &free[..] {
                 [] => "no spare is left at that time; add spares to [cluster]".to_owned(),
-                _ => format!("choose one of the spares: {}", list(&free)),
+                _ => format!("choose one of the spares: {}", join_names(&free)),
             };
-            let error = PlanError::new(path.clone(), format!("{path} is {is}; {choices}"));
+            let error = PlanError::new(path.clone(), format!("{path} is {explanation}; {choices}"));
             self.errors.push(error.also(at("cluster")));
         }
-        found
+        picked
     }
 
-    /// Finds the member that leaves, or notes why it cannot.
-    fn member(
+    /// Picks the member that leaves. Records an error and returns `None` if `target` is not a member at that time.
+    fn pick_member(
         &mut self,
-        who: NodeTarget,
+        target: NodeTarget,
         path: &Path,
         at_time: Span,
-        chance: &mut Xoshiro256PlusPlus,
+        rng: &mut Xoshiro256PlusPlus,
     ) -> Option<NodeId> {
-        let members = self.roster.nodes().to_vec();
-        let found = chosen(who, &members, chance);
-        if found.is_none() {
-            let is = self.said(who, at_time, "is not a member");
+        let members = self.members.nodes().to_vec();
+        let picked = pick(target, &members, rng);
+        if picked.is_none() {
+            let explanation = self.explain_unavailable(target, at_time, "is not a member");
             let reason = format!(
-                "{path} is {is}; choose one of the members: {}",
-                list(&members)
+                "{path} is {explanation}; choose one of the members: {}",
+                join_names(&members)
             );
             self.errors
                 .push(PlanError::new(path.clone(), reason).also(at("cluster")));
         }
-        found
+        picked
     }
 
-    fn said(&self, who: NodeTarget, at_time: Span, otherwise: &str) -> String {
-        match who {
+    /// Says why `target` cannot be used, for an error message. `otherwise` is the reason for a named node that is not a member.
+    fn explain_unavailable(&self, target: NodeTarget, at_time: Span, otherwise: &str) -> String {
+        match target {
             NodeTarget::Drawn(RandomNode::Any) => {
                 format!("\"any\", but no node is available at {at_time}")
             }
-            NodeTarget::Named(id) if self.roster.nodes().contains(&id) => {
+            NodeTarget::Named(id) if self.members.nodes().contains(&id) => {
                 format!("\"{id}\", but at {at_time} {id} is a member")
             }
             NodeTarget::Named(id) => format!("\"{id}\", but at {at_time} {id} {otherwise}"),
         }
     }
 
-    /// Applies a change, if the members can hold all keys after it.
-    fn add_change(&mut self, of: &MemberChange, change: MembershipChange, path: &Path) {
+    /// Applies one change from the table `source` to the members. Records an error instead if the remaining members could not hold all
+    /// keys.
+    fn add_change(&mut self, source: &MemberChange, change: MembershipChange, path: &Path) {
         if self.plan.membership.remove_after().is_some()
             && !matches!(change, MembershipChange::Join(_))
         {
             let reason = format!(
                 "{path} names a member, but with membership.remove_after the plan cannot know the members at {}",
-                of.at
+                source.at
             );
             let error = PlanError::new(path.clone(), reason).also(at("membership.remove_after"));
-            return self
-                .errors
+            self.errors
                 .push(error.help("crash or wipe the node, and the ring removes it"));
+            return;
         }
-        let next = self.roster.after(change);
-        let (left, n) = (next.nodes().len(), self.plan.replicas());
+        let next = self.members.after(change);
+        let left = next.nodes().len();
+        let n = self.plan.replicas();
         if left < n {
             let reason = format!(
                 "{path} would leave {left} members at {}, but replication.n is {n}; let another \
                  node join first",
-                of.at
+                source.at
             );
             self.errors
                 .push(PlanError::new(path.clone(), reason).also(at("replication.n")));
@@ -196,41 +206,48 @@ impl ChangeScheduler<'_> {
         if let Err(error) = partitioner_of(&self.plan.config(), &next) {
             let reason = format!(
                 "{path} is not possible with {}: {error}",
-                list(next.nodes())
+                join_names(next.nodes())
             );
             self.errors
                 .push(PlanError::new(path.clone(), reason).also(at("partitioner")));
             return;
         }
-        self.roster = next;
-        self.steps
-            .push(ScheduledChange::new(of.at.0, of.name.clone(), change));
+        self.members = next;
+        self.steps.push(ScheduledChange::new(
+            source.at.0,
+            source.name.clone(),
+            change,
+        ));
     }
 }
 
-fn each(several: Option<&OneOrMoreNodes>, path: &Path) -> Vec<(Path, NodeTarget)> {
-    match several {
+/// Lists the nodes under the key at `path`, each with its own path for error messages.
+fn targets_with_paths(targets: Option<&OneOrMoreNodes>, path: &Path) -> Vec<(Path, NodeTarget)> {
+    match targets {
         None => Vec::new(),
-        Some(OneOrMoreNodes::One(who)) => vec![(path.clone(), *who)],
-        Some(OneOrMoreNodes::These(all)) => {
-            let all = all.iter().enumerate();
-            all.map(|(index, who)| (path.index(index), *who)).collect()
+        Some(OneOrMoreNodes::One(target)) => vec![(path.clone(), *target)],
+        Some(OneOrMoreNodes::These(targets)) => {
+            let targets = targets.iter().enumerate();
+            targets
+                .map(|(index, target)| (path.index(index), *target))
+                .collect()
         }
     }
 }
 
-fn chosen(who: NodeTarget, among: &[NodeId], chance: &mut Xoshiro256PlusPlus) -> Option<NodeId> {
-    match who {
+/// Resolves `target` to one of the nodes in `among`; `None` if it names another node, or if `among` is empty.
+fn pick(target: NodeTarget, among: &[NodeId], rng: &mut Xoshiro256PlusPlus) -> Option<NodeId> {
+    match target {
         NodeTarget::Named(id) => among.contains(&id).then_some(id),
         NodeTarget::Drawn(RandomNode::Any) if among.is_empty() => None,
         NodeTarget::Drawn(RandomNode::Any) => {
-            let index = below(among.len() as u64, chance) as usize;
+            let index = below(among.len() as u64, rng) as usize;
             among.get(index).copied()
         }
     }
 }
 
-fn list(nodes: &[NodeId]) -> String {
+fn join_names(nodes: &[NodeId]) -> String {
     let names: Vec<_> = nodes.iter().map(NodeId::to_string).collect();
     names.join(", ")
 }
