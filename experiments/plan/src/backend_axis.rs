@@ -11,117 +11,165 @@ use tidemark_sweep::overlay::PREDICT;
 use toml::Value as Toml;
 
 impl UnresolvedPlan {
-    /// Combines each cell of the plan, or only the one asked for, with every carrier that runs it.
+    /// Builds a sweep with the back-end as its last axis: each cell of the plan is paired with every one of `backends` that runs it.
+    ///
+    /// If `only_cell` names a cell, the sweep has just that cell, and runs it with `seed` (by default the plan's own).
     pub fn beside(
         &self,
-        carriers: &[BackendChoice],
-        (only, seed): (Option<&str>, Option<u64>),
+        backends: &[BackendChoice],
+        (only_cell, seed): (Option<&str>, Option<u64>),
     ) -> anyhow::Result<Sweep> {
-        let mut measured = carriers.iter().filter(|carrier| !carrier.predicts());
-        let is_planned = measured.clone().any(|carrier| carrier.name == PLANNED_FOR);
-        let first = measured.next().filter(|_| !is_planned);
-        // The prediction is of the simulator's plan, unless only other back-ends carry it out.
-        let predicted = first.map_or(PLANNED_FOR, |carrier| carrier.name);
-        let parts = carriers.iter().map(|carrier| {
-            let backend = if carrier.predicts() {
-                predicted
-            } else {
-                carrier.name
-            };
-            let is_for = |cell: &str| carrier.is_for(Some(cell));
-            Ok((carrier, self.cells(backend, is_for)?))
-        });
-        let mut parts = parts.collect::<anyhow::Result<Vec<_>>>()?;
-        // At least one carrier runs all cells; otherwise the plan was refused.
-        let most = parts
-            .iter()
-            .rev()
-            .max_by_key(|(_, sweep)| sweep.cells.len());
-        let mut all = most.expect("somebody carries the plan out").1.clone();
-        if let Some(only) = only {
-            let cell = all.cell(only)?.clone();
-            all.name = format!("{}-{}", all.name, cell.slug);
-            all.axes.clear();
-            all.precision = None;
-            all.seeds = vec![seed.unwrap_or(all.plan.seed)];
-            all.cells = vec![Cell {
-                cases: Vec::new(),
-                ..cell
-            }];
+        let mut parts = self.sweeps_by_backend(backends)?;
+        // At least one back-end runs all cells; otherwise the plan was refused.
+        let largest = parts.iter().rev().max_by_key(|part| part.sweep.cells.len());
+        let mut combined = largest
+            .expect("somebody carries the plan out")
+            .sweep
+            .clone();
+        if let Some(name) = only_cell {
+            combined.keep_only(name, seed)?;
         }
-        let has_any = |sweep: &Sweep| all.cells.iter().any(|cell| sweep.has(cell));
-        parts.retain(|(_, sweep)| has_any(sweep));
-        let (mut cells, mut oracles) = (Vec::new(), Vec::new());
-        for cell in &all.cells {
-            for (case, (carrier, sweep)) in parts.iter().enumerate() {
-                let Some(own) = sweep.cells.iter().find(|own| own.slug == cell.slug) else {
+        parts.retain(|part| combined.cells.iter().any(|cell| part.sweep.has_cell(cell)));
+        combined.add_backend_axis(&parts);
+        Ok(combined)
+    }
+
+    /// Resolves the plan once for each back-end, with only the cells that this back-end runs.
+    fn sweeps_by_backend<'a>(
+        &self,
+        backends: &'a [BackendChoice],
+    ) -> anyhow::Result<Vec<BackendSweep<'a>>> {
+        // The prediction is of the simulator's plan, unless only other back-ends carry it out.
+        let mut measuring = backends.iter().filter(|backend| !backend.predicts());
+        let predicted_for = if measuring.clone().any(|backend| backend.name == PLANNED_FOR) {
+            PLANNED_FOR
+        } else {
+            measuring.next().map_or(PLANNED_FOR, |backend| backend.name)
+        };
+        let mut parts = Vec::new();
+        for backend in backends {
+            let name = if backend.predicts() {
+                predicted_for
+            } else {
+                backend.name
+            };
+            let sweep = self.cells(name, |slug| backend.is_for(Some(slug)))?;
+            parts.push(BackendSweep { backend, sweep });
+        }
+        Ok(parts)
+    }
+}
+
+/// One back-end, with the cells of the plan that it runs.
+struct BackendSweep<'a> {
+    backend: &'a BackendChoice,
+    sweep: Sweep,
+}
+
+impl Sweep {
+    /// The cell with the same cases as `cell`, but on this other back-end (or `predict`); `None` if the sweep does not vary the back-end.
+    #[must_use]
+    pub fn counterpart(&self, cell: &Cell, backend: &str) -> Option<&Cell> {
+        if !self.by_backend {
+            return None;
+        }
+        // The back-end is the last axis.
+        let other_cases = |cell: &Cell| cell.cases.split_last().map(|(_, others)| others.to_vec());
+        self.cells.iter().find(|candidate| {
+            candidate.backend == backend && other_cases(candidate) == other_cases(cell)
+        })
+    }
+
+    fn has_cell(&self, cell: &Cell) -> bool {
+        self.cells
+            .iter()
+            .any(|candidate| candidate.slug == cell.slug)
+    }
+
+    /// Reduces the sweep to the cell with this name, and to one seed (by default the plan's own).
+    fn keep_only(&mut self, name: &str, seed: Option<u64>) -> anyhow::Result<()> {
+        let cell = self.cell(name)?.clone();
+        self.name = format!("{}-{}", self.name, cell.slug);
+        self.axes.clear();
+        self.precision = None;
+        self.seeds = vec![seed.unwrap_or(self.plan.seed)];
+        self.cells = vec![Cell {
+            cases: Vec::new(),
+            ..cell
+        }];
+        Ok(())
+    }
+
+    /// Replaces each cell with one copy for every back-end that runs it, and adds the back-end as the last axis.
+    fn add_backend_axis(&mut self, parts: &[BackendSweep<'_>]) {
+        let mut cells = Vec::new();
+        let mut oracles = Vec::new();
+        for cell in &self.cells {
+            let is_measured = parts
+                .iter()
+                .any(|part| !part.backend.predicts() && part.sweep.has_cell(cell));
+            for (case, BackendSweep { backend, sweep }) in parts.iter().enumerate() {
+                let Some(resolved) = sweep
+                    .cells
+                    .iter()
+                    .find(|candidate| candidate.slug == cell.slug)
+                else {
                     continue;
                 };
-                let joined = |name: &str, by: &str| match name {
-                    "" => carrier.name.to_owned(),
-                    name => format!("{name}{by}{}", carrier.name),
+                let with_backend = |name: &str, separator: &str| match name {
+                    "" => backend.name.to_owned(),
+                    name => format!("{name}{separator}{}", backend.name),
                 };
-                let label = joined(&cell.label, " · ");
+                let label = with_backend(&cell.label, " · ");
                 // A prediction is judged by the goals only where nothing is measured.
-                let is_measured = parts
-                    .iter()
-                    .any(|(it, sweep)| !it.predicts() && sweep.has(cell));
-                if !carrier.predicts() || !is_measured {
-                    let of_cell = |oracle: &&Oracle| {
-                        let of = oracle.cell.as_ref();
-                        of.is_none_or(|of| *of == cell.label) && (is_measured || oracle.goal)
-                    };
-                    oracles.extend(all.oracles.iter().filter(of_cell).map(|oracle| Oracle {
-                        cell: Some(label.clone()),
-                        ..oracle.clone()
-                    }));
+                if !backend.predicts() || !is_measured {
+                    for oracle in &self.oracles {
+                        let applies_to_cell = oracle
+                            .cell
+                            .as_ref()
+                            .is_none_or(|named| *named == cell.label);
+                        if applies_to_cell && (is_measured || oracle.goal) {
+                            oracles.push(Oracle {
+                                cell: Some(label.clone()),
+                                ..oracle.clone()
+                            });
+                        }
+                    }
                 }
                 cells.push(Cell {
                     cases: cell.cases.iter().copied().chain([case]).collect(),
-                    slug: joined(&cell.slug, "-"),
+                    slug: with_backend(&cell.slug, "-"),
                     label,
                     own: cell.own.clone(),
-                    backend: carrier.name.to_owned(),
-                    plan: own.plan.clone(),
+                    backend: backend.name.to_owned(),
+                    plan: resolved.plan.clone(),
                 });
             }
         }
-        let names: Vec<_> = parts.iter().map(|(carrier, _)| carrier.name).collect();
-        all.backend = match names.split_last() {
+
+        let names: Vec<_> = parts.iter().map(|part| part.backend.name).collect();
+        self.backend = match names.split_last() {
             Some((last, others)) if !others.is_empty() => {
                 format!("{} and {last}", others.join(", "))
             }
             _ => names.concat(),
         };
-        all.axes.push(Axis {
+        self.axes.push(Axis {
             name: BACKEND.to_owned(),
             cases: names.iter().map(|name| (*name).to_owned()).collect(),
         });
-        if all.report.is_empty() && oracles.is_empty() {
+        if self.report.is_empty() && oracles.is_empty() {
             let figures = if names.contains(&PREDICT) {
                 PREDICTED
             } else {
                 MEASURED
             };
-            all.report = figures.iter().map(|name| (*name).to_owned()).collect();
+            self.report = figures.iter().map(|name| (*name).to_owned()).collect();
         }
-        all.carriers = Toml::Array(parts.iter().map(|(carrier, _)| carrier.to_toml()).collect());
-        (all.cells, all.oracles, all.by_backend) = (cells, oracles, true);
-        Ok(all)
-    }
-}
-
-impl Sweep {
-    /// The same cell on another back-end or in the prediction; `None` if the back-end does not vary.
-    #[must_use]
-    pub fn counterpart(&self, cell: &Cell, backend: &str) -> Option<&Cell> {
-        let others = |cell: &Cell| cell.cases.split_last().map(|(_, others)| others.to_vec());
-        let mut cells = self.cells.iter().filter(|_| self.by_backend);
-        cells.find(|other| other.backend == backend && others(other) == others(cell))
-    }
-
-    fn has(&self, cell: &Cell) -> bool {
-        self.cells.iter().any(|own| own.slug == cell.slug)
+        self.backend_toml = Toml::Array(parts.iter().map(|part| part.backend.to_toml()).collect());
+        self.cells = cells;
+        self.oracles = oracles;
+        self.by_backend = true;
     }
 }
 

@@ -15,31 +15,32 @@ use toml::{Table, Value as Toml};
 pub struct BackendChoice {
     /// The back-end's name, or `predict`.
     pub name: &'static str,
-    /// The cells that it runs, by their names in paths; `None` for all.
+    /// The slugs (names in file paths) of the cells that this back-end runs; `None` for all cells.
     cells: Option<Vec<String>>,
 }
 
 impl BackendChoice {
-    /// A carrier that runs every cell; `None` if nothing has this name.
+    /// The back-end with this name, set to run every cell; `None` if the name is unknown.
     #[must_use]
     pub fn whole(name: &str) -> Option<Self> {
         let name = names().find(|known| *known == name)?;
         Some(Self { name, cells: None })
     }
 
-    /// Whether it is the prediction, which runs nothing.
+    /// True if this is the prediction, which computes figures from a model and runs nothing.
     #[must_use]
     pub fn predicts(&self) -> bool {
         self.name == PREDICT
     }
 
-    /// Whether it runs the cell with this name in paths, or if `None`, a plan that varies nothing.
+    /// True if this back-end runs the cell with this slug. `cell` is `None` for a plan that varies nothing.
     #[must_use]
     pub fn is_for(&self, cell: Option<&str>) -> bool {
-        let is_one = |cells: &Vec<String>| cells.iter().any(|own| Some(own.as_str()) == cell);
-        self.cells.as_ref().is_none_or(is_one)
+        let lists_cell = |cells: &Vec<String>| cells.iter().any(|slug| Some(slug.as_str()) == cell);
+        self.cells.as_ref().is_none_or(lists_cell)
     }
 
+    /// This entry as a plan writes it: a name, or a table with `kind` and `cells`.
     pub(super) fn to_toml(&self) -> Toml {
         let Some(cells) = &self.cells else {
             return self.name.into();
@@ -52,8 +53,9 @@ impl BackendChoice {
         Toml::Table(keys.into_iter().collect())
     }
 
+    /// Parses one entry of the key `backend`: a name, or a table with `kind` and `cells`.
     fn read(path: &Path, value: &Toml) -> Result<Self, PlanError> {
-        let (named, name, cells) = match value {
+        let (name_path, name, cells) = match value {
             Toml::Table(table) => {
                 if let Some(key) = table.keys().find(|key| !KEYS.contains(&key.as_str())) {
                     let reason = format!(
@@ -77,36 +79,37 @@ impl BackendChoice {
         let known = name.as_str().and_then(Self::whole);
         let Some(known) = known else {
             let reason = format!(
-                "{named} is {name}, but must be one of: {}",
+                "{name_path} is {name}, but must be one of: {}",
                 choices().join(", ")
             );
-            return Err(PlanError::new(named, reason));
+            return Err(PlanError::new(name_path, reason));
         };
         Ok(Self { cells, ..known })
     }
 }
 
 impl UnresolvedPlan {
-    /// The carriers that the plan names; empty if it names none.
+    /// The back-ends in the plan's key `backend`; empty if the key is absent.
     pub fn carriers(&self) -> Result<Vec<BackendChoice>, PlanErrors> {
         read(&self.whole).map_err(|error| self.whole.locate(vec![error]))
     }
 }
 
-/// Checks that every cell named in `backend` exists. `cells` has their names in paths, and is empty if the plan varies
-/// nothing.
+/// Checks that every cell named in `backend` exists. `cells` has the slugs of the plan's cells, and is empty if the plan varies nothing.
 pub(super) fn check(draft: &Layers, cells: &[&str]) -> Result<(), PlanError> {
-    let carriers = read(draft)?;
-    let mut named = carriers.iter().enumerate().flat_map(|(place, carrier)| {
-        let named = carrier.cells.iter().flatten().enumerate();
-        named.map(move |(index, cell)| (place, index, cell))
-    });
-    let stranger = named.find(|(.., cell)| !cells.contains(&cell.as_str()));
-    let Some((place, index, cell)) = stranger else {
-        return Ok(());
-    };
-    let root = Path::default().key(BACKEND).index(place).key(CELLS);
-    let path = root.index(index);
+    for (backend_index, backend) in read(draft)?.iter().enumerate() {
+        for (cell_index, cell) in backend.cells.iter().flatten().enumerate() {
+            if !cells.contains(&cell.as_str()) {
+                let list = Path::default().key(BACKEND).index(backend_index).key(CELLS);
+                return Err(unknown_cell_error(list.index(cell_index), cell, cells));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The error for a `cell` at `path` that is not among the plan's `cells`.
+fn unknown_cell_error(path: Path, cell: &str, cells: &[&str]) -> PlanError {
     let reason = match cells {
         [] => format!("{path} is {cell:?}, but the plan has only one cell"),
         _ => format!(
@@ -115,15 +118,16 @@ pub(super) fn check(draft: &Layers, cells: &[&str]) -> Result<(), PlanError> {
         ),
     };
     let error = PlanError::new(path, reason);
-    Err(match meant(cell, cells.iter().copied()) {
+    match meant(cell, cells.iter().copied()) {
         Some(choice) => error.label(format!("did you mean `{choice}`?")),
         None => error,
-    })
+    }
 }
 
+/// Parses the key `backend`, which is one entry or a list. Fails if a back-end is repeated, or if some cells would have none.
 fn read(draft: &Layers) -> Result<Vec<BackendChoice>, PlanError> {
     let path = Path::default().key(BACKEND);
-    let carriers = match draft.table.get(BACKEND) {
+    let chosen = match draft.table.get(BACKEND) {
         None => return Ok(Vec::new()),
         Some(Toml::Array(list)) if list.is_empty() => {
             let reason = format!(
@@ -133,25 +137,26 @@ fn read(draft: &Layers) -> Result<Vec<BackendChoice>, PlanError> {
             return Err(PlanError::new(path, reason));
         }
         Some(Toml::Array(list)) => {
-            let each = list.iter().enumerate();
-            let each = each.map(|(index, value)| BackendChoice::read(&path.index(index), value));
-            each.collect::<Result<Vec<_>, _>>()?
+            let entries = list.iter().enumerate();
+            let entries =
+                entries.map(|(index, value)| BackendChoice::read(&path.index(index), value));
+            entries.collect::<Result<Vec<_>, _>>()?
         }
-        Some(one) => vec![BackendChoice::read(&path, one)?],
+        Some(single) => vec![BackendChoice::read(&path, single)?],
     };
-    for (index, carrier) in carriers.iter().enumerate() {
-        if carriers[..index]
+    for (index, backend) in chosen.iter().enumerate() {
+        if chosen[..index]
             .iter()
-            .any(|other| other.name == carrier.name)
+            .any(|other| other.name == backend.name)
         {
             let here = path.index(index);
-            let reason = format!("{here} is {:?}, which is already in the list", carrier.name);
+            let reason = format!("{here} is {:?}, which is already in the list", backend.name);
             return Err(PlanError::new(here, reason));
         }
     }
-    let is_whole = |carrier: &BackendChoice| carrier.cells.is_none() && !carrier.predicts();
-    if carriers.iter().all(BackendChoice::predicts) || carriers.iter().any(is_whole) {
-        return Ok(carriers);
+    let runs_all_cells = |backend: &BackendChoice| backend.cells.is_none() && !backend.predicts();
+    if chosen.iter().all(BackendChoice::predicts) || chosen.iter().any(runs_all_cells) {
+        return Ok(chosen);
     }
     let reason = format!(
         "{path} leaves some cells without a back-end; add one of these back-ends with no {CELLS} filter: {}",
@@ -160,6 +165,7 @@ fn read(draft: &Layers) -> Result<Vec<BackendChoice>, PlanError> {
     Err(PlanError::new(path, reason))
 }
 
+/// The slugs in the `cells` of one entry of `backend`; `None` if that key is absent.
 fn read_cells(path: &Path, table: &Table) -> Result<Option<Vec<String>>, PlanError> {
     let Some(cells) = table.get(CELLS) else {
         return Ok(None);
@@ -177,8 +183,10 @@ fn read_cells(path: &Path, table: &Table) -> Result<Option<Vec<String>>, PlanErr
     Ok(names)
 }
 
+/// Every name that the key `backend` accepts.
 fn choices() -> Vec<&'static str> {
     names().collect()
 }
 
+/// The keys of an entry of `backend` that is written as a table.
 const KEYS: [&str; 2] = [KIND, CELLS];

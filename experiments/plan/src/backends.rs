@@ -1,18 +1,24 @@
-//! The back-ends, as far as a plan knows them.
+//! The names and descriptions of the back-ends.
 
-/// The back-end that a plan is loaded for if it is only predicted: like the model, the simulator knows no time but the plan's.
+use tidemark_sweep::overlay::PREDICT;
+
+/// The back-end for which a plan is resolved if it is only predicted. The simulator fits, because it too has only the delays that the plan
+/// specifies.
 pub const PLANNED_FOR: &str = "sim";
 
-/// The name of each back-end, and what it is.
+/// The name and the description of each back-end.
 pub(crate) const BACKENDS: [(&str, &str); 3] = [REAL, SIM, NAMESPACES];
+/// The name and the description of the back-end with real processes.
 pub const REAL: (&str, &str) = (
     "real",
     "one process per node on loopback, behind the fault proxy, in real time",
 );
+/// The name and the description of the back-end with network namespaces.
 pub const NAMESPACES: (&str, &str) = (
     "namespaces",
     "the servers of another store, each in its own network namespace, behind a switch that applies the faults to packets",
 );
+/// The name and the description of the simulator.
 pub const SIM: (&str, &str) = (
     "sim",
     "one process, virtual time: the same seed gives the same run, byte for byte",
@@ -24,12 +30,12 @@ pub fn is_real(backend: &str) -> bool {
     [REAL.0, NAMESPACES.0].contains(&backend)
 }
 
+/// The names of all back-ends.
 pub(crate) fn backends() -> impl Iterator<Item = &'static str> {
     BACKENDS.into_iter().map(|(name, _)| name)
 }
 
-use tidemark_sweep::overlay::PREDICT;
-
+/// The names of all back-ends, and `predict`.
 pub(crate) fn names() -> impl Iterator<Item = &'static str> {
     backends().chain([PREDICT])
 }

@@ -21,10 +21,12 @@ pub fn builtin() -> impl Iterator<Item = (&'static str, String)> {
     })
 }
 
+/// True if a built-in plan has this name.
 pub fn is_built_in(plan: &str) -> bool {
     plans().iter().any(|(name, _)| *name == plan)
 }
 
+/// Loads the short name and the text of a plan. `plan` is the name of a built-in plan, a plan file, or a folder of results.
 pub(super) fn read(plan: &str) -> Result<(String, Source), MissingPlan> {
     if let Some((name, text)) = plans().iter().find(|(name, _)| *name == plan) {
         let called = format!("<built-in plan {name}>");
@@ -33,18 +35,10 @@ pub(super) fn read(plan: &str) -> Result<(String, Source), MissingPlan> {
     }
     let path = Path::new(plan);
     if !path.exists() {
-        let file = format!("{plan}.toml");
-        let file = Path::new(&file).exists().then_some(file);
-        let is_in_folder = |name: &&str| name.split_once('/').is_some_and(|(_, it)| it == plan);
-        let close = plan_names().into_iter().find(is_in_folder);
-        let close = file.or_else(|| {
-            close
-                .or_else(|| meant(plan, plan_names()))
-                .map(str::to_owned)
-        });
         return Err(MissingPlan::Missing {
             name: plan.to_owned(),
-            hint: close.map_or(".".to_owned(), |name| format!("; did you mean {name}?")),
+            hint: similar_plan(plan)
+                .map_or(".".to_owned(), |name| format!("; did you mean {name}?")),
         });
     }
     let unreadable = |error| MissingPlan::Unreadable {
@@ -53,7 +47,7 @@ pub(super) fn read(plan: &str) -> Result<(String, Source), MissingPlan> {
     };
     let manifest = path.join(MANIFEST);
     if manifest.exists() {
-        let (name, text) = recorded(&manifest).map_err(unreadable)?;
+        let (name, text) = read_recorded_plan(&manifest).map_err(unreadable)?;
         return Ok((name, Source::new(plan.to_owned(), text, SourceKind::File)));
     }
     if path.is_dir() {
@@ -69,8 +63,22 @@ pub(super) fn read(plan: &str) -> Result<(String, Source), MissingPlan> {
     Ok((short_name(path), source))
 }
 
-/// The name and the text of the plan that left these results, with every default of that time.
-fn recorded(manifest: &Path) -> std::io::Result<(String, String)> {
+/// The plan that the user may have meant by a name that does not exist: a file without its `.toml`, a built-in plan without its folder, or
+/// a misspelled built-in plan.
+fn similar_plan(plan: &str) -> Option<String> {
+    let file = format!("{plan}.toml");
+    if Path::new(&file).exists() {
+        return Some(file);
+    }
+    let is_in_folder = |name: &&str| name.split_once('/').is_some_and(|(_, rest)| rest == plan);
+    let in_folder = plan_names().into_iter().find(is_in_folder);
+    in_folder
+        .or_else(|| meant(plan, plan_names()))
+        .map(str::to_owned)
+}
+
+/// Reads the name and the text of the plan from a result's manifest. The text has every default as it was when the plan ran.
+fn read_recorded_plan(manifest: &Path) -> std::io::Result<(String, String)> {
     let manifest: Value = serde_json::from_slice(&read_at_most(manifest, OF_RESULTS)?)?;
     // A sweep keeps its name inside, and its back-ends in the plan.
     let name = manifest
@@ -84,7 +92,7 @@ fn recorded(manifest: &Path) -> std::io::Result<(String, String)> {
     let backend = backend.map_or_else(String::new, |name| format!("backend = {name:?}\n"));
     // A single run keeps its goals beside its plan.
     let oracles = manifest["oracles"].as_array().into_iter().flatten();
-    let goals = oracles.filter(|it| it["goal"] == true).map(|goal| {
+    let goals = oracles.filter(|oracle| oracle["goal"] == true).map(|goal| {
         let keys = ["metric", "at_least", "at_most"].into_iter();
         let keys = keys.filter_map(|key| Some(format!("{key} = {}", goal.get(key)?)));
         format!("\n[[goal]]\n{}\n", Vec::from_iter(keys).join("\n"))
@@ -95,7 +103,7 @@ fn recorded(manifest: &Path) -> std::io::Result<(String, String)> {
     ))
 }
 
-/// The sources that these results hold; `None` if the plan is not a folder of results.
+/// The Python sources stored in the results folder `plan`; `None` if `plan` is not a folder of results.
 pub(super) fn stored_sources(plan: &str) -> Option<ProtocolSources> {
     let manifest = read_at_most(&Path::new(plan).join(MANIFEST), OF_RESULTS).ok()?;
     let manifest = serde_json::from_slice(&manifest).ok()?;
@@ -113,7 +121,8 @@ fn short_name(path: &Path) -> String {
 
 const MANIFEST: &str = "manifest.json";
 
-/// The stored plan of a sweep, ready to be read. Earlier releases wrote `goal = []` and `oracle = []` into the plan's last table.
+/// Repairs the stored text of a sweep's plan. Earlier releases wrote `goal = []` and `oracle = []` into the plan's last table; this moves
+/// those lines above the first table.
 #[must_use]
 pub fn mended(stored: &str) -> String {
     let (values, tables) = stored.split_at(stored.find("\n[").unwrap_or(stored.len()));

@@ -6,17 +6,17 @@ use super::{
     repairs, schema, sessions, sites, text, validation,
 };
 use crate::Fault;
-use crate::errors::{at, of_option};
-use crate::workload::{self, ContextSource, Script};
+use crate::errors::{at, option_error};
+use crate::script_check::check_script;
+use crate::time_check::{check_shorter_than_run, check_times};
+use crate::workload::{self, Workload};
 use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::{Entry, find};
 use tidemark_core::span::Span;
 use tidemark_network::selector::check_name;
 use tidemark_network::{Network, PlanSection};
-use tidemark_replica::config::{
-    ConfigError, StrategyChoice, partitioner as partitioner_of, simulated_storage,
-};
+use tidemark_replica::config::{ConfigError, StrategyChoice, simulated_storage};
 use tidemark_replica::replica::Replica;
 use tidemark_replica::replication::quorum::CoordinatorPolicy;
 use tidemark_replica::{
@@ -27,71 +27,82 @@ use tidemark_store::system;
 use tidemark_support::diagnostic::error::PlanError;
 use tidemark_support::diagnostic::path::Path;
 
-/// Fills in every default of the strategies and rules, and returns what does not fit.
+/// Fills in every default of the plan's strategies and network rules, and returns all mistakes in the plan.
 pub(super) fn resolve(plan: &mut Plan) -> Vec<PlanError> {
-    let by_role = plan.role_faults().map(|(place, it)| (place, it.clone()));
+    // The checks need concrete nodes, so each fault that names a role is swapped for its stand-in while they run.
+    let by_role = plan
+        .role_faults()
+        .map(|(index, fault)| (index, fault.clone()));
     let by_role: Vec<_> = by_role.collect();
-    for (place, fault) in &by_role {
-        plan.fault[*place] = fault.stand_in().clone();
+    for (index, fault) in &by_role {
+        plan.fault[*index] = fault.stand_in().clone();
     }
     let errors = resolve_without_roles(plan);
-    for (place, fault) in by_role {
-        plan.fault[place] = Fault::ByRole(Box::new(fault));
+    for (index, fault) in by_role {
+        plan.fault[index] = Fault::ByRole(Box::new(fault));
     }
-    // Errors of a stand-in may name nodes that the plan does not.
-    let of_roles = foreign_faults::roles(plan);
-    if of_roles.is_empty() {
+    // An error about a stand-in may name nodes that the plan never mentions, so errors about the roles themselves take precedence.
+    let role_errors = foreign_faults::roles(plan);
+    if role_errors.is_empty() {
         errors
     } else {
-        of_roles
+        role_errors
     }
 }
 
-fn resolve_without_roles(plan: &mut Plan) -> Vec<PlanError> {
+/// Fills in the default options of every strategy that the plan chooses. Returns the errors in their kinds and options.
+fn resolve_strategies(plan: &mut Plan) -> Vec<PlanError> {
     let mut errors: Vec<PlanError> = [
         sites::spell_out(plan),
-        complete("system", system::entries(), &mut plan.system),
-        complete(
+        fill_in_defaults("system", system::entries(), &mut plan.system),
+        fill_in_defaults(
             "replication",
             replication::SEAM.entries(),
             &mut plan.replication,
         ),
         (plan.selection.as_mut())
-            .and_then(|it| complete("selection", selection::SEAM.entries(), it)),
-        complete("partitioner", partitioner::ENTRIES, &mut plan.partitioner),
-        complete(
+            .and_then(|choice| fill_in_defaults("selection", selection::SEAM.entries(), choice)),
+        fill_in_defaults("partitioner", partitioner::ENTRIES, &mut plan.partitioner),
+        fill_in_defaults(
             "versioning",
             versioning::SEAM.entries(),
             &mut plan.versioning,
         ),
-        complete("membership", membership::ENTRIES, &mut plan.membership),
-        complete("deletion", deletion::ENTRIES, &mut plan.deletion),
-        complete("storage", storages::ENTRIES, &mut plan.storage),
-        complete("workload", workload::ENTRIES, &mut plan.workload),
+        fill_in_defaults("membership", membership::ENTRIES, &mut plan.membership),
+        fill_in_defaults("deletion", deletion::ENTRIES, &mut plan.deletion),
+        fill_in_defaults("storage", storages::ENTRIES, &mut plan.storage),
+        fill_in_defaults("workload", workload::ENTRIES, &mut plan.workload),
     ]
     .into_iter()
     .flatten()
     .collect();
-    for (place, choice) in plan.repair.iter_mut().enumerate() {
-        errors.extend(complete(
-            &format!("repair[{place}]"),
+    for (index, choice) in plan.repair.iter_mut().enumerate() {
+        errors.extend(fill_in_defaults(
+            &format!("repair[{index}]"),
             repair::SEAM.entries(),
             choice,
         ));
     }
+    errors
+}
+
+/// Fills in the defaults and runs every check, for a plan in which no fault names a role.
+fn resolve_without_roles(plan: &mut Plan) -> Vec<PlanError> {
+    let mut errors = resolve_strategies(plan);
+    // All other checks read the strategies' options.
     if !errors.is_empty() {
         return errors;
     }
-    errors.extend(times(plan));
-    let misplaced = sites::check(plan).or_else(|| plugins::placement(plan));
-    let is_placed = misplaced.is_none();
-    errors.extend(misplaced);
-    errors.extend(roles(plan).into_iter().filter(|_| is_placed));
-    errors.extend(strategies(plan));
+    errors.extend(check_times(plan));
+    match sites::check(plan).or_else(|| plugins::placement(plan)) {
+        Some(placement_error) => errors.push(placement_error),
+        None => errors.extend(check_cluster(plan)),
+    }
+    errors.extend(check_strategies(plan));
     errors.extend(plugins::check(plan));
     errors.extend(durability::check(plan));
     errors.extend(sessions::check(plan));
-    errors.extend(names(plan));
+    errors.extend(check_fault_names(plan));
     errors.extend(machine::check::faults(plan));
     errors.extend(foreign::check(plan));
     errors.extend(foreign_faults::check(plan));
@@ -108,16 +119,16 @@ fn resolve_without_roles(plan: &mut Plan) -> Vec<PlanError> {
     if errors.is_empty() {
         errors.extend(members::check(plan));
     }
-    errors.extend(network(plan));
+    errors.extend(resolve_network(plan));
     if errors.is_empty() {
-        errors = stretched(plan);
+        errors = check_time_scale(plan);
         errors.extend(phase::check(plan, text::faults));
     }
     errors
 }
 
-/// Values that are out of range once `time_scale` has stretched them.
-fn stretched(plan: &Plan) -> Vec<PlanError> {
+/// Reports values that are out of range once `time_scale` has stretched them.
+fn check_time_scale(plan: &Plan) -> Vec<PlanError> {
     let scale = plan.time_scale;
     if scale == 1.0 {
         return Vec::new();
@@ -136,7 +147,7 @@ fn stretched(plan: &Plan) -> Vec<PlanError> {
         Some(help) => format!("{help}, or a larger time_scale"),
         None => "choose a larger time_scale".to_owned(),
     };
-    let tell = |error: PlanError| PlanError {
+    let blame_time_scale = |error: PlanError| PlanError {
         reason: format!("time_scale is {scale:?}, so {}", error.reason),
         help: Some(advice(error.help)),
         also: Some(Box::new(error.path)),
@@ -144,10 +155,11 @@ fn stretched(plan: &Plan) -> Vec<PlanError> {
         ..error
     };
     let errors = validation::check(schema::whole(), &value).into_iter();
-    errors.map(tell).collect()
+    errors.map(blame_time_scale).collect()
 }
 
-fn strategies(plan: &Plan) -> Vec<PlanError> {
+/// Checks the options of the node's strategies by building one node with them. Then checks the repairs and the workload.
+fn check_strategies(plan: &Plan) -> Vec<PlanError> {
     let mut errors = Vec::new();
     let config = plan.config();
     let id = NodeId::node(1);
@@ -160,7 +172,7 @@ fn strategies(plan: &Plan) -> Vec<PlanError> {
                 Some(index) if seam == "repair" => at("repair").index(index),
                 Some(_) | None => at(seam),
             };
-            errors.push(of_option(&table, &error));
+            errors.push(option_error(&table, &error));
         }
         Err(ConfigError::Kind(error)) => {
             errors.push(PlanError::new(at(error.seam), error.to_string()));
@@ -179,116 +191,57 @@ fn strategies(plan: &Plan) -> Vec<PlanError> {
     }
     errors.extend(repairs::check(plan));
     match workload::of(&plan.workload) {
-        Err(error) => errors.push(of_option(&at("workload"), &error)),
-        Ok(workload) => {
-            let (bytes, most) = (workload.value_bytes().greatest(), plan.limits.value_bytes);
-            if bytes > u64::from(most) {
-                let reason =
-                    format!("workload.value_bytes is {bytes}, but limits.value_bytes is {most}");
-                let error = PlanError::new(at("workload.value_bytes"), reason);
-                errors.push(
-                    error
-                        .also(at("limits.value_bytes"))
-                        .label("every write would be refused"),
-                );
-            }
-            errors.extend(cost::values(&*workload));
-            let times = workload.times().into_iter();
-            errors.extend(
-                times.filter_map(|(option, time)| {
-                    too_long(plan, &format!("workload.{option}"), time)
-                }),
-            );
-            errors.extend(load_check::check(plan, &*workload));
-            errors.extend(
-                workload
-                    .script()
-                    .into_iter()
-                    .flat_map(|it| script(plan, it)),
-            );
-        }
+        Err(error) => errors.push(option_error(&at("workload"), &error)),
+        Ok(workload) => errors.extend(check_workload(plan, &*workload)),
     }
     errors
 }
 
-/// Checks that the script names only participants, and that its steps end before the load does.
-fn script(plan: &Plan, script: &Script) -> Vec<PlanError> {
+/// Checks the workload's values, times and script against the rest of the plan.
+fn check_workload(plan: &Plan, workload: &dyn Workload) -> Vec<PlanError> {
     let mut errors = Vec::new();
-    let (clients, members) = (plan.clients(), plan.members());
-    let list = at("workload.step");
-    for (index, step) in script.steps().iter().enumerate() {
-        let path = list.index(index);
-        let other = match step.context {
-            ContextSource::Other(client) => Some(client),
-            ContextSource::Own | ContextSource::Nobody => None,
-        };
-        let named = [
-            ("client", Some(step.client), &clients, "client.count"),
-            ("context", other, &clients, "client.count"),
-            ("node", step.node, &members, "cluster.nodes"),
-        ];
-        let retries = step
-            .retry_at
-            .iter()
-            .map(|it| ("retry_at", Some(*it), &members, "cluster.nodes"));
-        for (key, id, those, count) in named.into_iter().chain(retries) {
-            if let Some(id) = id.filter(|id| !those.contains(id)) {
-                let path = path.key(key);
-                let some = |id: Option<&NodeId>| id.map_or_else(String::new, NodeId::to_string);
-                let (first, last) = (some(those.first()), some(those.last()));
-                let reason = format!(
-                    "{path} is {id}, which the plan does not have; choose one of {first} to {last}"
-                );
-                errors.push(PlanError::new(path, reason).also(at(count)));
-            }
-        }
-        if script.level(index).is_some() && plan.quorums().is_none() {
-            let path = path.key("level");
-            let reason = format!(
-                "{path} is set, but {} has no quorums",
-                plan.replication.kind
-            );
-            errors.push(PlanError::new(path, reason).also(at("replication")));
-        }
-        let end = script.end_of(step);
-        if end >= plan.duration.0 {
-            let path = path.key("at");
-            let reason = format!(
-                "{path} is {}, so the step would go on until {}, but the run's duration is {}",
-                step.at,
-                Span(end),
-                plan.duration
-            );
-            let error = PlanError::new(path, reason).also(at("duration"));
-            errors.push(error.label("after the end of the run"));
-        }
+    let bytes = workload.value_bytes().greatest();
+    let limit = plan.limits.value_bytes;
+    if bytes > u64::from(limit) {
+        let reason = format!("workload.value_bytes is {bytes}, but limits.value_bytes is {limit}");
+        let error =
+            PlanError::new(at("workload.value_bytes"), reason).also(at("limits.value_bytes"));
+        errors.push(error.label("every write would be refused"));
     }
-    if let Ok(partitioner) = partitioner_of(&plan.config())
-        && let Err(error) = script.keys(&*partitioner)
-    {
-        errors.push(of_option(&at("workload"), &error));
+    errors.extend(cost::check_preload_size(workload));
+    for (option, time) in workload.times() {
+        errors.extend(check_shorter_than_run(
+            plan,
+            &format!("workload.{option}"),
+            time,
+        ));
+    }
+    errors.extend(load_check::check(plan, workload));
+    if let Some(script) = workload.script() {
+        errors.extend(check_script(plan, script));
     }
     errors
 }
 
-/// Checks the names of faults. The network checks those of its own rules.
-fn names(plan: &Plan) -> Vec<PlanError> {
-    let name = |(index, fault): (usize, &Fault)| {
+/// Checks the names of machine faults and membership changes. The network checks the names of its own rules.
+fn check_fault_names(plan: &Plan) -> Vec<PlanError> {
+    let check = |(index, fault): (usize, &Fault)| {
         let name = match fault {
             Fault::Machine(fault) => fault.name.as_ref(),
             Fault::Members(change) => change.name.as_ref(),
             Fault::Rule(_) | Fault::ByRole(_) => None,
         };
         let error = check_name(name?).err()?;
-        Some(of_option(&at("fault").index(index), &error))
+        Some(option_error(&at("fault").index(index), &error))
     };
-    plan.fault.iter().enumerate().filter_map(name).collect()
+    plan.fault.iter().enumerate().filter_map(check).collect()
 }
 
 /// Checks that there are enough nodes and gateways for what the plan asks of them.
-fn roles(plan: &Plan) -> Vec<PlanError> {
+fn check_cluster(plan: &Plan) -> Vec<PlanError> {
     let mut errors = Vec::new();
-    let (n, nodes) = (plan.replicas(), plan.cluster.nodes);
+    let n = plan.replicas();
+    let nodes = plan.cluster.nodes;
     if n > usize::from(nodes) {
         let reason = format!(
             "replication.n is {n}, but cluster.nodes is {nodes}; choose 1 to {nodes} replicas, or \
@@ -307,7 +260,7 @@ fn roles(plan: &Plan) -> Vec<PlanError> {
     }
     if let Some(after) = plan.client.move_after {
         let path = at("client.move_after");
-        let is_nothing = match after {
+        let is_zero = match after {
             MoveAfter::Requests(count) => count == 0,
             MoveAfter::Time(time) => time.0.is_zero(),
         };
@@ -316,7 +269,7 @@ fn roles(plan: &Plan) -> Vec<PlanError> {
             let reason = "client.move_after is for clients that stay with a node, but \
                 client.route is not \"sticky\"";
             Some(PlanError::new(path, reason).also(at("client.route")))
-        } else if is_nothing {
+        } else if is_zero {
             let reason = "client.move_after is 0, but a client stays for a request or for a time";
             Some(PlanError::new(path, reason))
         } else if let [only] = coordinators[..] {
@@ -339,73 +292,8 @@ fn roles(plan: &Plan) -> Vec<PlanError> {
     errors
 }
 
-/// Refuses a time that leaves none for the load.
-fn too_long(plan: &Plan, path: &str, span: Span) -> Option<PlanError> {
-    let duration = plan.duration;
-    let reason = format!("{path} is {span}, but the run's duration is {duration}");
-    let error = || PlanError::new(at(path), reason).also(at("duration"));
-    (span >= duration).then(|| {
-        let error = error().label("no time would be left for the load");
-        error.help("make it shorter, or the run longer")
-    })
-}
-
-fn times(plan: &Plan) -> Vec<PlanError> {
-    let duration = plan.duration;
-    let mut errors = Vec::new();
-    if duration.0.is_zero() {
-        let reason = "duration is 0s: nothing would happen";
-        return vec![PlanError::new(at("duration"), reason).label("must be longer")];
-    }
-    if plan.client.timeout.0.is_zero() {
-        let reason = "client.timeout is 0s: nothing would ever be answered";
-        errors.push(PlanError::new(at("client.timeout"), reason).label("must be longer"));
-    }
-    if plan.admission.interval.0.is_zero() {
-        let reason = "admission.interval is 0s: every wait would be the least of its interval";
-        errors.push(PlanError::new(at("admission.interval"), reason).label("must be longer"));
-    }
-    errors.extend(too_long(plan, "warmup", plan.warmup));
-    for (index, fault) in plan.fault.iter().enumerate() {
-        let path = at("fault").index(index);
-        let (from, until, end) = match fault {
-            Fault::Machine(fault) => fault.extent(),
-            Fault::Members(change) => (change.at.0, None, "at"),
-            Fault::Rule(rule) => match rule.period {
-                Some(period) => (period.from, Some(period.until), "for"),
-                None => continue,
-            },
-            Fault::ByRole(_) => continue,
-        };
-        let advice = format!(
-            "the load ends and everything heals at {duration}; choose an earlier time, or a \
-             longer run"
-        );
-        if from >= duration.0 {
-            let at_key = path.key("at");
-            let reason = format!(
-                "{at_key} is {}, but the run's duration is {duration}",
-                Span(from)
-            );
-            let error = PlanError::new(at_key, reason).also(at("duration"));
-            errors.push(error.label("after the end of the run").help(advice));
-        } else if let Some(until) = until.filter(|until| *until > duration.0) {
-            let reason = format!(
-                "{path} ends at {}, but the run's duration is {duration}",
-                Span(until)
-            );
-            let error = PlanError::new(path.key(end), reason).also(at("duration"));
-            errors.push(
-                error
-                    .label(format!("from {} until {}", Span(from), Span(until)))
-                    .help(advice),
-            );
-        }
-    }
-    errors
-}
-
-fn network(plan: &mut Plan) -> Vec<PlanError> {
+/// Checks the network rules by building the network. If they are valid, fills in their defaults.
+fn resolve_network(plan: &mut Plan) -> Vec<PlanError> {
     let Err(error) = Network::new(plan.seed, &plan.spec()) else {
         let faults = plan.fault.iter_mut().filter_map(|fault| match fault {
             Fault::Rule(rule) => Some(&mut **rule),
@@ -424,15 +312,17 @@ fn network(plan: &mut Plan) -> Vec<PlanError> {
     let table = match part {
         PlanSection::Network => at("network").index(index),
         PlanSection::Fault => {
+            // The network counts only its own rules, but the path must count all of the plan's faults.
             let is_rule = |(_, fault): &(usize, &Fault)| matches!(fault, Fault::Rule(_));
             let rules = plan.fault.iter().enumerate().filter(is_rule);
             at("fault").index(rules.map(|(index, _)| index).nth(index).unwrap_or(index))
         }
     };
-    vec![of_option(&table, &error.error)]
+    vec![option_error(&table, &error.error)]
 }
 
-fn complete<B>(
+/// Fills in the default options of the strategy in the plan's table `table`. Returns the error if its kind or an option is invalid.
+fn fill_in_defaults<B>(
     table: &str,
     entries: &[Entry<B>],
     choice: &mut StrategyChoice,
@@ -444,9 +334,10 @@ fn complete<B>(
     };
     match (entry.resolve)(&choice.options) {
         Ok(options) => {
-            (choice.kind, choice.options) = (entry.name.to_owned(), options);
+            entry.name.clone_into(&mut choice.kind);
+            choice.options = options;
             None
         }
-        Err(error) => Some(of_option(&table, &error)),
+        Err(error) => Some(option_error(&table, &error)),
     }
 }

@@ -14,7 +14,7 @@ pub struct ClientOptions {
     #[schemars(range(min = 1, max = 1_000))]
     pub count: u16,
     /// Total arrival rate per second across all clients (open loop). A `script` or a `trace` has its own times.
-    #[serde(default, skip_serializing_if = "is_none")]
+    #[serde(default, skip_serializing_if = "is_zero")]
     #[schemars(extend("exclusiveMinimum" = 0, "maximum" = 10_000_000))]
     pub rate: f64,
     /// Changes of the rate, one after another from the end of the warm-up, like `[{ duration = "5s", target = 800 }]`. The first
@@ -108,12 +108,13 @@ pub enum SiblingReconciliation {
 }
 
 impl ClientOptions {
+    /// The arrival rate over time, from `rate` and `stages`.
     #[must_use]
     pub fn rates(&self) -> RateCurve {
         RateCurve::new(self.rate, &self.stages)
     }
 
-    /// How long a client may keep sending one operation to this many nodes; zero if it sends it only once.
+    /// How long a client may keep retrying one operation if it can ask `nodes` nodes; zero if it neither retries nor fails over.
     #[must_use]
     pub fn sends_for(&self, nodes: usize) -> Duration {
         match self.retries + self.failovers(nodes) {
@@ -122,13 +123,13 @@ impl ClientOptions {
         }
     }
 
-    /// How often one operation may fail over, among this many nodes.
+    /// How many times one operation may fail over to another node if the client can ask `nodes` nodes.
     #[must_use]
     pub fn failovers(&self, nodes: usize) -> u32 {
         u32::from(self.failover) * nodes.saturating_sub(1) as u32
     }
 
-    /// How long a client avoids a node; `None` without failover.
+    /// How long a client avoids a node that has failed; `None` without failover.
     #[must_use]
     pub fn avoids_for(&self) -> Option<Span> {
         self.failover
@@ -139,7 +140,8 @@ impl ClientOptions {
     pub fn stretch(&mut self, scale: f64) {
         self.rate /= scale;
         for stage in &mut self.stages {
-            (stage.duration, stage.target) = (stage.duration.scaled(scale), stage.target / scale);
+            stage.duration = stage.duration.scaled(scale);
+            stage.target /= scale;
         }
         self.failback_after = self.avoids_for().map(|span| span.scaled(scale));
         for span in [&mut self.timeout, &mut self.backoff] {
@@ -152,7 +154,7 @@ impl ClientOptions {
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks for it")]
-fn is_none(rate: &f64) -> bool {
+fn is_zero(rate: &f64) -> bool {
     *rate == 0.0
 }
 

@@ -8,37 +8,50 @@ use tidemark_core::span::Span;
 use tidemark_network::Network;
 use tidemark_stats::words::counted;
 
-/// A sentence about the network, and one about the faults, if any plan has some. What differs between the plans has all its values.
+/// Describes the plans' network in one sentence and their faults in another. A sentence with nothing to say is left out.
 #[must_use]
 pub fn sentences(plans: &[Plan]) -> Vec<String> {
-    let (networks, faults): (Vec<_>, Vec<_>) = plans.iter().map(parts).unzip();
-    [("Network", networks), ("Faults", faults)]
+    let (networks, faults): (Vec<_>, Vec<_>) = plans.iter().map(network_and_fault_phrases).unzip();
+    [sentence("Network", &networks), sentence("Faults", &faults)]
         .into_iter()
-        .filter_map(|(title, lists)| {
-            let is_shared = |part: &&String| lists.iter().all(|list| list.contains(part));
-            let mut cases: Vec<String> = Vec::new();
-            for list in &lists {
-                let own: Vec<_> = list.iter().filter(|it| !is_shared(it)).cloned().collect();
-                let case = if own.is_empty() {
-                    "none".to_owned()
-                } else {
-                    shortened(own, " and ")
-                };
-                cases.extend((!cases.contains(&case)).then_some(case));
-            }
-            let mut parts = Vec::from_iter((cases.len() > 1).then(|| shortened(cases, " | ")));
-            parts.extend(lists.first()?.iter().filter(is_shared).cloned());
-            (!parts.is_empty()).then(|| format!("{title}: {}.", shortened(parts, "; ")))
-        })
+        .flatten()
         .collect()
 }
 
-/// The rules of a plan's network, and its faults, with times as they are written.
-fn parts(plan: &Plan) -> (Vec<String>, Vec<String>) {
-    let is_by_role = plan
-        .fault
-        .iter()
-        .any(|fault| matches!(fault, super::Fault::ByRole(_)));
+/// Joins the phrases of several plans: first those that differ, as alternatives like `a | b`, then those that all plans share.
+fn sentence(title: &str, phrases_by_plan: &[Vec<String>]) -> Option<String> {
+    let is_shared = |phrase: &&String| {
+        phrases_by_plan
+            .iter()
+            .all(|phrases| phrases.contains(phrase))
+    };
+    let mut alternatives: Vec<String> = Vec::new();
+    for phrases in phrases_by_plan {
+        let differing: Vec<_> = phrases
+            .iter()
+            .filter(|phrase| !is_shared(phrase))
+            .cloned()
+            .collect();
+        let alternative = if differing.is_empty() {
+            "none".to_owned()
+        } else {
+            join_shortened(differing, " and ")
+        };
+        if !alternatives.contains(&alternative) {
+            alternatives.push(alternative);
+        }
+    }
+    let mut parts = Vec::new();
+    if alternatives.len() > 1 {
+        parts.push(join_shortened(alternatives, " | "));
+    }
+    parts.extend(phrases_by_plan.first()?.iter().filter(is_shared).cloned());
+    (!parts.is_empty()).then(|| format!("{title}: {}.", join_shortened(parts, "; ")))
+}
+
+/// One phrase for each rule of the plan's network, and one for each of its faults. Times are as written, without `time_scale`.
+fn network_and_fault_phrases(plan: &Plan) -> (Vec<String>, Vec<String>) {
+    let is_by_role = plan.role_faults().next().is_some();
     let plan = &Plan {
         time_scale: 1.0,
         ..plan.with_stand_ins().into_owned()
@@ -46,7 +59,8 @@ fn parts(plan: &Plan) -> (Vec<String>, Vec<String>) {
     let Ok(network) = Network::new(plan.seed, &plan.spec()) else {
         return Default::default();
     };
-    let (mut rules, mut faults) = (Vec::new(), Vec::new());
+    let mut rules = Vec::new();
+    let mut faults = Vec::new();
     for (kind, about, period) in network.summaries() {
         // Which node has a role is known only during a run.
         let about = if is_by_role && period.is_some() {
@@ -54,41 +68,17 @@ fn parts(plan: &Plan) -> (Vec<String>, Vec<String>) {
         } else {
             about
         };
-        match period.map(|it| it.until.min(plan.duration.0).saturating_sub(it.from)) {
+        match period.map(|period| {
+            period
+                .until
+                .min(plan.duration.0)
+                .saturating_sub(period.from)
+        }) {
             Some(length) => faults.push(format!("{about} for {}", Span(length))),
             None => rules.push(about),
         }
     }
-    let mut machines = BTreeMap::<_, Vec<_>>::new();
-    for injection in injections(plan) {
-        let span = &injection.span;
-        let length = span.until.min(plan.duration.0).saturating_sub(span.from);
-        // The seed may decide how often a fault repeats.
-        let lengths = machines
-            .entry((span.kind.replace('_', " "), span.series.is_some()))
-            .or_default();
-        lengths.extend(injection.nodes.iter().map(|_| length));
-    }
-    faults.extend(machines.into_iter().map(|((kind, repeats), mut lengths)| {
-        let count = lengths.len();
-        lengths.dedup();
-        let what = match &*kind {
-            "crash" | "power loss" if count > 1 => format!("{count} {kind}es"),
-            "crash" | "power loss" | "pause" | "wipe" => counted(count as u64, &format!("{kind}s")),
-            _ => counted(count as u64, &format!("{kind} faults")),
-        };
-        let times = if repeats {
-            format!(" with seed {}", plan.seed)
-        } else {
-            String::new()
-        };
-        match lengths[..] {
-            [length] if !length.is_zero() => {
-                format!("{what} of {}{times}", Span(length))
-            }
-            _ => format!("{what}{times}"),
-        }
-    }));
+    faults.extend(machine_fault_phrases(plan));
     faults.extend(
         steps(plan)
             .into_iter()
@@ -97,12 +87,52 @@ fn parts(plan: &Plan) -> (Vec<String>, Vec<String>) {
     (rules, faults)
 }
 
-fn shortened(mut parts: Vec<String>, separator: &str) -> String {
-    if parts.len() > MOST_PARTS {
-        let rest = parts.split_off(MOST_PARTS - 1).len();
+/// One phrase for each kind of machine fault, like `2 crashes of 4s`.
+fn machine_fault_phrases(plan: &Plan) -> Vec<String> {
+    let mut lengths_by_kind = BTreeMap::<_, Vec<_>>::new();
+    for injection in injections(plan) {
+        let span = &injection.span;
+        let length = span.until.min(plan.duration.0).saturating_sub(span.from);
+        // The seed may decide how often a fault repeats.
+        let lengths = lengths_by_kind
+            .entry((span.kind.replace('_', " "), span.series.is_some()))
+            .or_default();
+        lengths.extend(injection.nodes.iter().map(|_| length));
+    }
+    let phrases = lengths_by_kind
+        .into_iter()
+        .map(|((kind, repeats), mut lengths)| {
+            let count = lengths.len();
+            lengths.dedup();
+            let what = match &*kind {
+                "crash" | "power loss" if count > 1 => format!("{count} {kind}es"),
+                "crash" | "power loss" | "pause" | "wipe" => {
+                    counted(count as u64, &format!("{kind}s"))
+                }
+                _ => counted(count as u64, &format!("{kind} faults")),
+            };
+            let seed_note = if repeats {
+                format!(" with seed {}", plan.seed)
+            } else {
+                String::new()
+            };
+            match lengths[..] {
+                [length] if !length.is_zero() => {
+                    format!("{what} of {}{seed_note}", Span(length))
+                }
+                _ => format!("{what}{seed_note}"),
+            }
+        });
+    phrases.collect()
+}
+
+/// Joins the parts. If there are too many, the last ones are replaced with their count, like `3 more`.
+fn join_shortened(mut parts: Vec<String>, separator: &str) -> String {
+    if parts.len() > MAX_PARTS {
+        let rest = parts.split_off(MAX_PARTS - 1).len();
         parts.push(format!("{rest} more"));
     }
     parts.join(separator)
 }
 
-const MOST_PARTS: usize = 5;
+const MAX_PARTS: usize = 5;

@@ -14,11 +14,12 @@ use tidemark_metrics::judge::{ConflictModel, HORIZON};
 use tidemark_replica::random;
 use tidemark_support::diagnostic::error::PlanError;
 
-/// Why no machine can run the plan with this back-end, or not in reasonable time.
+/// Refuses a plan that no machine can run with this back-end, or not in reasonable time.
 pub(super) fn in_backend(plan: &Plan, backend: &str) -> Option<PlanError> {
-    match backend {
-        _ if is_real(backend) => links(plan).or_else(|| rate(plan)),
-        _ => happenings(plan),
+    if is_real(backend) {
+        check_ports(plan).or_else(|| check_rate(plan))
+    } else {
+        check_event_limit(plan)
     }
 }
 
@@ -46,141 +47,173 @@ pub fn describe(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> St
             disk(history)
         ),
     };
-    match plans
-        .iter()
-        .map(|it| memory(it))
-        .max()
-        .filter(|_| !is_real(backend))
-    {
+    if is_real(backend) {
+        return text;
+    }
+    match plans.iter().map(|plan| memory(plan)).max() {
         Some(bytes) => format!("{text}; a run needs about {} of memory", size(bytes)),
         None => text,
     }
 }
 
-/// About how many bytes a simulated run needs at its peak.
+/// Estimates how many bytes of memory a simulated run needs at its peak.
 #[must_use]
 pub fn memory(plan: &Plan) -> u64 {
-    let value = workload::of(&plan.workload).map_or(0, |it| {
-        it.value_bytes()
-            .least()
-            .midpoint(it.value_bytes().greatest())
+    let value_bytes = workload::of(&plan.workload).map_or(0, |workload| {
+        let lengths = workload.value_bytes();
+        lengths.least().midpoint(lengths.greatest())
     }) as f64;
-    let (nodes, operations) = (
-        plan.members().len() as f64,
-        operations(plan).min(HORIZON as f64),
-    );
-    let of_keys = match workload::trace_of(&plan.workload) {
+    let nodes = plan.members().len() as f64;
+    let tracked_operations = operations(plan).min(HORIZON as f64);
+    let key_memory = match workload::trace_of(&plan.workload) {
         Some(trace) => {
-            let (keys, bytes) = (trace.summary().keys as f64, trace.summary().bytes);
-            keys * (plan.replicas() as f64 * COPY_MEMORY + KEY_MEMORY)
-                + 1.5 * bytes.map_or(keys * value, |it| it as f64)
+            let keys = trace.summary().keys as f64;
+            let all_value_bytes = trace
+                .summary()
+                .bytes
+                .map_or(keys * value_bytes, |bytes| bytes as f64);
+            keys * (plan.replicas() as f64 * COPY_MEMORY + KEY_MEMORY) + 1.5 * all_value_bytes
         }
         None => {
-            let [inserts, siblings] = growth(plan);
-            (copies(plan) + inserts * plan.replicas() as f64) * COPY_MEMORY
-                + (keys(plan) + inserts) * (KEY_MEMORY + 1.5 * value)
-                + siblings * value
+            let Growth { inserts, siblings } = growth(plan);
+            (initial_copies(plan) + inserts * plan.replicas() as f64) * COPY_MEMORY
+                + (initial_keys(plan) + inserts) * (KEY_MEMORY + 1.5 * value_bytes)
+                + siblings * value_bytes
         }
     };
-    let of_operation = OPERATION_MEMORY * if plan.check_promises { 10.0 } else { 1.0 };
-    (LEAST_MEMORY + nodes * nodes * LINK_MEMORY + of_keys + operations * of_operation) as u64
+    let memory_per_operation = OPERATION_MEMORY * if plan.check_promises { 10.0 } else { 1.0 };
+    (BASE_MEMORY
+        + nodes * nodes * LINK_MEMORY
+        + key_memory
+        + tracked_operations * memory_per_operation) as u64
 }
 
-/// How many keys the load inserts, and how many of its writes stay as siblings. A sample of the workload gives their shares.
-fn growth(plan: &Plan) -> [f64; 2] {
+/// How much the stored data grows during the load.
+#[derive(Default)]
+struct Growth {
+    /// The number of new keys.
+    inserts: f64,
+    /// The number of writes that stay as siblings, because no later write supersedes them.
+    siblings: f64,
+}
+
+/// Estimates how much the stored data grows, from a sample of the workload's operations.
+fn growth(plan: &Plan) -> Growth {
     let Ok(mut workload) = workload::of(&plan.workload) else {
-        return [0.0; 2];
+        return Growth::default();
     };
-    let keeps_all =
+    let updates_add_siblings =
         plan.client.update == ContextPolicy::Blind && plan.view() == ConflictModel::Siblings;
-    let (mut chance, mut counts) = (random::stream(1, "cost", NodeId::client(1)), [0.0; 2]);
-    for operation in std::iter::from_fn(|| workload.next(&mut chance)).take(SAMPLE) {
-        counts[0] += f64::from(matches!(operation, PlannedOperation::Insert(_)));
-        counts[1] += f64::from(matches!(operation, PlannedOperation::Update(_)) && keeps_all);
+    let mut rng = random::stream(1, "cost", NodeId::client(1));
+    let mut sampled = Growth::default();
+    for operation in std::iter::from_fn(|| workload.next(&mut rng)).take(SAMPLED_OPERATIONS) {
+        match operation {
+            PlannedOperation::Insert(_) => sampled.inserts += 1.0,
+            PlannedOperation::Update(_) if updates_add_siblings => sampled.siblings += 1.0,
+            _ => {}
+        }
     }
-    counts.map(|it| it / SAMPLE as f64 * operations(plan))
+    let extrapolate = |count: f64| count / SAMPLED_OPERATIONS as f64 * operations(plan);
+    Growth {
+        inserts: extrapolate(sampled.inserts),
+        siblings: extrapolate(sampled.siblings),
+    }
 }
 
-/// The copies of initial keys on all nodes.
-fn copies(plan: &Plan) -> f64 {
-    workload::of(&plan.workload).map_or(0, |it| it.records()) as f64 * plan.replicas() as f64
+/// The number of stored copies of the initial keys, over all nodes.
+fn initial_copies(plan: &Plan) -> f64 {
+    workload::of(&plan.workload).map_or(0, |workload| workload.records()) as f64
+        * plan.replicas() as f64
 }
 
-/// How many seconds it takes to run these plans with `seeds` seeds each, `jobs` runs at a time.
+/// Estimates how many seconds it takes to run these plans with `seeds` seeds each, `jobs` runs at a time.
 pub fn duration(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> f64 {
     let runs = plans.len() * seeds;
-    let time_of = |plan: &&Plan| match backend {
-        _ if is_real(backend) => (seconds(plan.duration) + seconds(plan.settle)) * plan.time_scale,
-        _ => simulated(plan, runs == 1),
+    let time_of = |plan: &&Plan| {
+        if is_real(backend) {
+            (seconds(plan.duration) + seconds(plan.settle)) * plan.time_scale
+        } else {
+            simulation_seconds(plan, runs == 1)
+        }
     };
-    let all: f64 = plans.iter().map(time_of).sum::<f64>() * seeds as f64;
+    let total_seconds: f64 = plans.iter().map(time_of).sum::<f64>() * seeds as f64;
     let report = if runs == 1 {
-        A_RUNS_REPORT
+        SECONDS_PER_RUN_REPORT
     } else {
-        A_SWEEPS_REPORT
+        SECONDS_PER_SWEEP_REPORT
     };
-    report + all / jobs.clamp(1, runs.max(1)) as f64
+    report + total_seconds / jobs.clamp(1, runs.max(1)) as f64
 }
 
-/// How many seconds a simulated run takes, with its figures.
-fn simulated(plan: &Plan, keeps_history: bool) -> f64 {
-    let mut each = SECONDS_PER_EVENT;
+/// Estimates how many seconds it takes to simulate one run and compute its figures.
+fn simulation_seconds(plan: &Plan, keeps_history: bool) -> f64 {
+    let mut seconds_per_event = SECONDS_PER_EVENT;
+    // With membership changes, the metrics read the history back from files after the run.
     if !steps(plan).is_empty() {
-        each += READ_BACK;
+        seconds_per_event += SECONDS_TO_READ_BACK_EVENT;
     } else if keeps_history && plan.events == DetailLevel::All {
-        each += WRITTEN;
+        seconds_per_event += SECONDS_TO_WRITE_EVENT;
     }
     if plan.check_promises {
-        each += CHECKED;
+        seconds_per_event += SECONDS_TO_CHECK_EVENT;
     }
-    let keys = keys(plan);
-    A_RUN
-        + (estimated(plan) + keys * per_operation(plan)) * each
-        + keys * A_KEY
-        + copies(plan) * A_COPY
+    let keys = initial_keys(plan);
+    SECONDS_PER_RUN
+        + (estimated(plan) + keys * events_per_operation(plan)) * seconds_per_event
+        + keys * SECONDS_PER_KEY
+        + initial_copies(plan) * SECONDS_PER_COPY
 }
 
+/// Estimates the size of one run's history on disk.
 fn history_bytes(plan: &Plan) -> f64 {
-    let keys = keys(plan);
+    let keys = initial_keys(plan);
     let share = match plan.events {
         DetailLevel::All => 1.0,
-        DetailLevel::Arrivals => ARRIVING,
+        DetailLevel::Arrivals => ARRIVAL_SHARE,
         DetailLevel::Faults | DetailLevel::None => 0.0,
     };
-    let happenings = estimated(plan) + keys * per_operation(plan);
-    (operations(plan) + keys) * OPERATION_BYTES + happenings * share * EVENT_BYTES
+    let events = estimated(plan) + keys * events_per_operation(plan);
+    (operations(plan) + keys) * OPERATION_BYTES + events * share * EVENT_BYTES
 }
 
-/// How many keys get a first value beside the load: before it begins, or before each probe.
-fn keys(plan: &Plan) -> f64 {
-    workload::of(&plan.workload).map_or(0.0, |workload| match workload.lead().is_zero() {
-        true if plan.sim.bulk_load => operations(plan).min(workload.records() as f64),
-        true => workload.records() as f64,
-        false => operations(plan),
-    })
+/// How many keys get an initial value, either before the load begins or before each visibility probe.
+fn initial_keys(plan: &Plan) -> f64 {
+    let Ok(workload) = workload::of(&plan.workload) else {
+        return 0.0;
+    };
+    if !workload.lead().is_zero() {
+        // Each probe has a key of its own.
+        operations(plan)
+    } else if plan.sim.bulk_load {
+        // After a bulk load, only the keys that an operation touches are in the history.
+        operations(plan).min(workload.records() as f64)
+    } else {
+        workload.records() as f64
+    }
 }
 
-fn per_operation(plan: &Plan) -> f64 {
-    AN_OPERATION * (1 + plan.replicas()) as f64
+/// Estimates the events of one operation, at its coordinator and at all replicas.
+fn events_per_operation(plan: &Plan) -> f64 {
+    EVENTS_PER_PARTICIPANT * (1 + plan.replicas()) as f64
 }
 
-/// The least size in bytes of the values written before the load begins.
+/// A lower bound on the total bytes of the values that are written before the load begins.
 #[must_use]
 pub fn preloaded(workload: &dyn Workload) -> u64 {
     let bytes = workload.value_bytes().least();
     workload.records().saturating_mul(bytes)
 }
 
-pub(super) fn values(workload: &dyn Workload) -> Option<PlanError> {
+/// Refuses a workload whose initial values would fit into no machine's memory.
+pub(super) fn check_preload_size(workload: &dyn Workload) -> Option<PlanError> {
     let bytes = preloaded(workload);
     let reason = format!(
         "workload has {} of values, but at most {} are allowed; choose fewer keys, or shorter \
          values",
         size(bytes),
-        size(MOST_BYTES)
+        size(MAX_BYTES)
     );
-    (bytes > MOST_BYTES)
-        .then(|| PlanError::new(at("workload"), reason).label("they stay in memory"))
+    (bytes > MAX_BYTES).then(|| PlanError::new(at("workload"), reason).label("they stay in memory"))
 }
 
 /// A size in a readable unit, like `1.5 GB`.
@@ -195,42 +228,47 @@ pub fn size(bytes: u64) -> String {
     format!("{} {name}", number.trim_end_matches(".0"))
 }
 
-fn happenings(plan: &Plan) -> Option<PlanError> {
-    let (needed, most) = (estimated(plan), plan.sim.happenings);
+/// Refuses a simulation that would need more events than `sim.happenings` allows.
+fn check_event_limit(plan: &Plan) -> Option<PlanError> {
+    let needed = estimated(plan);
+    let limit = plan.sim.happenings;
     let reason = format!(
         "duration is {}: the simulator would need {} events in {}, but sim.happenings is {}; \
          choose a shorter duration, a lower client.rate or longer periods for repair and membership, or raise sim.happenings",
         plan.duration,
-        count(needed),
-        time(needed / A_SECOND),
-        count(most as f64),
+        rounded_count(needed),
+        time(needed / EVENTS_PER_SECOND),
+        rounded_count(limit as f64),
     );
     let error = || PlanError::new(at("duration"), reason).also(at("sim.happenings"));
-    (needed > most as f64).then(|| error().label("too much happens in that time"))
+    (needed > limit as f64).then(|| error().label("too much happens in that time"))
 }
 
-fn links(plan: &Plan) -> Option<PlanError> {
-    let (members, clients) = (plan.members().len(), usize::from(plan.client.count));
+/// Refuses a real run that needs more ports than one machine has: the fault proxy takes one for each link.
+fn check_ports(plan: &Plan) -> Option<PlanError> {
+    let members = plan.members().len();
+    let clients = usize::from(plan.client.count);
     let links = members * (members - 1 + clients);
     let reason = format!(
         "cluster has {members} nodes and {clients} clients: each of {links} links needs a port, \
-         but a machine has {MOST_PORTS} to spare; choose fewer, or the back-end sim"
+         but a machine has {MAX_PORTS} to spare; choose fewer, or the back-end sim"
     );
-    (links > MOST_PORTS).then(|| PlanError::new(at("cluster"), reason).label("too many links"))
+    (links > MAX_PORTS).then(|| PlanError::new(at("cluster"), reason).label("too many links"))
 }
 
-/// Refuses more arrivals than processes on one machine can answer: those that wait would fill its memory.
-fn rate(plan: &Plan) -> Option<PlanError> {
+/// Refuses a rate that real processes on one machine cannot handle, because the waiting requests would fill its memory.
+fn check_rate(plan: &Plan) -> Option<PlanError> {
     let rate = plan.client.rates().peak() / plan.time_scale;
     let reason = format!(
         "client.rate is {}, which is {rate:.0} per wall-clock second, but real processes handle \
-         at most {MOST_ARRIVALS}; choose a lower rate, a larger time_scale, or the back-end sim",
+         at most {MAX_ARRIVALS_PER_SECOND}; choose a lower rate, a larger time_scale, or the back-end sim",
         plan.client.rates().peak()
     );
     let error = || PlanError::new(at("client.rate"), reason).label("most requests would queue up");
-    (rate > MOST_ARRIVALS).then(error)
+    (rate > MAX_ARRIVALS_PER_SECOND).then(error)
 }
 
+/// The expected number of operations in the load.
 fn operations(plan: &Plan) -> f64 {
     match workload::trace_of(&plan.workload) {
         Some(trace) => trace.summary().operations() as f64,
@@ -243,7 +281,7 @@ fn operations(plan: &Plan) -> f64 {
 
 /// Estimates the events of a simulated run: those of the load, and those of the nodes' periodic work.
 pub fn estimated(plan: &Plan) -> f64 {
-    let operations = operations(plan) * per_operation(plan);
+    let operations = operations(plan) * events_per_operation(plan);
     let options = [&plan.membership, &plan.deletion]
         .into_iter()
         .chain(&plan.repair);
@@ -255,24 +293,30 @@ pub fn estimated(plan: &Plan) -> f64 {
         [choice.options.get("period"), pace]
     });
     let periods = periods.filter_map(|period| period?.as_str()?.parse::<Period>().ok());
-    let rounds: f64 = periods.map(|period| 1.0 / seconds(Span(period.0))).sum();
-    let whole = seconds(plan.duration) + seconds(plan.settle);
-    let heartbeats = plan.log().map_or(0.0, |log| {
+    let rounds_per_second: f64 = periods.map(|period| 1.0 / seconds(Span(period.0))).sum();
+    let run_seconds = seconds(plan.duration) + seconds(plan.settle);
+    let log_heartbeats_per_second = plan.log().map_or(0.0, |log| {
         f64::from(log.partitions) * log.n as f64 / seconds(Span(log.heartbeat.0))
     });
-    let streams = plan.replication.stream().map_or(0.0, |stream| {
+    let stream_messages_per_second = plan.replication.stream().map_or(0.0, |stream| {
         let nodes = f64::from(plan.cluster.nodes);
         let busy = (nodes / seconds(Span(stream.period.0))).min(plan.client.rates().peak() * nodes);
         nodes * (busy + nodes / seconds(Span(stream.heartbeat())))
     });
-    operations + A_ROUND * whole * (rounds * plan.members().len() as f64 + heartbeats + streams)
+    operations
+        + EVENTS_PER_ROUND
+            * run_seconds
+            * (rounds_per_second * plan.members().len() as f64
+                + log_heartbeats_per_second
+                + stream_messages_per_second)
 }
 
-fn count(many: f64) -> String {
+/// A count in words, like `3 million`.
+fn rounded_count(count: f64) -> String {
     let units = [("billion", 1e9), ("million", 1e6)];
-    match units.into_iter().find(|(_, size)| many >= *size) {
-        Some((name, size)) => format!("{:.0} {name}", many / size),
-        None => format!("{many:.0}"),
+    match units.into_iter().find(|(_, size)| count >= *size) {
+        Some((name, size)) => format!("{:.0} {name}", count / size),
+        None => format!("{count:.0}"),
     }
 }
 
@@ -292,40 +336,48 @@ pub fn time(seconds: f64) -> String {
 }
 
 /// Events simulated per second.
-const A_SECOND: f64 = 1e6;
-/// Events per operation, for its coordinator and for each replica.
-const AN_OPERATION: f64 = 3.0;
+const EVENTS_PER_SECOND: f64 = 1e6;
+/// Events that an operation causes at each participant: its coordinator and each replica.
+const EVENTS_PER_PARTICIPANT: f64 = 3.0;
 /// Events per node and period of periodic work: messages to other nodes, and their replies.
-const A_ROUND: f64 = 4.0;
+const EVENTS_PER_ROUND: f64 = 4.0;
 /// Seconds to simulate an event and compute figures from it.
 const SECONDS_PER_EVENT: f64 = 1.6e-6;
-/// What is added if its events are written, if they are also read back, and if promises are checked.
-const WRITTEN: f64 = 0.7e-6;
-const READ_BACK: f64 = 4e-6;
-const CHECKED: f64 = 10e-6;
-/// The seconds that each key, each run, and the plots of a report take.
-const A_KEY: f64 = 20e-6;
-const A_COPY: f64 = 1e-6;
-const SAMPLE: usize = 200;
-const A_RUN: f64 = 0.01;
-const A_RUNS_REPORT: f64 = 0.15;
-const A_SWEEPS_REPORT: f64 = 0.05;
+/// Additional seconds per event if the history is written to files.
+const SECONDS_TO_WRITE_EVENT: f64 = 0.7e-6;
+/// Additional seconds per event if the history is written to files and read back.
+const SECONDS_TO_READ_BACK_EVENT: f64 = 4e-6;
+/// Additional seconds per event if promises are checked.
+const SECONDS_TO_CHECK_EVENT: f64 = 10e-6;
+/// Seconds that each initial key adds to a simulation.
+const SECONDS_PER_KEY: f64 = 20e-6;
+/// Seconds that each stored copy of an initial key adds to a simulation.
+const SECONDS_PER_COPY: f64 = 1e-6;
+/// How many operations are drawn from a workload to estimate its mix.
+const SAMPLED_OPERATIONS: usize = 200;
+const SECONDS_PER_RUN: f64 = 0.01;
+const SECONDS_PER_RUN_REPORT: f64 = 0.15;
+const SECONDS_PER_SWEEP_REPORT: f64 = 0.05;
 const REPORT_BYTES: f64 = 0.7e6;
-/// What is left of a run without its history.
+/// The disk space that a run takes without its history.
 const FIGURES_BYTES: f64 = 0.25e6;
 const OPERATION_BYTES: f64 = 600.0;
 const EVENT_BYTES: f64 = 140.0;
 /// The share of events that is written if only arrivals are kept.
-const ARRIVING: f64 = 0.3;
-/// Bytes of memory for the program, a pair of nodes, a stored copy, and a key and an operation that the observer follows.
-const LEAST_MEMORY: f64 = 100e6;
+const ARRIVAL_SHARE: f64 = 0.3;
+/// Bytes of memory for the program itself.
+const BASE_MEMORY: f64 = 100e6;
+/// Bytes of memory for each pair of nodes.
 const LINK_MEMORY: f64 = 2_000.0;
+/// Bytes of memory for each stored copy of a key.
 const COPY_MEMORY: f64 = 320.0;
+/// Bytes of memory for each key that the observer tracks.
 const KEY_MEMORY: f64 = 2_500.0;
+/// Bytes of memory for each operation that the observer tracks.
 const OPERATION_MEMORY: f64 = 1_000.0;
-/// More than any machine's memory.
-const MOST_BYTES: u64 = 1_000_000_000_000;
-/// Ports that nothing else on a machine needs.
-const MOST_PORTS: usize = 60_000;
-/// Per second. Each waiting arrival takes some kilobytes of the runner's memory.
-const MOST_ARRIVALS: f64 = 1_000_000.0;
+/// The limit on the total size of the initial values. No machine has this much memory.
+const MAX_BYTES: u64 = 1_000_000_000_000;
+/// The number of ports that a machine has to spare.
+const MAX_PORTS: usize = 60_000;
+/// The highest arrival rate for real processes. Each waiting request takes some kilobytes of the runner's memory.
+const MAX_ARRIVALS_PER_SECOND: f64 = 1_000_000.0;

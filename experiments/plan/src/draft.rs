@@ -2,13 +2,13 @@
 
 use super::backends::SIM;
 use super::builtin::{is_built_in, read, stored_sources};
-use super::layers::{Layers, PlanOverride, in_source, parse, set};
+use super::layers::{Layers, PlanOverride, error_in_source, parse, parse_set};
 use super::samples::{LatencyColumn, columns, place_files, read_files};
 use super::{
     Plan, check, cost, foreign, machine, oracle, plan_folder, plugins, roles, schema, validation,
 };
 use crate::backends::backends;
-use crate::keys::{ASIDE, DEFAULT_KINDS, MAX, ORACLE, PRECISION, SEED, VARY};
+use crate::keys::{DEFAULT_KINDS, MAX, ORACLE, PRECISION, SEED, SWEEP_KEYS, VARY};
 use crate::sources::{self, ProtocolSources};
 use crate::workload::place_file;
 use std::path::Path as FilePath;
@@ -25,11 +25,13 @@ use toml::{Table, Value as Toml};
 pub struct UnresolvedPlan {
     /// The plan's short name, which names its results.
     pub name: String,
+    /// The plan's file on top of the files that it extends, without the command line's changes.
     files: Layers,
+    /// The changes from `--set` on the command line.
     pub(super) changes: Vec<PlanOverride>,
     /// The files with the changes applied.
     pub(super) whole: Layers,
-    /// Whether it was read from a result. The goals of a cell may be about the faults of other cells.
+    /// True if the plan was read from a folder of results. Its goals may then name faults that only other cells of the sweep had.
     pub(super) is_stored: bool,
 }
 
@@ -37,23 +39,23 @@ impl UnresolvedPlan {
     /// Reads a plan file or a built-in plan, and applies `key=value` changes.
     pub fn read(plan: &str, sets: &[String]) -> anyhow::Result<Self> {
         let (name, text) = read(plan)?;
-        Self::of(name, text, plan, sets)
+        Self::from_source(name, text, plan, sets)
     }
 
-    /// The files of latencies that the plan names, each with what was read from it.
+    /// The latency files that the plan names, each with the column that was read from it.
     #[must_use]
     pub fn latencies(&self) -> Vec<(String, LatencyColumn)> {
         columns(serde_json::to_value(&self.whole.table).unwrap_or_default())
     }
 
-    /// A warning if the plan is a result, and its protocol may differ from the files on disk.
+    /// Warns if the plan comes from stored results, and the Python protocol that will run may not be the one the user expects: the results
+    /// hold no sources, or the file on disk has changed since.
     #[must_use]
     pub fn source_warning(&self) -> Option<String> {
-        let stored = self
-            .whole
-            .sources
-            .as_ref()
-            .filter(|_| !self.sets("replication.file"))?;
+        if self.sets("replication.file") {
+            return None;
+        }
+        let stored = self.whole.sources.as_ref()?;
         let kind = self.whole.table.get("replication")?.get("kind")?.as_str()?;
         if stored.is_empty() && kind == sources::KIND {
             return Some(
@@ -67,20 +69,27 @@ impl UnresolvedPlan {
         ))
     }
 
-    /// A plan that is part of the program, but cannot be run by its name.
+    /// Parses a plan from text that is embedded in the program, and applies `key=value` changes. Users cannot run such a plan by name.
     pub fn inner(name: &str, text: &str, sets: &[String]) -> anyhow::Result<Self> {
         let text = Source::new(name.to_owned(), text.to_owned(), SourceKind::File);
-        Self::of(name.to_owned(), text, name, sets)
+        Self::from_source(name.to_owned(), text, name, sets)
     }
 
-    fn of(name: String, text: Source, plan: &str, sets: &[String]) -> anyhow::Result<Self> {
+    /// Parses `text` with the plans that it extends, and applies the changes in `sets`. `plan` is the name or path that `text` came from.
+    fn from_source(
+        name: String,
+        text: Source,
+        plan: &str,
+        sets: &[String],
+    ) -> anyhow::Result<Self> {
         let mut files = Layers::default();
-        lay(&mut files, text, plan, None, DEPTH)?;
+        add_plan_layers(&mut files, text, plan, None, MAX_EXTENDS_DEPTH)?;
         let mut whole = files.clone();
         let mut changes = Vec::new();
         for text in sets {
-            let change = set(text)?;
+            let change = parse_set(text)?;
             whole.change(&change)?;
+            // A protocol file that the command line names means the file on disk, not the copy in the results.
             if let Some(sources) = &mut files.sources {
                 sources.forget(&change.value);
             }
@@ -100,12 +109,12 @@ impl UnresolvedPlan {
                 .whole
                 .table
                 .get_mut(VARY)
-                .and_then(|it| it.get_mut(SEED));
+                .and_then(|vary| vary.get_mut(SEED));
             if let Some(Toml::Table(seed)) = seed {
                 seed.retain(|key, _| ![PRECISION, MAX].contains(&key));
             }
         }
-        // Theory speaks of the plan's own cells.
+        // The oracles describe the plan's own cells, so they do not apply if the command line changes what varies.
         if draft.sets(VARY) && !draft.sets(ORACLE) {
             oracle::leave_out(&mut draft.whole.table);
         }
@@ -117,16 +126,18 @@ impl UnresolvedPlan {
         self.changes.iter().any(|change| change.path == key)
     }
 
-    /// The plan for a back-end, with every default filled in.
+    /// Resolves the plan for a back-end: applies all changes, fills in every default, and checks the result.
     pub fn plan(&self, backend: &str) -> Result<Plan, PlanErrors> {
-        self.changed(backend, [&[], &[]])
+        self.plan_with_overrides(backend, &[], &[])
     }
 
-    /// Like [`UnresolvedPlan::plan`], but with the changes of a cell of `[vary]`: those before the command line's, and those after them.
-    pub(super) fn changed(
+    /// Like [`UnresolvedPlan::plan`], but with the changes of one cell of a sweep. `early` is applied before the command line's changes,
+    /// and `late` after them.
+    pub(super) fn plan_with_overrides(
         &self,
         backend: &str,
-        [early, late]: [&[PlanOverride]; 2],
+        early: &[PlanOverride],
+        late: &[PlanOverride],
     ) -> Result<Plan, PlanErrors> {
         let mut layers = self.files.clone();
         for (seam, kind) in DEFAULT_KINDS {
@@ -136,17 +147,18 @@ impl UnresolvedPlan {
                 choice.entry("kind").or_insert(kind);
             }
         }
-        change_for(&mut layers, backend)?;
+        apply_backend_overrides(&mut layers, backend)?;
         for change in early.iter().chain(&self.changes).chain(late) {
             layers.change(change)?;
         }
-        layers.table.retain(|key, _| !ASIDE.contains(&key));
+        layers.table.retain(|key, _| !SWEEP_KEYS.contains(&key));
         let mut plan = resolve(&layers.table, layers.sources.as_ref())
             .map_err(|errors| layers.locate(errors))?;
+        // The simulator cannot run another store's servers, so it runs Tidemark's model of that store.
         if backend == SIM.0
             && let Some(modelled) = modelled(&plan)
         {
-            let unfit = |error| {
+            let reason = |error| {
                 format!(
                     "the model of {} cannot run this plan: {error:#}",
                     plan.system.kind
@@ -155,25 +167,25 @@ impl UnresolvedPlan {
             plan = modelled.map_err(|error| {
                 layers.locate(vec![PlanError::new(
                     crate::errors::at("system"),
-                    unfit(error),
+                    reason(error),
                 )])
             })?;
         }
-        let mut impossible = machine::check::in_backend(&plan, backend);
-        impossible.extend(cost::in_backend(&plan, backend));
-        impossible.extend(foreign::in_backend(&plan, backend));
-        if impossible.is_empty() {
+        let mut errors = machine::check::in_backend(&plan, backend);
+        errors.extend(cost::in_backend(&plan, backend));
+        errors.extend(foreign::in_backend(&plan, backend));
+        if errors.is_empty() {
             Ok(plan)
         } else {
-            Err(layers.locate(impossible))
+            Err(layers.locate(errors))
         }
     }
 
-    /// The keys that are not part of what a run carries out, such as `vary` and `goal`.
+    /// The plan's keys that describe the whole experiment and not a single run, such as `vary` and `goal`.
     #[must_use]
     pub fn aside(&self) -> Table {
         let mut table = self.whole.table.clone();
-        table.retain(|key, _| ASIDE.contains(&key));
+        table.retain(|key, _| SWEEP_KEYS.contains(&key));
         table
     }
 }
@@ -185,8 +197,10 @@ pub fn load(plan: &str, backend: &str, sets: &[String]) -> anyhow::Result<(Strin
     Ok((draft.name, plan))
 }
 
-/// Adds a plan to the layers, on top of the plan that it extends.
-fn lay(
+/// Adds the plan in `source` to the layers, after the plans that it extends.
+///
+/// `plan` is its name or path, and `origin` says which file extends it. `depth` is how many more levels of `extends` are allowed.
+fn add_plan_layers(
     layers: &mut Layers,
     source: Source,
     plan: &str,
@@ -196,7 +210,12 @@ fn lay(
     let source = Arc::new(source);
     let mut table = parse(&source)?;
     let is_built_in = is_built_in(plan);
-    let stored = stored_sources(plan).filter(|_| !is_built_in);
+    let stored = if is_built_in {
+        None
+    } else {
+        stored_sources(plan)
+    };
+    // Paths in a plan file are relative to that file, so they are resolved before the layers are merged.
     if !is_built_in {
         place_file(FilePath::new(plan), &mut table);
         place_files(FilePath::new(plan), &mut table);
@@ -208,7 +227,7 @@ fn lay(
     if let Some(base) = table.remove("extends") {
         let path = Path::default().key("extends");
         let refuse = |reason: String, label: &str| {
-            in_source(&source, PlanError::new(path.clone(), reason).label(label))
+            error_in_source(&source, PlanError::new(path.clone(), reason).label(label))
         };
         let Some(base) = base.as_str() else {
             return Err(refuse(
@@ -218,49 +237,50 @@ fn lay(
         };
         if depth == 0 {
             let reason = format!(
-                "extends forms a cycle, or is nested more than {DEPTH} plans \
+                "extends forms a cycle, or is nested more than {MAX_EXTENDS_DEPTH} plans \
                 deep"
             );
             return Err(refuse(reason, "the same plan again"));
         }
-        let beside = FilePath::new(plan).with_file_name(base);
-        let base = if !is_built_in && beside.exists() {
-            beside.to_string_lossy().into_owned()
+        let sibling_file = FilePath::new(plan).with_file_name(base);
+        let base = if !is_built_in && sibling_file.exists() {
+            sibling_file.to_string_lossy().into_owned()
         } else {
             base.to_owned()
         };
-        let (_, below) = read(&base)
+        let (_, base_source) = read(&base)
             .map_err(|error| refuse(format!("extends is {base:?}, but {error}"), "not there"))?;
         let (line, column) = source
             .find(&path, KeyOrValue::Value)
             .map_or((1, 1), |span| source.line_and_column(span.start));
         let extended = format!("{}:{line}:{column} extends it", source.name);
-        lay(layers, below, &base, Some(extended), depth - 1)?;
+        add_plan_layers(layers, base_source, &base, Some(extended), depth - 1)?;
     }
-    if let Some(error) = overruled(&layers.table, &table) {
-        return Err(in_source(&source, error));
+    if let Some(error) = find_overruled_value(&layers.table, &table) {
+        return Err(error_in_source(&source, error));
     }
-    layers.lay(source, table, origin);
+    layers.push_file(source, table, origin);
     layers.sources = stored.or(layers.sources.take());
     Ok(())
 }
 
-/// Finds a value of a plan that has no effect, because the plan that it extends varies it.
-fn overruled(below: &Table, above: &Table) -> Option<PlanError> {
+/// Finds a value in the plan `above` that has no effect, because the plan that it extends (`below`) varies that setting.
+fn find_overruled_value(below: &Table, above: &Table) -> Option<PlanError> {
     let axes = |table| Table::get(table, VARY).and_then(Toml::as_table);
-    let is_own = |name: &str| axes(above).is_some_and(|own| own.contains_key(name));
+    let is_redefined =
+        |name: &str| axes(above).is_some_and(|axes_above| axes_above.contains_key(name));
     let mut lists = axes(below)?
         .iter()
-        .filter(|(name, cases)| cases.is_array() && !is_own(name) && *name != SEED);
+        .filter(|(name, cases)| cases.is_array() && !is_redefined(name) && *name != SEED);
     lists.find_map(|(name, cases)| {
         let path: Path = name.parse().ok()?;
         let (PathSegment::Key(first), rest) = path.steps().split_first()? else {
             return None;
         };
         let first = above.get(first)?;
-        let value = rest.iter().try_fold(first, |place, step| match step {
-            PathSegment::Key(key) => place.get(key),
-            PathSegment::Index(index) => place.get(*index),
+        let value = rest.iter().try_fold(first, |parent, step| match step {
+            PathSegment::Key(key) => parent.get(key),
+            PathSegment::Index(index) => parent.get(*index),
         })?;
         let reason =
             format!("{path} is {value}, but the plan it extends already varies it: {cases}");
@@ -269,7 +289,8 @@ fn overruled(below: &Table, above: &Table) -> Option<PlanError> {
     })
 }
 
-fn change_for(layers: &mut Layers, backend: &str) -> Result<(), PlanErrors> {
+/// Applies the changes in the plan's table `[on.<backend>]`, and removes `on`. The tables for other back-ends are only checked.
+fn apply_backend_overrides(layers: &mut Layers, backend: &str) -> Result<(), PlanErrors> {
     let Some(on) = layers.table.get("on").cloned() else {
         return Ok(());
     };
@@ -296,7 +317,7 @@ fn change_for(layers: &mut Layers, backend: &str) -> Result<(), PlanErrors> {
             continue;
         }
         for (path, value) in changes {
-            let change = layers.written(&here.key(&path), &path, value);
+            let change = layers.override_at(&here.key(&path), &path, value);
             layers.change(&change)?;
         }
     }
@@ -304,6 +325,7 @@ fn change_for(layers: &mut Layers, backend: &str) -> Result<(), PlanErrors> {
     Ok(())
 }
 
+/// Turns the merged table into a checked [`Plan`] with every default filled in. `stored` has the Python sources from a result, if any.
 fn resolve(table: &Table, stored: Option<&ProtocolSources>) -> Result<Plan, Vec<PlanError>> {
     let unreadable = |path: Path, reason: String| vec![PlanError::new(path, reason)];
     let mut value = serde_json::to_value(table)
@@ -311,9 +333,9 @@ fn resolve(table: &Table, stored: Option<&ProtocolSources>) -> Result<Plan, Vec<
     let mut errors = Vec::new();
     read_files(&mut value, &Path::default(), &mut errors);
     roles::spell_out(&mut value);
-    let of_sites = machine::sites::replace_all(&mut value);
-    if !of_sites.is_empty() {
-        errors.extend(of_sites);
+    let site_errors = machine::sites::replace_all(&mut value);
+    if !site_errors.is_empty() {
+        errors.extend(site_errors);
         return Err(errors);
     }
     errors.extend(validation::check(
@@ -325,8 +347,9 @@ fn resolve(table: &Table, stored: Option<&ProtocolSources>) -> Result<Plan, Vec<
     }
     let plan: Result<Plan, _> = serde_path_to_error::deserialize(value);
     let mut plan = plan.map_err(|error| {
-        let (path, reason) = (error.path().to_string(), error.inner().to_string());
-        vec![crate::errors::of_option(
+        let path = error.path().to_string();
+        let reason = error.inner().to_string();
+        vec![crate::errors::option_error(
             &Path::default(),
             &OptionError::of_text(&path, reason),
         )]
@@ -344,9 +367,9 @@ fn resolve(table: &Table, stored: Option<&ProtocolSources>) -> Result<Plan, Vec<
     }
 }
 
-const DEPTH: usize = 8;
+const MAX_EXTENDS_DEPTH: usize = 8;
 
-/// The same plan with the model of its store in place of the store; `None` if it has none.
+/// The plan with another store replaced by Tidemark's model of that store; `None` if the store has no model.
 pub(crate) fn modelled(plan: &Plan) -> Option<anyhow::Result<Plan>> {
     let nodes = plan.cluster.nodes;
     let ModelPreset {

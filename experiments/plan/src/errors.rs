@@ -4,23 +4,24 @@ use tidemark_core::registry::OptionError;
 use tidemark_support::diagnostic::error::PlanError;
 use tidemark_support::diagnostic::path::Path;
 
-/// Turns a strategy's error into one about the plan's table.
-pub(crate) fn of_option(table: &Path, error: &OptionError) -> PlanError {
+/// Turns an error in a strategy's options into an error about the plan. `table` is the path of the strategy's table.
+pub(crate) fn option_error(table: &Path, error: &OptionError) -> PlanError {
     let option = error.option.as_deref().unwrap_or_default();
     let path = option
         .parse()
         .map_or_else(|_| table.clone(), |option| table.join(&option));
-    let whole = OptionError {
+    let with_full_path = OptionError {
         option: Some(path.to_string()).filter(|path| !path.is_empty()),
         reason: error.reason.clone(),
     };
-    let told = PlanError::new(path, whole.told());
-    if told.reason.contains(" is missing") {
-        return told.label("something is missing here");
+    let plan_error = PlanError::new(path, with_full_path.told());
+    if plan_error.reason.contains(" is missing") {
+        return plan_error.label("something is missing here");
     }
-    told
+    plan_error
 }
 
+/// Parses a path into the plan, like `client.rate`. Panics if the text is not a path.
 pub(crate) fn at(path: &str) -> Path {
     path.parse().expect("it is written like a path")
 }

@@ -4,7 +4,7 @@ use super::Plan;
 use super::backends::{NAMESPACES, REAL, is_real};
 use super::client::{ContextPolicy, RoutingPolicy, SiblingReconciliation};
 use crate::Fault;
-use crate::errors::{at, of_option};
+use crate::errors::{at, option_error};
 use crate::workload::{self, ObjectKind};
 use serde::Serialize;
 use tidemark_core::event::DetailLevel;
@@ -13,10 +13,12 @@ use tidemark_store::system::{Capabilities, ForeignNodes, ForeignSystem, Hosting,
 use tidemark_support::diagnostic::error::PlanError;
 
 impl Plan {
-    /// The detail that the run's nodes report. With `events = "all"`, the history of programs has the fate of every message, but the
-    /// programs themselves still report nothing.
+    /// The level of detail at which the run's nodes report events.
+    ///
+    /// Nodes that are external programs report nothing themselves. With `events = "all"`, their history still has the fate of every
+    /// message.
     pub fn reported_detail(&self) -> DetailLevel {
-        let has_programs = || matches!(build(&self.system), Ok(Some(it)) if matches!(it.nodes, ForeignNodes::Programs(_)));
+        let has_programs = || matches!(build(&self.system), Ok(Some(store)) if matches!(store.nodes, ForeignNodes::Programs(_)));
         match self.events {
             DetailLevel::All if has_programs() => DetailLevel::Faults,
             detail => detail,
@@ -24,13 +26,13 @@ impl Plan {
     }
 }
 
-/// What cannot be done to the plan's store, whatever the back-end.
+/// Checks the plan against what its store supports, if that store is not Tidemark's own. These checks hold for every back-end.
 pub(super) fn check(plan: &Plan) -> Vec<PlanError> {
     let kind = &plan.system.kind;
     let store = match build(&plan.system).map_err(anyhow::Error::downcast::<OptionError>) {
         Ok(Some(store)) => store,
-        Err(Ok(error)) => return vec![of_option(&at("system"), &error)],
-        Ok(None) if object(plan) == ObjectKind::Set => {
+        Err(Ok(error)) => return vec![option_error(&at("system"), &error)],
+        Ok(None) if workload_object(plan) == ObjectKind::Set => {
             let reason = "workload.kind is \"set\", which is only for other stores; Tidemark's own nodes report every write that they lose";
             return vec![PlanError::new(at("workload.kind"), reason)];
         }
@@ -45,11 +47,16 @@ pub(super) fn check(plan: &Plan) -> Vec<PlanError> {
         ForeignNodes::Servers(system) => Some(system),
         ForeignNodes::Programs(_) => None,
     };
-    let wrong = system.and_then(|system| system.check().err());
-    errors.extend(wrong.map(|error| of_option(&at("system"), &error)));
-    let unfit = unfit_workload(plan, system.map(|it| it.capabilities()).unwrap_or_default());
+    let option_mistake = system.and_then(|system| system.check().err());
+    errors.extend(option_mistake.map(|error| option_error(&at("system"), &error)));
+    let unfit = unsupported_workload(
+        plan,
+        system
+            .map(|system| system.capabilities())
+            .unwrap_or_default(),
+    );
     errors.extend(unfit.map(|(path, reason)| refuse(&path, reason)));
-    let (most, names) = match &store.nodes {
+    let (max_detail, names) = match &store.nodes {
         ForeignNodes::Servers(system) if system.arrivals().is_some() => (
             DetailLevel::Arrivals,
             "\"arrivals\", \"faults\" or \"none\"",
@@ -57,8 +64,8 @@ pub(super) fn check(plan: &Plan) -> Vec<PlanError> {
         ForeignNodes::Servers(_) => (DetailLevel::Faults, "\"faults\" or \"none\""),
         ForeignNodes::Programs(_) => (DetailLevel::Faults, "\"all\", \"faults\" or \"none\""),
     };
-    if plan.reported_detail() > most {
-        let events = written(&plan.events);
+    if plan.reported_detail() > max_detail {
+        let events = as_written(&plan.events);
         let reason =
             format!("is {events}, but {kind} does not report that level of detail; choose {names}");
         errors.push(refuse("events", reason));
@@ -76,8 +83,9 @@ pub(super) fn check(plan: &Plan) -> Vec<PlanError> {
         let reason = format!("is {}, but {kind} has no spare nodes", plan.cluster.spares);
         errors.push(refuse("cluster.spares", reason));
     }
-    if let (true, RoutingPolicy::Primary, Some(gateways)) =
-        (has_gateways, plan.client.route, store.gateways)
+    if has_gateways
+        && plan.client.route == RoutingPolicy::Primary
+        && let Some(gateways) = store.gateways
     {
         let reason = format!(
             "is \"primary\", but clients of {kind} go through its {gateways}; choose \"sticky\""
@@ -85,21 +93,22 @@ pub(super) fn check(plan: &Plan) -> Vec<PlanError> {
         errors.push(refuse("client.route", reason));
     }
     if store.has_primary && !has_gateways && plan.client.route != RoutingPolicy::Primary {
-        let route = written(&plan.client.route);
+        let route = as_written(&plan.client.route);
         let reason = format!("is {route}, but only n1 of {kind} takes writes; choose \"primary\"");
         errors.push(refuse("client.route", reason));
     }
     if plan.client.update != ContextPolicy::Blind && !has_siblings(plan) {
-        let update = written(&plan.client.update);
+        let update = as_written(&plan.client.update);
         let reason = format!("is {update}, but {kind} has no contexts; choose \"blind\"");
         errors.push(refuse("client.update", reason));
     }
     errors
 }
 
-/// The key that asks for operations which the store lacks, and why.
-fn unfit_workload(plan: &Plan, store: Capabilities) -> Option<(String, String)> {
-    let (kind, workload) = (&plan.system.kind, workload::of(&plan.workload).ok()?);
+/// Finds an option that asks for operations which the store lacks. Returns the option's path and the reason.
+fn unsupported_workload(plan: &Plan, store: Capabilities) -> Option<(String, String)> {
+    let kind = &plan.system.kind;
+    let workload = workload::of(&plan.workload).ok()?;
     let lacks = |key: &str, what: &str| {
         let reason =
             format!("asks for {what}, which {kind} does not take here; choose another workload");
@@ -128,22 +137,26 @@ fn unfit_workload(plan: &Plan, store: Capabilities) -> Option<(String, String)> 
     }
 }
 
-fn object(plan: &Plan) -> ObjectKind {
-    workload::of(&plan.workload).map_or(ObjectKind::Register, |it| it.object())
+/// The kind of object that the plan's workload keeps under each key.
+fn workload_object(plan: &Plan) -> ObjectKind {
+    workload::of(&plan.workload).map_or(ObjectKind::Register, |workload| workload.object())
 }
 
-/// Whether the plan's store is another one that keeps concurrent versions.
+/// True if the plan runs another store, and that store keeps concurrent versions of a key.
 pub(super) fn has_siblings(plan: &Plan) -> bool {
     let client = servers(plan).and_then(|system| system.hosting().client);
     client.is_some_and(|client| client.has_siblings)
 }
 
 impl Plan {
-    /// What the keys are in another store. A store that takes every update says itself what each one has replaced.
+    /// The kind of object under each key, which tells the metrics which writes replace which.
+    ///
+    /// For another store that lacks updates, the workload decides. Every other store reports what each write replaced, so its keys count
+    /// as registers.
     #[must_use]
     pub fn object(&self) -> ObjectKind {
         match servers(self) {
-            Some(system) if !system.capabilities().updates => object(self),
+            Some(system) if !system.capabilities().updates => workload_object(self),
             Some(_) | None => ObjectKind::Register,
         }
     }
@@ -155,7 +168,7 @@ impl Plan {
     }
 }
 
-/// What a back-end cannot do with the plan's store.
+/// Checks that this back-end can run the plan's store, its participants and its network rules.
 pub(super) fn in_backend(plan: &Plan, backend: &str) -> Vec<PlanError> {
     let plan = &*plan.with_stand_ins();
     let kind = &plan.system.kind;
@@ -190,15 +203,17 @@ pub(super) fn in_backend(plan: &Plan, backend: &str) -> Vec<PlanError> {
     }
     let mut errors = Vec::new();
     let participants = plan.members().len() + plan.clients().len();
-    let has_programs = hosting.as_ref().is_some_and(|it| it.client.is_some());
-    if (is_in_namespaces || has_programs) && participants > MOST_PARTICIPANTS {
-        let each = if is_in_namespaces {
+    let has_programs = hosting
+        .as_ref()
+        .is_some_and(|hosting| hosting.client.is_some());
+    if (is_in_namespaces || has_programs) && participants > MAX_PARTICIPANTS {
+        let resource = if is_in_namespaces {
             "network namespace"
         } else {
             "process"
         };
         let reason = format!(
-            "is {}, but each client and each node gets a {each}; choose at most {MOST_PARTICIPANTS} of them together",
+            "is {}, but each client and each node gets a {resource}; choose at most {MAX_PARTICIPANTS} of them together",
             plan.client.count
         );
         errors.push(refuse("client.count", reason));
@@ -210,40 +225,51 @@ pub(super) fn in_backend(plan: &Plan, backend: &str) -> Vec<PlanError> {
         );
         errors.push(refuse("cluster.gateways", reason));
     }
+    errors.extend(check_rules(plan, backend, hosting.is_some()));
+    errors
+}
+
+/// Checks that each network rule can be applied to the plan's store. `has_servers` is true for another store that runs as TCP servers.
+fn check_rules(plan: &Plan, backend: &str, has_servers: bool) -> Vec<PlanError> {
+    let kind = &plan.system.kind;
+    let mut errors = Vec::new();
     let network = plan.network.iter().enumerate();
-    let network = network.map(|(place, rule)| (format!("network[{place}]"), rule));
+    let network = network.map(|(index, rule)| (format!("network[{index}]"), rule));
     let faults = plan
         .fault
         .iter()
         .enumerate()
-        .filter_map(|(place, fault)| match fault {
-            Fault::Rule(rule) => Some((format!("fault[{place}]"), &**rule)),
+        .filter_map(|(index, fault)| match fault {
+            Fault::Rule(rule) => Some((format!("fault[{index}]"), &**rule)),
             Fault::Machine(_) | Fault::Members(_) | Fault::ByRole(_) => None,
         });
     for (path, rule) in network.chain(faults) {
-        let reason = match &hosting {
-            Some(_) => {
-                let is_for_packets = is_in_namespaces && FOR_PACKETS.contains(&rule.kind.as_str());
-                let why = match rule.selector.methods {
-                    Some(_) => Some("requests cannot be told apart; leave out methods"),
-                    None => rule.not_for_tcp().filter(|_| !is_for_packets),
-                };
-                why.map(|why| format!("cannot be applied to the TCP connections of {kind}: {why}"))
-            }
-            None if rule.kind == TCP && (kind != OWN || is_real(backend)) => {
-                Some("makes links behave like TCP, which only the simulator does for Tidemark's own nodes; choose the back-end \"sim\", or leave it out".to_owned())
-            }
-            None if rule.kind == "round-trip" && kind != OWN => Some(format!(
+        let reason = if has_servers {
+            let applies_to_packets =
+                backend == NAMESPACES.0 && PACKET_RULES.contains(&rule.kind.as_str());
+            let why = match rule.selector.methods {
+                Some(_) => Some("requests cannot be told apart; leave out methods"),
+                None if applies_to_packets => None,
+                None => rule.not_for_tcp(),
+            };
+            why.map(|why| format!("cannot be applied to the TCP connections of {kind}: {why}"))
+        } else if rule.kind == TCP && (kind != OWN || is_real(backend)) {
+            Some("makes links behave like TCP, which only the simulator does for Tidemark's own nodes; choose the back-end \"sim\", or leave it out".to_owned())
+        } else if rule.kind == "round-trip" && kind != OWN {
+            Some(format!(
                 "needs to know which request each reply answers, but nodes of {kind} do not provide that information; choose latency"
-            )),
-            None => None,
+            ))
+        } else {
+            None
         };
-        errors.extend(reason.map(|reason| refuse(&path, reason).also(at("system"))));
+        if let Some(reason) = reason {
+            errors.push(PlanError::new(at(&path), format!("{path} {reason}")).also(at("system")));
+        }
     }
     errors
 }
 
-/// `None` if the plan runs Tidemark's own nodes, or programs that exchange messages.
+/// The adapter for another store's servers; `None` if the plan runs Tidemark's own nodes, or programs that exchange messages.
 pub(crate) fn servers(plan: &Plan) -> Option<Box<dyn ForeignSystem>> {
     match build(&plan.system).ok()??.nodes {
         ForeignNodes::Servers(system) => Some(system),
@@ -251,12 +277,14 @@ pub(crate) fn servers(plan: &Plan) -> Option<Box<dyn ForeignSystem>> {
     }
 }
 
-/// A value as a plan has it.
-fn written(value: &impl Serialize) -> String {
+/// A value as a plan writes it, for error messages.
+fn as_written(value: &impl Serialize) -> String {
     serde_json::to_string(value).unwrap_or_default()
 }
 
+/// The kind of the network rule that makes links behave like TCP.
 pub(crate) const TCP: &str = "tcp";
-/// Rules that mean nothing for the bytes of a connection, but something for its packets.
-const FOR_PACKETS: [&str; 3] = ["duplicate", "reorder", "corrupt"];
-const MOST_PARTICIPANTS: usize = 128;
+/// Network rules that can be applied to packets, but not to the byte stream of a TCP connection.
+const PACKET_RULES: [&str; 3] = ["duplicate", "reorder", "corrupt"];
+/// The limit on clients and nodes together, if each gets its own process or network namespace.
+const MAX_PARTICIPANTS: usize = 128;

@@ -1,4 +1,4 @@
-//! Checks which faults a store can take, as far as that depends on whose store it is.
+//! Checks that the plan's store supports the plan's faults. Tidemark's own nodes and other stores support different ones.
 
 use super::errors::at;
 use super::foreign::servers;
@@ -8,15 +8,17 @@ use super::{Fault, Plan};
 use tidemark_store::system::{ForeignNodes, ForeignStore, Template, build};
 use tidemark_support::diagnostic::error::PlanError;
 
-/// The mistakes in a plan that has stand-ins for its faults by role.
+/// Refuses each fault that the plan's store does not support. Faults that name a role must have been replaced with their stand-ins.
 pub(super) fn check(plan: &Plan) -> Vec<PlanError> {
     let Ok(store) = build(&plan.system) else {
         return Vec::new();
     };
     let name = &plan.system.kind;
-    let refusal = |(place, fault): (usize, &Fault)| {
+    let refusal = |(index, fault): (usize, &Fault)| {
         let (key, reason) = match (fault, &store) {
-            (Fault::Machine(fault), Some(store)) => of_machine(&fault.kind, store, name)?,
+            (Fault::Machine(fault), Some(store)) => {
+                machine_fault_mistake(&fault.kind, store, name)?
+            }
             (Fault::Machine(fault), None) if matches!(fault.kind, FaultKind::Command(_)) => (
                 ".command".to_owned(),
                 "is only for the servers of other stores".to_owned(),
@@ -30,49 +32,55 @@ pub(super) fn check(plan: &Plan) -> Vec<PlanError> {
             (Fault::Machine(_) | Fault::Members(_), None)
             | (Fault::Rule(_) | Fault::ByRole(_), _) => return None,
         };
-        let path = format!("fault[{place}]{key}");
+        let path = format!("fault[{index}]{key}");
         Some(PlanError::new(at(&path), format!("{path} {reason}")).also(at("system")))
     };
     plan.fault.iter().enumerate().filter_map(refusal).collect()
 }
 
-/// The mistakes that only faults by role can have.
+/// Checks the faults that name a role (`leader` or `follower`): the store must have that role, and no named node may also hold it.
 pub(super) fn roles(plan: &Plan) -> Vec<PlanError> {
     let name = &plan.system.kind;
-    let refusal = |(place, fault): (usize, &RoleFault)| {
-        let has_leader = servers(plan).is_some_and(|it| it.capabilities().leader);
-        let reason = match fault.named_node() {
-            _ if build(&plan.system).is_err() => return None,
-            _ if !has_leader => {
-                format!(
-                    "names a role, but {name} does not say which node leads; name a node, like n1"
-                )
-            }
-            _ if fault.roles()[1] && plan.cluster.nodes < 2 => {
-                "names a follower, but cluster.nodes is 1".to_owned()
-            }
-            Some(node) => {
-                format!(
-                    "names a role beside {node}, which may have that role; write * for all other nodes"
-                )
-            }
-            None => return None,
+    let refusal = |(index, fault): (usize, &RoleFault)| {
+        if build(&plan.system).is_err() {
+            return None;
+        }
+        let has_leader = servers(plan).is_some_and(|system| system.capabilities().leader);
+        let [_, names_follower] = fault.roles();
+        let reason = if !has_leader {
+            format!("names a role, but {name} does not say which node leads; name a node, like n1")
+        } else if names_follower && plan.cluster.nodes < 2 {
+            "names a follower, but cluster.nodes is 1".to_owned()
+        } else {
+            let node = fault.named_node()?;
+            format!(
+                "names a role beside {node}, which may have that role; write * for all other nodes"
+            )
         };
-        let path = at("fault").index(place);
+        let path = at("fault").index(index);
         Some(PlanError::new(path.clone(), format!("{path} {reason}")).also(at("system")))
     };
     plan.role_faults().filter_map(refusal).collect()
 }
 
-/// The rest of the path to what another store cannot take, and why.
-fn of_machine(kind: &FaultKind, store: &ForeignStore, name: &str) -> Option<(String, String)> {
+/// Checks a machine fault against the store called `name`. If the store does not support it, returns the path of the offending key within
+/// the fault's table, and the reason.
+fn machine_fault_mistake(
+    kind: &FaultKind,
+    store: &ForeignStore,
+    name: &str,
+) -> Option<(String, String)> {
     let unsupported = |others: &str| {
         let reason = format!("is not supported for {name}; choose one of: crash, wipe{others}");
         Some((String::new(), reason))
     };
     let ForeignNodes::Servers(system) = &store.nodes else {
         let is_supported = ["crash", "power_loss", "wipe", "pause"].contains(&kind.name());
-        return unsupported(", pause").filter(|_| !is_supported);
+        return if is_supported {
+            None
+        } else {
+            unsupported(", pause")
+        };
     };
     match kind {
         FaultKind::Pause(_) if !store.can_pause => unsupported(", power_loss"),
@@ -82,7 +90,7 @@ fn of_machine(kind: &FaultKind, store: &ForeignStore, name: &str) -> Option<(Str
                 "cannot be applied to {name}, of which only the wall clock can be changed; choose one of: offset, drift, strobe"
             ),
         )),
-        FaultKind::Command(command) => of_command(command, &system.template()),
+        FaultKind::Command(command) => command_mistake(command, &system.template()),
         FaultKind::Crash(_)
         | FaultKind::PowerLoss(_)
         | FaultKind::Wipe(_)
@@ -94,14 +102,15 @@ fn of_machine(kind: &FaultKind, store: &ForeignStore, name: &str) -> Option<(Str
     }
 }
 
-fn of_command(fault: &CommandFault, template: &Template) -> Option<(String, String)> {
+/// Checks the commands of a `command` fault. For a mistake, returns its path within the fault's table, and the reason.
+fn command_mistake(fault: &CommandFault, template: &Template) -> Option<(String, String)> {
     if fault.run.is_empty() {
         let reason = "is empty; give a program and its arguments".to_owned();
         return Some((".command.run".to_owned(), reason));
     }
     let commands = [("run", &fault.run), ("undo", &fault.undo)];
     commands.into_iter().find_map(|(key, words)| {
-        let (place, reason) = template.mistake_in_command(words)?;
-        Some((format!(".command.{key}[{place}]"), reason))
+        let (index, reason) = template.mistake_in_command(words)?;
+        Some((format!(".command.{key}[{index}]"), reason))
     })
 }

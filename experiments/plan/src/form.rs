@@ -1,4 +1,4 @@
-//! A form that a value may have according to the schema: its parts, and a description in words.
+//! Inspects a *form*, which is one alternative of a JSON Schema, and describes forms and values for error messages.
 
 use serde_json::Value;
 
@@ -11,7 +11,7 @@ pub(super) fn meaning(schema: &Value) -> Option<String> {
     Some(sentence.trim_end_matches('.').to_owned())
 }
 
-/// The alternatives of a table that also has keys of its own.
+/// The `oneOf` or `anyOf` branches of a table's schema that also has `properties` of its own; `None` for any other schema.
 pub(super) fn alternatives(form: &Value) -> Option<&Vec<Value>> {
     form.get("properties")?;
     ["oneOf", "anyOf"]
@@ -19,10 +19,12 @@ pub(super) fn alternatives(form: &Value) -> Option<&Vec<Value>> {
         .find_map(|key| form[key].as_array())
 }
 
+/// The constant value that this schema requires for the key `kind`, if any.
 pub(super) fn kind(form: &Value) -> Option<&str> {
     form["properties"]["kind"]["const"].as_str()
 }
 
+/// The keys that this schema requires.
 pub(super) fn required(form: &Value) -> impl Iterator<Item = &str> {
     form["required"]
         .as_array()
@@ -31,7 +33,7 @@ pub(super) fn required(form: &Value) -> impl Iterator<Item = &str> {
         .filter_map(Value::as_str)
 }
 
-/// The words that the form allows; empty if it is not a list of words.
+/// The strings that this schema allows by `const` or `enum`; empty if it has neither.
 pub(super) fn words(form: &Value) -> impl Iterator<Item = &str> {
     let listed = form["enum"].as_array().into_iter().flatten();
     form.get("const")
@@ -40,6 +42,7 @@ pub(super) fn words(form: &Value) -> impl Iterator<Item = &str> {
         .filter_map(Value::as_str)
 }
 
+/// True if the value has the JSON type that the schema asks for. Bounds and keys are not checked.
 pub(super) fn fits(form: &Value, value: &Value) -> bool {
     let name = match value {
         Value::Null => "null",
@@ -56,6 +59,7 @@ pub(super) fn fits(form: &Value, value: &Value) -> bool {
     }
 }
 
+/// Describes a value for an error message: a plain value as it is, and others like `a table`.
 pub(super) fn shown(value: &Value) -> String {
     match value {
         Value::Null => "not a finite number".to_owned(),
@@ -68,6 +72,7 @@ pub(super) fn shown(value: &Value) -> String {
     }
 }
 
+/// Describes the values that these schemas allow, to follow "must be" in an error message.
 pub(super) fn wanted(forms: &[&Value]) -> String {
     let choices: Vec<_> = forms.iter().flat_map(|form| words(form)).collect();
     let mut wanted: Vec<String> = Vec::new();
@@ -84,6 +89,7 @@ pub(super) fn wanted(forms: &[&Value]) -> String {
         _ => "a table".to_owned(),
     }));
     wanted.dedup();
+    // If each alternative is a table with one required key, those keys tell the alternatives apart.
     let tags: Vec<_> = forms.iter().flat_map(|form| required(form)).collect();
     if forms.len() > 1 && wanted == ["a table"] && tags.len() == forms.len() {
         return format!("a table with one of: {}", tags.join(", "));
@@ -98,14 +104,18 @@ pub(super) fn wanted(forms: &[&Value]) -> String {
     wanted.join(", or ")
 }
 
+/// Describes the range of a number's schema, like ` from 1 to 10`; empty if it has no bounds.
 fn bounds(form: &Value) -> String {
-    let [least, most, below] = ["minimum", "maximum", "exclusiveMinimum"].map(|key| form.get(key));
-    match (least, most, below) {
-        (Some(least), Some(most), _) => format!(" from {least} to {most}"),
-        (Some(least), None, _) => format!(" of {least} or more"),
-        (None, Some(most), Some(below)) => format!(" above {below} and at most {most}"),
-        (None, Some(most), None) => format!(" of at most {most}"),
-        (None, None, Some(below)) => format!(" above {below}"),
+    let [min, max, exclusive_min] =
+        ["minimum", "maximum", "exclusiveMinimum"].map(|key| form.get(key));
+    match (min, max, exclusive_min) {
+        (Some(min), Some(max), _) => format!(" from {min} to {max}"),
+        (Some(min), None, _) => format!(" of {min} or more"),
+        (None, Some(max), Some(exclusive_min)) => {
+            format!(" above {exclusive_min} and at most {max}")
+        }
+        (None, Some(max), None) => format!(" of at most {max}"),
+        (None, None, Some(exclusive_min)) => format!(" above {exclusive_min}"),
         (None, None, None) => String::new(),
     }
 }

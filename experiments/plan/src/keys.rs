@@ -1,5 +1,7 @@
 //! The keys of a plan that several modules read.
 
+use tidemark_store::system::OWN;
+
 pub(crate) const BACKEND: &str = "backend";
 
 pub(crate) const KIND: &str = "kind";
@@ -18,16 +20,14 @@ pub(crate) const PRECISION: &str = "precision";
 
 pub(crate) const MAX: &str = "max";
 
-use tidemark_store::system::OWN;
-
 pub(crate) const VARY: &str = "vary";
 
 pub(crate) const SEED: &str = "seed";
 
-/// Keys that are not part of the plan that a run carries out.
-pub(crate) const ASIDE: [&str; 6] = [BACKEND, VARY, ORACLE, GOAL, "report", PLOT];
+/// Keys that describe the experiment as a whole. They are removed from the plan that a single run carries out.
+pub(crate) const SWEEP_KEYS: [&str; 6] = [BACKEND, VARY, ORACLE, GOAL, "report", PLOT];
 
-/// The strategies of a plan that does not name its own.
+/// The default `kind` of each strategy table that a plan may leave out.
 pub(crate) const DEFAULT_KINDS: [(&str, &str); 6] = [
     ("system", OWN),
     ("partitioner", "token-ring"),
@@ -37,7 +37,7 @@ pub(crate) const DEFAULT_KINDS: [(&str, &str); 6] = [
     ("storage", "memory"),
 ];
 
-/// A label as used in paths: its letters and digits, with a hyphen for anything between them.
+/// Turns a label into a name for files and folders: its letters and digits, with a hyphen for anything between them.
 pub(crate) fn slug(label: &str) -> String {
     let words = label
         .split(|c: char| !c.is_alphanumeric())

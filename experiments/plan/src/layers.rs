@@ -10,12 +10,14 @@ use tidemark_support::diagnostic::path::{Path, PathSegment};
 use tidemark_support::diagnostic::source::{self, KeyOrValue, Source, SourceKind};
 use toml::{Table, Value as Toml};
 
+/// A plan merged from several texts. It remembers which text set which part, so that errors can point at their source.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Layers {
+    /// The result of merging all layers.
     pub(super) table: Table,
-    /// `None` unless the lowest layer is a result.
+    /// The Python sources stored with the plan; `None` unless the lowest layer comes from a folder of results.
     pub(super) sources: Option<ProtocolSources>,
-    /// From the lowest to the highest.
+    /// The layers, from the lowest to the highest. A higher layer overrides a lower one.
     layers: Vec<Layer>,
 }
 
@@ -23,10 +25,11 @@ pub(super) struct Layers {
 #[derive(Clone, Debug)]
 struct Layer {
     source: Arc<Source>,
-    /// The part of the text.
-    inside: Path,
-    /// The part of the plan.
+    /// Where the layer's value is in the text of `source`.
+    source_path: Path,
+    /// The part of the plan that the layer sets.
     root: Path,
+    /// For a plan that another one extends: a note that says where it is extended.
     origin: Option<String>,
 }
 
@@ -34,106 +37,126 @@ struct Layer {
 #[derive(Clone, Debug)]
 pub(super) struct PlanOverride {
     pub(super) source: Arc<Source>,
-    /// The part of the text.
-    inside: Path,
+    /// Where the change is written in the text of `source`.
+    source_path: Path,
     pub(super) path: String,
     pub(super) value: Toml,
 }
 
 impl Layers {
-    pub(super) fn lay(&mut self, source: Arc<Source>, table: Table, origin: Option<String>) {
+    /// Merges the table of a whole file on top of the layers so far. `origin` says which file extends this one.
+    pub(super) fn push_file(&mut self, source: Arc<Source>, table: Table, origin: Option<String>) {
+        // A protocol file that the new layer names means the file on disk, not the copy in the results.
         if let Some(sources) = &mut self.sources {
-            table.values().for_each(|it| sources.forget(it));
+            for value in table.values() {
+                sources.forget(value);
+            }
         }
-        lay_over(&mut self.table, table);
+        merge_into(&mut self.table, table);
         self.layers.push(Layer {
             source,
-            inside: Path::default(),
+            source_path: Path::default(),
             root: Path::default(),
             origin,
         });
     }
 
+    /// Applies one override as a new layer. Fails if its path is malformed, or does not fit the plan.
     pub(super) fn change(&mut self, change: &PlanOverride) -> Result<(), PlanErrors> {
         let PlanOverride {
             source,
-            inside,
+            source_path,
             path,
             value,
         } = change;
         let changed = path
             .parse::<Path>()
             .map_err(|error| error.to_string())
-            .and_then(|root| put(&mut self.table, &root, value.clone()).map(|()| root));
+            .and_then(|root| set_at_path(&mut self.table, &root, value.clone()).map(|()| root));
         match changed {
             Ok(root) => {
                 self.layers.push(Layer {
                     source: Arc::clone(source),
-                    inside: inside.clone(),
+                    source_path: source_path.clone(),
                     root,
                     origin: None,
                 });
                 Ok(())
             }
             Err(reason) => {
-                let error = PlanError::new(inside.clone(), reason).of_key();
-                Err(in_source(source, error))
+                let error = PlanError::new(source_path.clone(), reason).of_key();
+                Err(error_in_source(source, error))
             }
         }
     }
 
-    /// A change that the plan itself makes at `place`.
-    pub(super) fn written(&self, place: &Path, path: &str, value: Toml) -> PlanOverride {
-        let found = self.layers.iter().rev().find_map(|layer| {
-            let inside = layer.inside.join(&place.behind(&layer.root)?);
-            layer.source.find(&inside, KeyOrValue::Key)?;
-            Some((Arc::clone(&layer.source), inside))
+    /// Creates an override that sets `path` to `value`, for a change that is written at `place` in the plan itself, as under `[vary]` or
+    /// `[on]`.
+    pub(super) fn override_at(&self, place: &Path, path: &str, value: Toml) -> PlanOverride {
+        let defining_layer = self.layers.iter().rev().find_map(|layer| {
+            let source_path = layer.source_path.join(&place.behind(&layer.root)?);
+            layer.source.find(&source_path, KeyOrValue::Key)?;
+            Some((Arc::clone(&layer.source), source_path))
         });
-        let last = || {
+        let top_layer = || {
             (
                 Arc::clone(&self.layers[self.layers.len() - 1].source),
                 place.clone(),
             )
         };
-        let (source, inside) = found.unwrap_or_else(last);
+        let (source, source_path) = defining_layer.unwrap_or_else(top_layer);
         PlanOverride {
             source,
-            inside,
+            source_path,
             path: path.to_owned(),
             value,
         }
     }
 
+    /// Finds where in the source texts each error is, and sorts the errors by that position.
     pub(super) fn locate(&self, errors: Vec<PlanError>) -> PlanErrors {
         let value = serde_json::to_value(&self.table).unwrap_or_default();
         let meanings = meanings(schema::whole(), &value);
         let errors = errors.into_iter();
-        let mut errors: Vec<_> = errors.map(|error| self.place(error, &meanings)).collect();
-        errors.sort_by(|one, other| one.place().cmp(&other.place()));
+        let mut errors: Vec<_> = errors
+            .map(|error| self.locate_error(error, &meanings))
+            .collect();
+        errors.sort_by(|a, b| a.place().cmp(&b.place()));
         PlanErrors(errors)
     }
 
-    fn place(&self, mut error: PlanError, meanings: &BTreeMap<String, String>) -> LocatedError {
+    /// Finds the text and the span that an error points at. An error without a label gets the description of its key from `meanings`.
+    fn locate_error(
+        &self,
+        mut error: PlanError,
+        meanings: &BTreeMap<String, String>,
+    ) -> LocatedError {
         let lengths = (0..=error.path.steps().len()).rev();
         let mut paths = lengths.map(|length| error.path.first(length).to_string());
         let meaning = paths.find_map(|path| meanings.get(&path));
         error.label = error.label.or_else(|| meaning.cloned());
-        let mut path = self.existing(&error.path);
+        let mut path = self.existing_prefix(&error.path);
         let mut side = error.side;
-        let (layer, span) = loop {
-            if let Some(found) = self.find(&path, side) {
-                let also = error
+        let Location { layer, span } = loop {
+            if let Some(location) = self.find(&path, side) {
+                // If two keys conflict, point at the one that was set last, such as the one on the command line.
+                let other_key = error
                     .also
                     .as_ref()
                     .and_then(|also| self.find(also, KeyOrValue::Value));
-                break match also {
-                    Some(later) if later.0 > found.0 => later,
-                    Some(_) | None => found,
+                break match other_key {
+                    Some(other_key) if other_key.layer > location.layer => other_key,
+                    Some(_) | None => location,
                 };
             }
             // A default is not written anywhere, so show its table.
             match path.steps().len() {
-                0 => break (self.layers.len() - 1, 0..0),
+                0 => {
+                    break Location {
+                        layer: self.layers.len() - 1,
+                        span: 0..0,
+                    };
+                }
                 length => path = path.first(length - 1),
             }
             side = KeyOrValue::Value;
@@ -147,41 +170,52 @@ impl Layers {
         }
     }
 
-    /// The longest part of a path that exists.
-    fn existing(&self, path: &Path) -> Path {
-        let mut place: Option<&Toml> = None;
+    /// The longest prefix of `path` that exists in the merged plan.
+    fn existing_prefix(&self, path: &Path) -> Path {
+        let mut parent: Option<&Toml> = None;
         for (length, step) in path.steps().iter().enumerate() {
-            let next = match (place, step) {
+            let next = match (parent, step) {
                 (None, PathSegment::Key(key)) => self.table.get(key),
                 (None, PathSegment::Index(_)) => None,
-                (Some(place), PathSegment::Key(key)) => place.get(key),
-                (Some(place), PathSegment::Index(index)) => place.get(*index),
+                (Some(parent), PathSegment::Key(key)) => parent.get(key),
+                (Some(parent), PathSegment::Index(index)) => parent.get(*index),
             };
             match next {
-                Some(_) => place = next,
+                Some(_) => parent = next,
                 None => return path.first(length),
             }
         }
         path.clone()
     }
 
-    /// The last layer that sets a path, or else the last that sets a part of its value, and where in the text.
-    fn find(&self, path: &Path, side: KeyOrValue) -> Option<(usize, std::ops::Range<usize>)> {
+    /// Where `path` is written: in the highest layer that sets it, or else in the highest layer that sets a part of its value.
+    fn find(&self, path: &Path, side: KeyOrValue) -> Option<Location> {
         let layers = || self.layers.iter().enumerate().rev();
-        let whole = layers().find_map(|(index, layer)| {
-            let inside = layer.inside.join(&path.behind(&layer.root)?);
-            Some((index, layer.source.find(&inside, side)?))
+        let sets_whole_value = layers().find_map(|(index, layer)| {
+            let source_path = layer.source_path.join(&path.behind(&layer.root)?);
+            let span = layer.source.find(&source_path, side)?;
+            Some(Location { layer: index, span })
         });
-        whole.or_else(|| {
+        sets_whole_value.or_else(|| {
             layers().find_map(|(index, layer)| {
                 layer.root.behind(path)?;
-                Some((index, layer.source.find(&layer.inside, KeyOrValue::Key)?))
+                let span = layer.source.find(&layer.source_path, KeyOrValue::Key)?;
+                Some(Location { layer: index, span })
             })
         })
     }
 }
 
-pub(super) fn in_source(source: &Arc<Source>, error: PlanError) -> PlanErrors {
+/// A position in the source text of one layer.
+struct Location {
+    /// The index of the layer.
+    layer: usize,
+    /// The range of bytes in the layer's text.
+    span: std::ops::Range<usize>,
+}
+
+/// Attaches an error to its position in one source text.
+pub(super) fn error_in_source(source: &Arc<Source>, error: PlanError) -> PlanErrors {
     let span = source.find(&error.path, error.side);
     PlanErrors(vec![LocatedError {
         source: Arc::clone(source),
@@ -191,12 +225,15 @@ pub(super) fn in_source(source: &Arc<Source>, error: PlanError) -> PlanErrors {
     }])
 }
 
+/// Parses a source text as TOML. The error for a duplicate key also says where the first one is.
 pub(super) fn parse(source: &Arc<Source>) -> Result<Table, PlanErrors> {
     source.text.parse().map_err(|error: toml::de::Error| {
         let reason = error.message().replace('\n', ", ");
         let span = error.span().unwrap_or(0..0);
         let mistake = PlanError::new(Path::default(), format!("this is not TOML: {reason}"));
-        let first = reason.contains("duplicate").then(|| before(source, &span));
+        let first = reason
+            .contains("duplicate")
+            .then(|| earlier_line_with_same_key(source, &span));
         PlanErrors(vec![LocatedError {
             source: Arc::clone(source),
             error: match first.flatten() {
@@ -209,8 +246,8 @@ pub(super) fn parse(source: &Arc<Source>) -> Result<Table, PlanErrors> {
     })
 }
 
-/// The last line above this place that begins with the same word.
-fn before(source: &Source, span: &std::ops::Range<usize>) -> Option<usize> {
+/// The number of the nearest line above `span` that begins with the key or table name in `span`.
+fn earlier_line_with_same_key(source: &Source, span: &std::ops::Range<usize>) -> Option<usize> {
     let word = source.text.get(span.clone())?;
     let (line, _) = source.line_and_column(span.start);
     let above: Vec<_> = source.text.lines().take(line - 1).collect();
@@ -224,7 +261,7 @@ fn before(source: &Source, span: &std::ops::Range<usize>) -> Option<usize> {
 }
 
 /// Parses `--set key=value`. A value that is not TOML, such as a bare word, is text. `--set @file` reads `key=value` from a file.
-pub(super) fn set(argument: &str) -> Result<PlanOverride, PlanErrors> {
+pub(super) fn parse_set(argument: &str) -> Result<PlanOverride, PlanErrors> {
     let source_of = |text: &str| {
         Arc::new(Source::new(
             format!("--set {argument}"),
@@ -233,7 +270,7 @@ pub(super) fn set(argument: &str) -> Result<PlanOverride, PlanErrors> {
         ))
     };
     let refuse = |reason| {
-        in_source(
+        error_in_source(
             &source_of(argument),
             PlanError::new(Path::default(), reason),
         )
@@ -261,7 +298,7 @@ pub(super) fn set(argument: &str) -> Result<PlanOverride, PlanErrors> {
     let parsed = parsed.ok().and_then(|mut table| table.remove("value"));
     Ok(PlanOverride {
         source,
-        inside: Path::default(),
+        source_path: Path::default(),
         path: path.trim().to_owned(),
         value: parsed.unwrap_or_else(|| Toml::String(value.to_owned())),
     })
@@ -273,13 +310,15 @@ pub fn with_settings(table: Table, sets: &[String]) -> Result<Table, PlanErrors>
         table,
         ..Layers::default()
     };
-    sets.iter()
-        .try_for_each(|text| layers.change(&set(text)?))?;
+    for text in sets {
+        layers.change(&parse_set(text)?)?;
+    }
     Ok(layers.table)
 }
 
-/// Merges tables, but a table of another `kind` or any other value replaces what was there.
-fn lay_over(below: &mut Table, above: Table) {
+/// Merges `above` into `below`, table by table. A table with a different `kind`, and any value that is not a table, replaces the old
+/// value.
+fn merge_into(below: &mut Table, above: Table) {
     for (key, value) in above {
         match (below.get_mut(&key), value) {
             (Some(Toml::Table(old)), Toml::Table(new))
@@ -287,7 +326,7 @@ fn lay_over(below: &mut Table, above: Table) {
                     .get("kind")
                     .is_none_or(|kind| Some(kind) == old.get("kind")) =>
             {
-                lay_over(old, new);
+                merge_into(old, new);
             }
             (_, value) => {
                 below.insert(key, value);
@@ -297,23 +336,23 @@ fn lay_over(below: &mut Table, above: Table) {
 }
 
 /// Sets the value at a path. Creates missing tables, but not missing elements of lists.
-fn put(table: &mut Table, path: &Path, value: Toml) -> Result<(), String> {
+fn set_at_path(table: &mut Table, path: &Path, value: Toml) -> Result<(), String> {
     let (first, rest) = match path.steps() {
         [PathSegment::Key(first), rest @ ..] => (first, rest),
         [] | [PathSegment::Index(_), ..] => return Err(format!("{path} is not a key")),
     };
     if rest.is_empty() {
-        lay_over(table, Table::from_iter([(first.clone(), value)]));
+        merge_into(table, Table::from_iter([(first.clone(), value)]));
         return Ok(());
     }
     let empty = || Toml::Table(Table::new());
     let mut place = table.entry(first.clone()).or_insert_with(empty);
-    for (at, step) in rest.iter().enumerate() {
-        let here = path.first(at + 1);
-        let is_last = at + 1 == rest.len();
+    for (position, step) in rest.iter().enumerate() {
+        let here = path.first(position + 1);
+        let is_last = position + 1 == rest.len();
         place = match (place, step) {
             (Toml::Table(inner), PathSegment::Key(key)) if is_last => {
-                lay_over(inner, Table::from_iter([(key.clone(), value)]));
+                merge_into(inner, Table::from_iter([(key.clone(), value)]));
                 return Ok(());
             }
             (Toml::Table(inner), PathSegment::Key(key)) => {

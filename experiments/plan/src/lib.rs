@@ -4,7 +4,7 @@
 //!
 //! Begin with [`Plan`] and [`UnresolvedPlan`].
 //!
-//! A plan as a person writes it: the question, the strategies, the network, the faults and the load.
+//! A plan describes an experiment: the question, the strategies, the network, the faults and the load.
 
 pub mod advice;
 mod backend_axis;
@@ -37,6 +37,7 @@ pub mod request;
 pub mod roles;
 pub mod samples;
 pub mod schema;
+mod script_check;
 mod sessions;
 pub mod setting;
 mod short_forms;
@@ -47,6 +48,7 @@ pub mod stages;
 pub mod starter;
 mod sweep_schema;
 pub mod text;
+mod time_check;
 mod time_scale;
 mod validation;
 mod vary;
@@ -120,7 +122,7 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub check_promises: bool,
     /// The store under test.
-    #[serde(default = "own")]
+    #[serde(default = "default_system")]
     #[schemars(schema_with = "schema::system")]
     pub system: StrategyChoice,
     /// The nodes, gateways and spare nodes.
@@ -228,8 +230,9 @@ impl Plan {
         Ok(self)
     }
 
-    /// Reads a plan for the simulator from its table, fills in every default, and checks that the parts fit together. Unlike for a
-    /// file, the schema's bounds are not checked.
+    /// Reads a plan for the simulator from its table, fills in every default, and checks that the parts fit together.
+    ///
+    /// Unlike for a plan file, the bounds in the schema are not checked.
     pub fn simulated(mut table: Value) -> Result<Self, Vec<PlanError>> {
         if let Some(table) = table.as_object_mut() {
             for (seam, kind) in keys::DEFAULT_KINDS {
@@ -239,15 +242,16 @@ impl Plan {
                 }
             }
         }
-        let of_sites = machine::sites::replace_all(&mut table);
-        if !of_sites.is_empty() {
-            return Err(of_sites);
+        let site_errors = machine::sites::replace_all(&mut table);
+        if !site_errors.is_empty() {
+            return Err(site_errors);
         }
         let plan: Result<Self, _> = serde_path_to_error::deserialize(table);
         let mut plan = plan.map_err(|error| {
-            let (path, reason) = (error.path().to_string(), error.inner().to_string());
+            let path = error.path().to_string();
+            let reason = error.inner().to_string();
             let error = OptionError::of_text(&path, reason);
-            vec![errors::of_option(&Path::default(), &error)]
+            vec![errors::option_error(&Path::default(), &error)]
         })?;
         let mut errors = check::resolve(&mut plan);
         if errors.is_empty() {
@@ -262,12 +266,13 @@ impl Plan {
         }
     }
 
-    /// Whether a write replaces only what its client had read, as with siblings, or the one value of its key.
+    /// How the store treats concurrent writes: it keeps them as siblings, or each key has a single value.
     #[must_use]
     pub fn view(&self) -> ConflictModel {
-        let has_siblings = match self.system.kind == OWN {
-            true => !promises(&self.config(), false).contains(&Promise::NoSiblings),
-            false => foreign::has_siblings(self) || self.object() != workload::ObjectKind::Register,
+        let has_siblings = if self.system.kind == OWN {
+            !promises(&self.config(), false).contains(&Promise::NoSiblings)
+        } else {
+            foreign::has_siblings(self) || self.object() != workload::ObjectKind::Register
         };
         if has_siblings {
             ConflictModel::Siblings
@@ -293,8 +298,9 @@ impl Plan {
         self.replication_in_sites().replicas().unwrap_or(nodes)
     }
 
-    /// N, R, W and what else requests wait for; `None` if the replication has no quorums. For a level, R or W is the least number
-    /// of answers that it can need.
+    /// N, R, W and the other quorum options; `None` if the replication has no quorums.
+    ///
+    /// If R or W is given as a consistency level, the number here is the fewest answers that this level can need.
     #[must_use]
     pub fn quorums(&self) -> Option<Quorums> {
         self.replication.quorums().map(|options| options.quorums)
@@ -325,13 +331,13 @@ impl Plan {
         (nodes + 1..=nodes + spares).map(NodeId::node).collect()
     }
 
-    /// Every node that takes part: those with keys, then spare nodes, then gateways.
+    /// Every node that takes part: first the nodes that hold keys, then the spare nodes, then the gateways.
     #[must_use]
     pub fn members(&self) -> Vec<NodeId> {
         [self.nodes(), self.spares(), self.gateways()].concat()
     }
 
-    /// The nodes that clients ask: gateways if there are any, otherwise those with keys.
+    /// The nodes that clients ask: the gateways if there are any, otherwise the nodes that hold keys.
     #[must_use]
     pub fn coordinators(&self) -> Vec<NodeId> {
         if self.cluster.gateways > 0 {
@@ -357,7 +363,7 @@ impl Plan {
             handover: self.handover.clone(),
             gateways: self.gateways(),
             partitioner: self.partitioner.clone(),
-            versioning: self.remembering(),
+            versioning: self.versioning_with_retry_window(),
             membership: self.membership.clone(),
             replication: self.replication_in_sites().into_owned(),
             selection: self.selection.clone(),
@@ -370,8 +376,8 @@ impl Plan {
         }
     }
 
-    /// The versioning options, with operations remembered for as long as clients may retry them.
-    fn remembering(&self) -> StrategyChoice {
+    /// The versioning options, with `retries.within` raised so that nodes remember an operation for as long as clients may retry it.
+    fn versioning_with_retry_window(&self) -> StrategyChoice {
         let mut versioning = self.versioning.clone();
         let retries = versioning.options.get_mut("retries");
         if let Some(within) = retries.and_then(|retries| retries.get_mut("within"))
@@ -383,7 +389,7 @@ impl Plan {
         versioning
     }
 
-    /// The participants and rules of the network. Times are not stretched yet.
+    /// The participants and rules of the network. Times are as written; the network applies `time_scale` itself.
     #[must_use]
     pub fn spec(&self) -> NetworkSpec {
         let mut participants = self.members();
@@ -431,7 +437,7 @@ fn default_warmup() -> Span {
     Span(Duration::from_secs(1))
 }
 
-fn own() -> StrategyChoice {
+fn default_system() -> StrategyChoice {
     StrategyChoice {
         kind: OWN.to_owned(),
         options: Options::new(),

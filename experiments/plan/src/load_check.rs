@@ -8,17 +8,16 @@ use tidemark_core::span::Span;
 use tidemark_store::system::OWN;
 use tidemark_support::diagnostic::error::PlanError;
 
+/// Returns the first conflict between the load (its rate, stages, bulk load or trace) and the rest of the plan.
 pub(super) fn check(plan: &Plan, workload: &dyn Workload) -> Option<PlanError> {
     let refuse =
         |path: &str, reason: String| Some(PlanError::new(at(path), format!("{path} {reason}")));
-    let (kind, stages, load) = (
-        &plan.workload.kind,
-        &plan.client.stages,
-        Span(plan.duration.0.saturating_sub(plan.warmup.0)),
-    );
-    let has_times = workload.script().is_some() || workload.trace().is_some();
-    let staged = Span(stages.iter().map(|it| it.duration.0).sum());
-    if has_times && !stages.is_empty() {
+    let kind = &plan.workload.kind;
+    let stages = &plan.client.stages;
+    let load = Span(plan.duration.0.saturating_sub(plan.warmup.0));
+    let has_own_times = workload.script().is_some() || workload.trace().is_some();
+    let staged = Span(stages.iter().map(|stage| stage.duration.0).sum());
+    if has_own_times && !stages.is_empty() {
         return refuse(
             "client.stages",
             format!("is set, but a {kind} has its own times; write stages = []"),
@@ -33,7 +32,7 @@ pub(super) fn check(plan: &Plan, workload: &dyn Workload) -> Option<PlanError> {
             ),
         );
     }
-    if !has_times && plan.client.rates().peak() == 0.0 {
+    if !has_own_times && plan.client.rates().peak() == 0.0 {
         let reason = format!(
             "client.rate is missing; only a script or a trace can omit it, and this is {kind:?}"
         );
@@ -51,7 +50,8 @@ pub(super) fn check(plan: &Plan, workload: &dyn Workload) -> Option<PlanError> {
         );
     }
     let trace = workload.trace()?;
-    let (end, found) = (trace.end(plan.warmup.0, plan.time_scale), trace.summary());
+    let end = trace.end(plan.warmup.0, plan.time_scale);
+    let summary = trace.summary();
     if end >= plan.duration.0 {
         let enough = Span(Duration::from_secs(end.as_secs() + 1));
         return refuse(
@@ -63,19 +63,25 @@ pub(super) fn check(plan: &Plan, workload: &dyn Workload) -> Option<PlanError> {
         );
     }
     let limits = [
-        ("limits.key_bytes", plan.limits.key_bytes, found.longest_key),
+        (
+            "limits.key_bytes",
+            plan.limits.key_bytes,
+            summary.longest_key,
+        ),
         (
             "limits.value_bytes",
             plan.limits.value_bytes,
-            found.longest_value,
+            summary.longest_value,
         ),
     ];
-    let (path, limit, needed) = limits.into_iter().find(|it| u64::from(it.1) < it.2)?;
+    let (path, limit, needed) = limits
+        .into_iter()
+        .find(|(_, limit, needed)| u64::from(*limit) < *needed)?;
     refuse(path, format!("is {limit}, but the trace needs {needed}"))
 }
 
 impl Plan {
-    /// Whether a node holds nothing of a key but its versions.
+    /// True if initial keys can be put straight into storage. That works only if a node keeps no state about a key besides its versions.
     pub(crate) fn can_bulk_load(&self) -> bool {
         self.system.kind == OWN
             && (self.quorums().is_some() || self.replication.kind == "fire-and-forget")

@@ -1,7 +1,7 @@
 //! The plan's `[[phase]]` tables, and its `time_step`.
 
 use crate::Plan;
-use crate::errors::{at, of_option};
+use crate::errors::{at, option_error};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tidemark_core::span::Span;
@@ -26,14 +26,15 @@ pub struct NamedPhase {
 }
 
 impl Plan {
-    /// The named phases of a plan that is not scaled, in the time of its run.
+    /// The plan's named phases as spans of the run's time, without the warm-up. Applies `time_scale`, so the plan must not be scaled
+    /// already.
     #[must_use]
     pub fn windows(&self) -> Vec<Window> {
-        let window = |it: &NamedPhase| {
-            let [from, until] =
-                [it.at.max(self.warmup), it.until(self)].map(|at| at.scaled(self.time_scale).0);
+        let window = |phase: &NamedPhase| {
+            let from = phase.at.max(self.warmup).scaled(self.time_scale).0;
+            let until = phase.until(self).scaled(self.time_scale).0;
             Window {
-                name: it.name.clone(),
+                name: phase.name.clone(),
                 span: from..until,
             }
         };
@@ -42,50 +43,78 @@ impl Plan {
 }
 
 impl NamedPhase {
+    /// When the phase ends.
     fn until(&self, plan: &Plan) -> Span {
         self.length
-            .map_or(plan.duration, |it| Span(self.at.0 + it.0))
+            .map_or(plan.duration, |length| Span(self.at.0 + length.0))
     }
 }
 
-/// `faults` gives the names of the plan's faults.
-pub(super) fn check(plan: &Plan, faults: fn(&Plan) -> Vec<String>) -> Option<PlanError> {
-    let least = Span(plan.duration.0 / MOST_BINS as u32);
+/// Returns the first mistake in the plan's `time_step` and `[[phase]]` tables. `fault_names` lists the names of a plan's faults.
+pub(super) fn check(plan: &Plan, fault_names: fn(&Plan) -> Vec<String>) -> Option<PlanError> {
+    let shortest_step = Span(plan.duration.0 / MOST_BINS as u32);
     if let Some(step) = plan
         .time_step
-        .filter(|it| *it < least || it.0 + plan.warmup.0 > plan.duration.0)
+        .filter(|step| *step < shortest_step || step.0 + plan.warmup.0 > plan.duration.0)
     {
         return Some(PlanError::new(
             at("time_step"),
             format!(
-                "time_step is {step}, but a run has at least one and at most {MOST_BINS} points; choose from {least} to the length of the load"
+                "time_step is {step}, but a run has at least one and at most {MOST_BINS} points; choose from {shortest_step} to the length of the load"
             ),
         ));
     }
-    if plan.phase.len() > MOST_PHASES {
+    if plan.phase.len() > MAX_PHASES {
         return Some(PlanError::new(
             at("phase"),
             format!(
-                "phase has {} tables, but at most {MOST_PHASES} are allowed",
+                "phase has {} tables, but at most {MAX_PHASES} are allowed",
                 plan.phase.len()
             ),
         ));
     }
-    plan.phase.iter().enumerate().find_map(|(index, phase)| {
-        let (path, name, until, faults) = (at("phase").index(index), &phase.name, phase.until(plan), faults(plan));
-        if let Err(error) = check_name(name) {
-            return Some(of_option(&path, &error));
-        }
-        let stem = name.trim_start_matches("after ").split(['(', '+']).next().unwrap_or_default().trim_end();
-        let is_taken = ["", WHOLE, "quiet", FAULTS, THE_FAULT].contains(&&**name)
-            || faults.iter().any(|it| it == name || it == stem)
-            || plan.phase[..index].iter().any(|it| it.name == *name);
-        if is_taken {
-            return Some(PlanError::new(path.key("name"), format!("{path}.name is {name:?}, which already means a fault or a phase; choose another name")));
-        }
-        let reason = format!("{path} lasts from {} to {until}, but the load from {} to {}", phase.at, plan.warmup, plan.duration);
-        (until > plan.duration || until <= phase.at.max(plan.warmup)).then(|| PlanError::new(path, reason).also(at("duration")))
-    })
+    (0..plan.phase.len()).find_map(|index| check_phase(plan, index, &fault_names(plan)))
 }
 
-const MOST_PHASES: usize = 32;
+/// Checks that the phase with this index has a name of its own, and lies within the load.
+fn check_phase(plan: &Plan, index: usize, fault_names: &[String]) -> Option<PlanError> {
+    let phase = &plan.phase[index];
+    let path = at("phase").index(index);
+    let name = &phase.name;
+    if let Err(error) = check_name(name) {
+        return Some(option_error(&path, &error));
+    }
+
+    // The automatic phases have names derived from those of faults, like `after crash` or `crash + partition`.
+    let stem = name
+        .trim_start_matches("after ")
+        .split(['(', '+'])
+        .next()
+        .unwrap_or_default()
+        .trim_end();
+    let is_taken = ["", WHOLE, "quiet", FAULTS, THE_FAULT].contains(&&**name)
+        || fault_names
+            .iter()
+            .any(|fault| fault == name || fault == stem)
+        || plan.phase[..index]
+            .iter()
+            .any(|earlier| earlier.name == *name);
+    if is_taken {
+        let reason = format!(
+            "{path}.name is {name:?}, which already means a fault or a phase; choose another name"
+        );
+        return Some(PlanError::new(path.key("name"), reason));
+    }
+
+    let until = phase.until(plan);
+    if until > plan.duration || until <= phase.at.max(plan.warmup) {
+        let reason = format!(
+            "{path} lasts from {} to {until}, but the load from {} to {}",
+            phase.at, plan.warmup, plan.duration
+        );
+        return Some(PlanError::new(path, reason).also(at("duration")));
+    }
+    None
+}
+
+const MAX_PHASES: usize = 32;

@@ -3,10 +3,11 @@
 use std::path::{Path, absolute};
 use toml::{Table, Value};
 
+/// Replaces `{plan_folder}` with the absolute folder of the file `plan`, in every table that can hold a command.
 pub(super) fn fill_in(plan: &Path, table: &mut Table) {
     let Some(folder) = absolute(plan)
         .ok()
-        .and_then(|it| Some(it.parent()?.display().to_string()))
+        .and_then(|file| Some(file.parent()?.display().to_string()))
     else {
         return;
     };
@@ -20,8 +21,16 @@ pub(super) fn fill_in(plan: &Path, table: &mut Table) {
 fn replace(value: &mut Value, folder: &str) {
     match value {
         Value::String(text) => *text = text.replace("{plan_folder}", folder),
-        Value::Array(items) => items.iter_mut().for_each(|it| replace(it, folder)),
-        Value::Table(table) => table.iter_mut().for_each(|(_, it)| replace(it, folder)),
+        Value::Array(items) => {
+            for item in items {
+                replace(item, folder);
+            }
+        }
+        Value::Table(table) => {
+            for (_, field) in table {
+                replace(field, folder);
+            }
+        }
         Value::Integer(_) | Value::Float(_) | Value::Boolean(_) | Value::Datetime(_) => {}
     }
 }

@@ -1,4 +1,4 @@
-//! The plan's `[[plot]]` tables: the plots that a sweep draws, and with which its report opens.
+//! The plan's `[[plot]]` tables, which define the plots of a sweep. The first plot opens the report.
 
 use super::layers::Layers;
 use super::oracle;
@@ -14,8 +14,9 @@ use tidemark_sweep::plot::{
 };
 use toml::Table;
 
-/// The plots in the `plan_toml` of a sweep with these axes, each with a name. A sweep of some cells, or on one back-end, lacks axes of
-/// its plan, so whatever names such an axis is left out.
+/// Reads the plots from the stored plan of a sweep, and gives each a name.
+///
+/// A sweep that ran only some cells, or only one back-end, has fewer `axes` than its plan. References to the missing axes are dropped.
 #[must_use]
 pub fn stored(plan_toml: &str, axes: &[Axis]) -> Vec<PlotOptions> {
     let tables = plan_toml.parse::<Table>().ok();
@@ -27,14 +28,16 @@ pub fn stored(plan_toml: &str, axes: &[Axis]) -> Vec<PlotOptions> {
         plot.only.retain(|text| cases_named(axes, text).is_ok());
         let is_known = |x: &String| x == TIME || is_axis(x) || x.parse::<MetricName>().is_ok();
         if !plot.x.iter().all(is_known) {
-            (plot.x, plot.x_label, plot.x_scale) = (None, None, None);
+            plot.x = None;
+            plot.x_label = None;
+            plot.x_scale = None;
         }
         resolve(&mut plot, axes).map(|_| plot)
     });
     plots.flatten().collect()
 }
 
-/// Checks a plot against the axes of its sweep, and gives its figures their names from `summary.csv`. Returns those names.
+/// Checks a plot against the axes of its sweep, and rewrites its figures with the names that `summary.csv` uses. Returns these names.
 pub fn resolve(plot: &mut PlotOptions, axes: &[Axis]) -> Result<Vec<String>, PlotError> {
     let mut names = Vec::new();
     for text in &plot.y {
@@ -50,6 +53,7 @@ pub fn resolve(plot: &mut PlotOptions, axes: &[Axis]) -> Result<Vec<String>, Plo
         names.push(name);
     }
     plot.y.clone_from(&names);
+    // An x that is neither the time nor an axis must be a figure.
     if let Some(x) = &mut plot.x
         && x != TIME
         && let Err(no_axis) = axis_named(axes, x)
@@ -65,13 +69,16 @@ pub fn resolve(plot: &mut PlotOptions, axes: &[Axis]) -> Result<Vec<String>, Plo
             PlotError::new("x", reason)
         })?;
         *x = figure.name().to_owned();
-        names.extend((!names.contains(x)).then(|| x.clone()));
+        if !names.contains(x) {
+            names.push(x.clone());
+        }
     }
     AxisMapping::new(plot, axes).map(|_| names)
 }
 
-/// Checks the plots of a plan, and returns the figures that they name. `axes` is `None` if the plan varies nothing. `faults` has the
-/// names of all faults, if they are known.
+/// Checks the plan's plots, and returns the figures that they name.
+///
+/// `axes` is `None` if the plan varies nothing. `faults` has the names of all faults and phases, if they are known.
 pub(super) fn figures(
     draft: &Layers,
     axes: Option<Vec<Axis>>,
@@ -88,47 +95,50 @@ pub(super) fn figures(
         }
     }
     let plots: Vec<PlotOptions> = oracle::checked(draft, PLOT, &schema())?;
-    let Some(mut axes) =
-        axes.or_else(|| plots.iter().all(|it| it.is_over_time(&[])).then(Vec::new))
-    else {
-        let reason = format!("{PLOT} draws the cells of a sweep, but the plan has no [vary]");
-        let help = format!("add [vary] or x = \"time\", or remove the plots with {PLOT} = []");
-        return Err(vec![PlanError::new(root, reason).of_key().help(help)]);
+    let mut axes = match axes {
+        Some(axes) => axes,
+        None if plots.iter().all(|plot| plot.is_over_time(&[])) => Vec::new(),
+        None => {
+            let reason = format!("{PLOT} draws the cells of a sweep, but the plan has no [vary]");
+            let help = format!("add [vary] or x = \"time\", or remove the plots with {PLOT} = []");
+            return Err(vec![PlanError::new(root, reason).of_key().help(help)]);
+        }
     };
     // The command line may add back-ends, so a plot can name that axis in any plan.
     let backends = Axis {
         name: BACKEND.to_owned(),
         cases: crate::backends::names().map(str::to_owned).collect(),
     };
-    let (mut names, mut figures, mut errors) = (BTreeSet::new(), Vec::new(), Vec::new());
+    let mut names = BTreeSet::new();
+    let mut figures = Vec::new();
+    let mut errors = Vec::new();
     for (index, mut plot) in numbered(plots).enumerate() {
-        let (path, name) = (root.index(index), plot.name.clone().unwrap_or_default());
+        let path = root.index(index);
         let refuse = |PlotError { key, reason }| {
             PlanError::new(path.key(key), format!("{} {reason}", path.key(key)))
         };
-        let is_safe = |it: char| it.is_ascii_alphanumeric() || "-_".contains(it);
-        let fault = if !(1..=LONGEST_NAME).contains(&name.len()) || !name.chars().all(is_safe) {
-            Some(format!(
-                "it names a file; use up to {LONGEST_NAME} letters, digits, hyphens and underscores"
-            ))
-        } else {
-            (!names.insert(name.clone())).then(|| "another plot has that name".to_owned())
-        };
-        let fault = fault.map(|why| PlotError::new("name", format!("is {name:?}, but {why}")));
-        errors.extend(fault.map(refuse));
+        if let Err(error) = claim_name(plot.name.clone().unwrap_or_default(), &mut names) {
+            errors.push(refuse(error));
+        }
         if plot.y.is_empty() && plot.distribution.is_none() && !plot.y_label.is_empty() {
             let reason = "needs y, which names the figure that it labels".to_owned();
             errors.push(refuse(PlotError::new("y_label", reason)));
         }
 
-        let mut found = resolve(&mut plot.clone(), &axes);
-        if found.is_err() {
+        let mut resolved = resolve(&mut plot.clone(), &axes);
+        if resolved.is_err() {
             axes.push(backends.clone());
-            found = resolve(&mut plot, &axes).or(found);
+            resolved = resolve(&mut plot, &axes).or(resolved);
             axes.pop();
         }
-        let found = found.map_err(|error| errors.push(refuse(error)));
-        for (number, figure) in found.into_iter().flatten().enumerate() {
+        let plotted = match resolved {
+            Ok(plotted) => plotted,
+            Err(error) => {
+                errors.push(refuse(error));
+                continue;
+            }
+        };
+        for (number, figure) in plotted.into_iter().enumerate() {
             let path = path.key(if number < plot.y.len() { "y" } else { "x" });
             errors.extend(faults.and_then(|faults| oracle::phase(path.clone(), &figure, faults)));
             errors.extend(oracle::site(draft, path, &figure));
@@ -142,7 +152,22 @@ pub(super) fn figures(
     }
 }
 
-/// Gives each plot that has no name one from its number.
+/// Adds a plot's name to the names that are `taken`. Fails if it is taken already, or is not a safe file name.
+fn claim_name(name: String, taken: &mut BTreeSet<String>) -> Result<(), PlotError> {
+    let is_safe = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
+    let why = if !(1..=MAX_NAME_LENGTH).contains(&name.len()) || !name.chars().all(is_safe) {
+        format!(
+            "it names a file; use up to {MAX_NAME_LENGTH} letters, digits, hyphens and underscores"
+        )
+    } else if !taken.insert(name.clone()) {
+        "another plot has that name".to_owned()
+    } else {
+        return Ok(());
+    };
+    Err(PlotError::new("name", format!("is {name:?}, but {why}")))
+}
+
+/// Gives each unnamed plot a name with its number, like `plot-2`.
 fn numbered(plots: Vec<PlotOptions>) -> impl Iterator<Item = PlotOptions> {
     plots.into_iter().zip(1..).map(|(mut plot, number)| {
         plot.name.get_or_insert_with(|| format!("{PLOT}-{number}"));
@@ -150,4 +175,4 @@ fn numbered(plots: Vec<PlotOptions>) -> impl Iterator<Item = PlotOptions> {
     })
 }
 
-const LONGEST_NAME: usize = 100;
+const MAX_NAME_LENGTH: usize = 100;

@@ -1,4 +1,4 @@
-//! What strategies from other crates, and protocols in Python, mean for a plan: where their keys are, and what they cannot be asked.
+//! Support for strategies from other crates and for protocols in Python: where they place keys, and which plans they cannot run.
 
 use super::Plan;
 use crate::client::SiblingReconciliation;
@@ -16,13 +16,15 @@ use tidemark_support::diagnostic::error::PlanError;
 use toml::Value as Toml;
 
 impl Plan {
-    /// A whole protocol as nodes get it, with its placement spelled out. `None` for any other replication.
+    /// The options that nodes get if the replication is a plug-in protocol, with its replica placement worked out for this cluster. `None`
+    /// for any other replication.
     pub(super) fn placed_protocol(&self) -> Option<StrategyChoice> {
         let mut declared = self.replication.declaration()?;
         let mut sites = self.cluster.sites.clone();
         declared.n = match declared.placement? {
             ReplicaPlacement::Nodes(n) => n.into(),
             ReplicaPlacement::OnePerSite => {
+                // Without sites, each node counts as a site of its own.
                 if sites.is_empty() {
                     sites = self.nodes().iter().map(ToString::to_string).collect();
                 }
@@ -30,7 +32,8 @@ impl Plan {
             }
             _ => self.cluster.nodes.into(),
         };
-        (declared.sites, declared.timeout) = (Sites::new(sites), Some(self.client.timeout));
+        declared.sites = Sites::new(sites);
+        declared.timeout = Some(self.client.timeout);
         let mut choice = self.replication.clone();
         declared.write_to(&mut choice.options);
         Some(choice)
@@ -39,13 +42,14 @@ impl Plan {
 
 /// Refuses a cluster on which a protocol cannot place its keys.
 pub(super) fn placement(plan: &Plan) -> Option<PlanError> {
-    let (kind, nodes) = (&plan.replication.kind, plan.cluster.nodes);
+    let kind = &plan.replication.kind;
+    let nodes = plan.cluster.nodes;
     let reason = match plan.replication.declaration()?.placement? {
         ReplicaPlacement::Nodes(n) if n > nodes.into() => {
             format!("cluster.nodes is {nodes}, but {kind} keeps each key on {n}")
         }
         ReplicaPlacement::OnePerSite => {
-            let site = (plan.cluster.sites.iter()).find(|it| plan.nodes_in(it) == 0)?;
+            let site = (plan.cluster.sites.iter()).find(|site| plan.nodes_in(site) == 0)?;
             format!(
                 "cluster.nodes is {nodes}, so {site} has none, but {kind} has a replica in every site"
             )
@@ -55,14 +59,15 @@ pub(super) fn placement(plan: &Plan) -> Option<PlanError> {
     Some(PlanError::new(at("cluster.nodes"), reason).also(at("replication")))
 }
 
+/// Returns the first conflict between the plan and its replica selection, custom data type or plug-in protocol.
 pub(super) fn check(plan: &Plan) -> Option<PlanError> {
-    idle_selection(plan)
-        .or_else(|| unfit_for_type(plan))
-        .or_else(|| beyond_a_protocol(plan))
+    check_selection(plan)
+        .or_else(|| check_data_type(plan))
+        .or_else(|| check_protocol_support(plan))
 }
 
-/// Refuses a plan in which commands of the workload's data type would be lost.
-fn unfit_for_type(plan: &Plan) -> Option<PlanError> {
+/// Refuses a workload with a custom data type if the store cannot run that type, or would lose its commands.
+fn check_data_type(plan: &Plan) -> Option<PlanError> {
     let data_type = workload::data_type(&plan.workload)?;
     if plan.system.kind != OWN {
         let reason = format!(
@@ -84,8 +89,8 @@ fn unfit_for_type(plan: &Plan) -> Option<PlanError> {
     })
 }
 
-/// Refuses a replica selection that could change nothing: it would seem not to help.
-fn idle_selection(plan: &Plan) -> Option<PlanError> {
+/// Refuses a replica selection that would have no effect, because the results would wrongly suggest that selection does not help.
+fn check_selection(plan: &Plan) -> Option<PlanError> {
     let kind = &plan.selection.as_ref()?.kind;
     let (reason, help) = if plan.system.kind != OWN {
         (
@@ -107,16 +112,19 @@ fn idle_selection(plan: &Plan) -> Option<PlanError> {
     Some(error.also(at("replication")).help(help))
 }
 
-/// Refuses what the trait of protocols has no words for.
-fn beyond_a_protocol(plan: &Plan) -> Option<PlanError> {
-    let kind = (plan.replication.is_protocol()).then_some(&plan.replication.kind)?;
+/// Refuses what a plug-in protocol cannot support: gateways, membership changes, spare nodes, and updates such as compare-and-set.
+fn check_protocol_support(plan: &Plan) -> Option<PlanError> {
+    if !plan.replication.is_protocol() {
+        return None;
+    }
+    let kind = &plan.replication.kind;
     let change = plan
         .fault
         .iter()
-        .position(|it| matches!(it, Fault::Members(_)));
+        .position(|fault| matches!(fault, Fault::Members(_)));
     let updates = workload::of(&plan.workload)
         .ok()
-        .and_then(|it| it.updates());
+        .and_then(|workload| workload.updates());
     let (path, reason) = if plan.cluster.gateways > 0 {
         (
             at("cluster.gateways"),
@@ -144,14 +152,15 @@ fn beyond_a_protocol(plan: &Plan) -> Option<PlanError> {
     Some(PlanError::new(path.clone(), format!("{path} {reason}")).also(at("replication.kind")))
 }
 
-/// Makes the paths of a plan's Python files relative to the plan, also those in the cases of a sweep.
+/// Resolves the paths of Python files against the folder of the file `plan`, also in the cases of a sweep.
 pub(super) fn place_python_files(plan: &Path, table: &mut toml::Table) {
     for (key, value) in table {
-        place(plan, key, value);
+        resolve_python_path(plan, key, value);
     }
 }
 
-fn place(plan: &Path, key: &str, value: &mut Toml) {
+/// Resolves every path of a Python file within `value`, which is stored under `key`.
+fn resolve_python_path(plan: &Path, key: &str, value: &mut Toml) {
     match value {
         Toml::String(file)
             if ["file", "replication.file"].contains(&key) && file.ends_with(".py") =>
@@ -159,7 +168,11 @@ fn place(plan: &Path, key: &str, value: &mut Toml) {
             *file = plan.with_file_name(&*file).to_string_lossy().into_owned();
         }
         Toml::Table(table) => place_python_files(plan, table),
-        Toml::Array(items) => items.iter_mut().for_each(|item| place(plan, key, item)),
+        Toml::Array(items) => {
+            for item in items {
+                resolve_python_path(plan, key, item);
+            }
+        }
         _ => {}
     }
 }

@@ -9,13 +9,13 @@ use tidemark_sweep::SweepFacts;
 use tidemark_sweep::precision::{Precision, Target, Tolerance};
 use toml::{Table, Value as Toml};
 
-/// The precision of a sweep with this plan in its manifest.
+/// Reads the requested precision from `plan`, the TOML text in a sweep's manifest; `None` if there is none.
 #[must_use]
 pub fn stored(plan: &str, facts: &SweepFacts) -> Option<Precision> {
     read(&plan.parse().ok()?, facts).ok()?
 }
 
-/// The `--set` argument for `--precision`: one tolerance for all figures, or several like `stale=0.5pt`.
+/// Translates the values of `--precision` into a `--set` argument. They are one tolerance for all figures, or several like `stale=0.5pt`.
 pub fn set(options: &[String]) -> Result<String, String> {
     let by_figure = options.iter().map(|option| {
         let (figure, tolerance) = option.rsplit_once('=')?;
@@ -34,7 +34,9 @@ pub fn set(options: &[String]) -> Result<String, String> {
     Ok(format!("{VARY}.{SEED}.{PRECISION}={value}"))
 }
 
-/// `None` if the plan asks for none. A single tolerance is for the figures of the report, or else for stale reads.
+/// Parses `vary.seed.precision`; `None` if the key is absent.
+///
+/// A single tolerance applies to the figures of the report, or to `stale` if the report names none.
 pub(super) fn read(plan: &Table, facts: &SweepFacts) -> Result<Option<Precision>, PlanError> {
     let seed = plan.get(VARY).and_then(|vary| vary.get(SEED));
     let Some(given) = seed.and_then(|seed| seed.get(PRECISION)) else {
@@ -42,15 +44,21 @@ pub(super) fn read(plan: &Table, facts: &SweepFacts) -> Result<Option<Precision>
     };
     let path = Path::default().key(VARY).key(SEED).key(PRECISION);
     let refuse = |path: &Path, reason: String| {
-        PlanError::new(path.clone(), format!("{path}{reason}")).help(LIKE)
+        PlanError::new(path.clone(), format!("{path}{reason}")).help(SYNTAX_HELP)
     };
     let mut targets = Vec::new();
     match given {
         Toml::String(text) => {
             let mut figures = facts.asked();
-            figures.extend(FigureDefinition::named("stale").filter(|_| figures.is_empty()));
+            if figures.is_empty() {
+                figures.extend(FigureDefinition::named("stale"));
+            }
             // A tolerance with a unit is for the figures that have this unit.
-            targets.extend(figures.iter().filter_map(|figure| target(figure, text)));
+            targets.extend(
+                figures
+                    .iter()
+                    .filter_map(|figure| parse_target(figure, text)),
+            );
             if targets.is_empty() {
                 let names: Vec<_> = figures.iter().map(FigureDefinition::about).collect();
                 let reason = format!(
@@ -67,10 +75,10 @@ pub(super) fn read(plan: &Table, facts: &SweepFacts) -> Result<Option<Precision>
                 let name = name.map_err(|why| {
                     PlanError::new(path.clone(), format!("{path}: {why}")).of_key()
                 })?;
-                let found = FigureDefinition::named(name.name()).zip(given.as_str());
+                let figure_and_text = FigureDefinition::named(name.name()).zip(given.as_str());
                 let reason = format!(" is {given}, which is not a precision of this figure");
-                let found = found.and_then(|(figure, text)| target(&figure, text));
-                targets.push(found.ok_or_else(|| refuse(&path, reason))?);
+                let target = figure_and_text.and_then(|(figure, text)| parse_target(&figure, text));
+                targets.push(target.ok_or_else(|| refuse(&path, reason))?);
             }
         }
         _ => {
@@ -80,15 +88,16 @@ pub(super) fn read(plan: &Table, facts: &SweepFacts) -> Result<Option<Precision>
             ));
         }
     }
-    let most = seed.and_then(|seed| seed.get(MAX)?.as_integer());
-    let most = most.and_then(|most| usize::try_from(most).ok());
+    let max_seeds = seed.and_then(|seed| seed.get(MAX)?.as_integer());
+    let max_seeds = max_seeds.and_then(|max_seeds| usize::try_from(max_seeds).ok());
     Ok(Some(Precision {
         targets,
-        max_seeds: most.unwrap_or(MAX_SEEDS.max(facts.seeds.len())),
+        max_seeds: max_seeds.unwrap_or(MAX_SEEDS.max(facts.seeds.len())),
     }))
 }
 
-fn target(figure: &FigureDefinition<'_>, text: &str) -> Option<Target> {
+/// Parses a tolerance like `10%` or `±2ms` for this figure; `None` unless it is positive and fits the figure's unit.
+fn parse_target(figure: &FigureDefinition<'_>, text: &str) -> Option<Target> {
     let text = text.trim().trim_start_matches(['±', '+']);
     let tolerance = change(text, figure.unit)?;
     let (Tolerance::Relative(size) | Tolerance::Absolute(size)) = tolerance;
@@ -99,6 +108,6 @@ fn target(figure: &FigureDefinition<'_>, text: &str) -> Option<Target> {
     })
 }
 
-/// The most seeds of a cell, unless the plan says otherwise.
+/// The default limit on the seeds of one cell.
 pub(super) const MAX_SEEDS: usize = 100;
-const LIKE: &str = "write \"10%\" for a tenth of the value, \"0.5pt\" for a share, \"2ms\" for a time, or a table like { stale = \"0.5pt\" }";
+const SYNTAX_HELP: &str = "write \"10%\" for a tenth of the value, \"0.5pt\" for a share, \"2ms\" for a time, or a table like { stale = \"0.5pt\" }";

@@ -6,22 +6,23 @@ use tidemark_replica::deletion;
 use tidemark_replica::replication::quorum::{FailedWrite, MissedWrite};
 use tidemark_support::diagnostic::error::PlanError;
 
+/// Refuses a repair or deletion strategy that does not fit the replication strategy.
 pub(super) fn check(plan: &Plan) -> Option<PlanError> {
-    hints_of_nobody(plan).or_else(|| beside_a_log(plan))
+    check_hints_are_kept(plan).or_else(|| check_replication_allows_repair(plan))
 }
 
-/// Refuses strategies that would change keys behind the back of a replicated log, of streams or of a whole protocol.
-fn beside_a_log(plan: &Plan) -> Option<PlanError> {
+/// Refuses repairs and tombstone collection if the replication is a log, streams or a plug-in protocol. These manage their keys
+/// themselves.
+fn check_replication_allows_repair(plan: &Plan) -> Option<PlanError> {
     let why = match plan.log() {
         Some(_) => "brings its followers up to date itself",
         None if plan.replication.is_protocol() => {
             "is a whole protocol, whose versions only it can read"
         }
-        None => plan
-            .streams()
-            .then_some("sends every write to the other sites itself")?,
+        None if plan.streams() => "sends every write to the other sites itself",
+        None => return None,
     };
-    let log = &plan.replication.kind;
+    let replication = &plan.replication.kind;
     let (path, kind, why, help) = match plan.repair.first() {
         Some(repair) => (
             at("repair").index(0).key("kind"),
@@ -40,7 +41,7 @@ fn beside_a_log(plan: &Plan) -> Option<PlanError> {
             )
         }
     };
-    let reason = format!("{path} is {kind:?}, but {log} {why}");
+    let reason = format!("{path} is {kind:?}, but {replication} {why}");
     Some(
         PlanError::new(path, reason)
             .also(at("replication"))
@@ -48,8 +49,9 @@ fn beside_a_log(plan: &Plan) -> Option<PlanError> {
     )
 }
 
-/// Refuses the repair `hint` if replicas never keep hints: it would seem not to help.
-fn hints_of_nobody(plan: &Plan) -> Option<PlanError> {
+/// Refuses the repair `hint` if no node would ever keep a hint, because the results would wrongly suggest that hinted handoff does not
+/// help.
+fn check_hints_are_kept(plan: &Plan) -> Option<PlanError> {
     let mut repairs = plan.repair.iter();
     let index = repairs.position(|choice| choice.kind == "hint")?;
     let replication = &plan.replication;

@@ -13,7 +13,9 @@ use tidemark_network::rule;
 /// A machine fault or a network rule that names the leader, a follower, or both.
 #[derive(Clone, Debug)]
 pub struct RoleFault {
+    /// The fault's table as written, with the roles in it.
     table: Options,
+    /// The same fault with placeholder nodes instead of the roles.
     stand_in: Fault,
 }
 
@@ -22,32 +24,32 @@ pub struct RoleFault {
 pub struct RoleHolders {
     /// The node that leads.
     pub leader: NodeId,
-    /// One of the others.
+    /// One of the nodes that do not lead.
     pub follower: NodeId,
 }
 
 impl RoleFault {
-    /// Its name in results.
+    /// The fault's name in results.
     #[must_use]
     pub fn name(&self) -> &str {
         let name = self.table.get("name").and_then(Value::as_str);
         name.unwrap_or(LEADER)
     }
 
-    /// The same fault with other nodes in place of the roles. It has the right times, and can be checked like any other.
+    /// The same fault with placeholder nodes instead of the roles. It has the right times, and can be checked like any other fault.
     #[must_use]
     pub fn stand_in(&self) -> &Fault {
         &self.stand_in
     }
 
-    /// Whether it names the leader, and whether it names a follower.
+    /// Which roles the fault names, as `[leader, follower]`.
     #[must_use]
     pub fn roles(&self) -> [bool; 2] {
-        let names = names(&self.table);
+        let names = node_names(&self.table);
         ROLES.map(|(_, role)| names.iter().any(|name| name == role))
     }
 
-    /// The fault on these nodes, with its times as written.
+    /// The concrete fault for the nodes that hold the roles. Its times are as written, without `time_scale`.
     pub fn bound(&self, holders: RoleHolders) -> Result<Fault, serde_json::Error> {
         Fault::try_from(bind(&self.table, holders))
     }
@@ -61,19 +63,22 @@ impl RoleFault {
         }))
     }
 
+    /// Multiplies the times of a machine fault's stand-in by `scale`. The network stretches its own rules.
     pub(super) fn stretch(&mut self, scale: f64) {
         if let Fault::Machine(fault) = &mut self.stand_in {
             fault.stretch(scale);
         }
     }
 
-    /// A node that a rule names beside a role. It could be the one that has the role.
+    /// The first node that a network rule names in addition to a role. That node might turn out to hold the role itself.
     pub(super) fn named_node(&self) -> Option<NodeId> {
-        let mut ids = names(&self.table)
+        if !matches!(self.stand_in, Fault::Rule(_)) {
+            return None;
+        }
+        let mut ids = node_names(&self.table)
             .into_iter()
-            .filter_map(|it| it.parse().ok());
-        let node = ids.find(|id: &NodeId| id.role() == Role::Node);
-        node.filter(|_| matches!(self.stand_in, Fault::Rule(_)))
+            .filter_map(|name| name.parse().ok());
+        ids.find(|id: &NodeId| id.role() == Role::Node)
     }
 }
 
@@ -84,11 +89,11 @@ impl Serialize for RoleFault {
 }
 
 impl Plan {
-    /// The faults that name a role, each with its place among all faults.
+    /// The faults that name a role, each with its index among all of the plan's faults.
     pub fn role_faults(&self) -> impl Iterator<Item = (usize, &RoleFault)> {
         let faults = self.fault.iter().enumerate();
-        faults.filter_map(|(place, fault)| match fault {
-            Fault::ByRole(fault) => Some((place, &**fault)),
+        faults.filter_map(|(index, fault)| match fault {
+            Fault::ByRole(fault) => Some((index, &**fault)),
             Fault::Machine(_) | Fault::Members(_) | Fault::Rule(_) => None,
         })
     }
@@ -126,16 +131,19 @@ impl Fault {
     }
 }
 
-/// Turns `leader` into `the leader` and `follower` into `a follower`, unless a site has that name, and names such faults.
+/// Rewrites the roles in the plan's faults: `leader` becomes `the leader`, and `follower` becomes `a follower`, unless a site has that
+/// name. Also gives each such fault a unique default name.
 pub(super) fn spell_out(plan: &mut Value) {
     let sites = plan.pointer("/cluster/sites").and_then(Value::as_array);
     let sites = sites.cloned().unwrap_or_default();
     let mut taken = BTreeSet::new();
-    for table in faults(plan) {
+    for table in fault_tables(plan) {
         rename(table, &mut |name| {
-            let role = ROLES.iter().find(|(word, _)| *word == name);
-            let role = role.filter(|_| !sites.contains(&name.into()));
-            role.map(|(_, role)| (*role).to_owned())
+            if sites.contains(&name.into()) {
+                return None;
+            }
+            let (_, role) = ROLES.iter().find(|(word, _)| *word == name)?;
+            Some((*role).to_owned())
         });
         if let Some(mut name) = default_name(table) {
             if !taken.insert(name.clone()) {
@@ -154,13 +162,14 @@ pub(super) fn with_stand_ins(plan: &Value) -> Cow<'_, Value> {
         return Cow::Borrowed(plan);
     }
     let mut plan = plan.clone();
-    for table in faults(&mut plan) {
+    for table in fault_tables(&mut plan) {
         *table = stand_in(table).unwrap_or_else(|| table.clone());
     }
     Cow::Owned(plan)
 }
 
-fn faults(plan: &mut Value) -> impl Iterator<Item = &mut Options> {
+/// The plan's `[[fault]]` tables.
+fn fault_tables(plan: &mut Value) -> impl Iterator<Item = &mut Options> {
     let tables = plan.get_mut("fault").and_then(Value::as_array_mut);
     tables
         .into_iter()
@@ -168,13 +177,18 @@ fn faults(plan: &mut Value) -> impl Iterator<Item = &mut Options> {
         .filter_map(Value::as_object_mut)
 }
 
-/// `None` if the table names no role.
+/// A copy of a fault's table with placeholder nodes instead of the roles; `None` if the table names no role.
 fn stand_in(table: &Options) -> Option<Options> {
-    names(table).iter().find(|name| is_role(name))?;
-    let (leader, follower) = (NodeId::node(1), NodeId::node(2));
-    let mut table = bind(table, RoleHolders { leader, follower });
-    // A named node would seem to collide with other faults on it.
-    if let Some(targets) = machines(&mut table) {
+    node_names(table).iter().find(|name| is_role(name))?;
+    let mut table = bind(
+        table,
+        RoleHolders {
+            leader: NodeId::node(1),
+            follower: NodeId::node(2),
+        },
+    );
+    // A placeholder node would seem to overlap with other faults on that node, so a machine fault gets a random target instead.
+    if let Some(targets) = machine_targets(&mut table) {
         let items = targets.as_array().into_iter().flatten();
         let mut texts = items.map(|item| item.as_str().unwrap_or_default());
         if texts.all(|text| text.parse::<NodeId>().is_ok()) {
@@ -184,6 +198,7 @@ fn stand_in(table: &Options) -> Option<Options> {
     Some(table)
 }
 
+/// A copy of a fault's table in which each role is replaced with the node that holds it.
 fn bind(table: &Options, holders: RoleHolders) -> Options {
     let mut table = table.clone();
     rename(&mut table, &mut |name| match name {
@@ -194,24 +209,27 @@ fn bind(table: &Options, holders: RoleHolders) -> Options {
     table
 }
 
+/// A name for a fault that names a role, like `the leader crashes`; `None` for any other fault.
 fn default_name(table: &Options) -> Option<String> {
-    let (names, stand_in) = (names(table), stand_in(table)?);
+    let names = node_names(table);
+    let stand_in = stand_in(table)?;
     if let Some(Ok(fault)) = MachineFault::read(&stand_in) {
-        let verb = fault.kind.verbs()[usize::from(names.len() > 1)];
+        let [singular, plural] = fault.kind.verbs();
+        let verb = if names.len() > 1 { plural } else { singular };
         return Some(format!("{} {verb}", names.join(" and ")));
     }
     let role = names.iter().find(|name| is_role(name))?;
     let kind = rule::ENTRIES
         .iter()
-        .find(|it| table.contains_key(it.name))?;
+        .find(|entry| table.contains_key(entry.name))?;
     Some(match table[kind.name].get("isolate") {
         Some(_) => format!("{role} is cut off"),
         None => format!("{} at {role}", kind.name),
     })
 }
 
-/// The texts that stand where a fault can name nodes.
-fn names(table: &Options) -> Vec<String> {
+/// Every name of a node, role or group in a fault's links, partition and targets.
+fn node_names(table: &Options) -> Vec<String> {
     let mut names = Vec::new();
     rename(&mut table.clone(), &mut |name| {
         names.push(name.to_owned());
@@ -220,41 +238,50 @@ fn names(table: &Options) -> Vec<String> {
     names
 }
 
-/// Replaces each of these texts for which `by` returns another.
-fn rename(table: &mut Options, by: &mut dyn FnMut(&str) -> Option<String>) {
+/// Calls `replacement` with each name in a fault's links, partition and targets, and replaces the name if it returns a new one.
+fn rename(table: &mut Options, replacement: &mut dyn FnMut(&str) -> Option<String>) {
     for key in ["links", "partition"] {
         if let Some(value) = table.get_mut(key) {
-            rename_within(value, by);
+            rename_within(value, replacement);
         }
     }
-    if let Some(targets) = machines(table) {
-        rename_within(targets, by);
+    if let Some(targets) = machine_targets(table) {
+        rename_within(targets, replacement);
     }
 }
 
-fn rename_within(value: &mut Value, by: &mut dyn FnMut(&str) -> Option<String>) {
+/// Applies `replacement` to every name within `value`, including both ends of a link like `n1 -> n2`.
+fn rename_within(value: &mut Value, replacement: &mut dyn FnMut(&str) -> Option<String>) {
     match value {
         Value::String(text) => {
             let ends: Vec<_> = text
                 .split("->")
-                .map(|end| (end.trim(), by(end.trim())))
+                .map(|end| (end.trim(), replacement(end.trim())))
                 .collect();
             if ends.iter().any(|(_, new)| new.is_some()) {
                 let ends = ends.iter().map(|(old, new)| new.as_deref().unwrap_or(old));
                 *text = ends.collect::<Vec<_>>().join(" -> ");
             }
         }
-        Value::Array(items) => items.iter_mut().for_each(|it| rename_within(it, by)),
-        Value::Object(fields) => fields.values_mut().for_each(|it| rename_within(it, by)),
+        Value::Array(items) => {
+            for item in items {
+                rename_within(item, replacement);
+            }
+        }
+        Value::Object(fields) => {
+            for field in fields.values_mut() {
+                rename_within(field, replacement);
+            }
+        }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }
 
-/// Where a machine fault names its machines.
-fn machines(table: &mut Options) -> Option<&mut Value> {
+/// The value in a machine fault's table that names its target machines; `None` for any other fault.
+fn machine_targets(table: &mut Options) -> Option<&mut Value> {
     let kind = FaultKind::KINDS
         .iter()
-        .find(|it| table.contains_key(**it))?;
+        .find(|kind| table.contains_key(**kind))?;
     match table.get_mut(*kind)? {
         Value::Object(inner) => inner.get_mut("node"),
         targets => Some(targets),

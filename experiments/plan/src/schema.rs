@@ -18,7 +18,7 @@ use tidemark_replica::{
 };
 use tidemark_store::system;
 
-/// The schema of a complete plan, with everything that it extends.
+/// The schema of a complete plan, after the plans that it extends have been merged into it.
 pub(super) fn whole() -> &'static Value {
     static WHOLE: LazyLock<Value> = LazyLock::new(|| {
         let settings = SchemaSettings::draft2020_12().with(|settings| {
@@ -28,7 +28,7 @@ pub(super) fn whole() -> &'static Value {
             .into_generator()
             .into_root_schema_for::<Plan>()
             .to_value();
-        without_null(&mut schema);
+        remove_nulls(&mut schema);
         schema
     });
     &WHOLE
@@ -58,7 +58,7 @@ pub fn file() -> Value {
         // A table may rely on the plan that it extends, but a list replaces the list there.
         let is_list = table.get("items").is_some();
         if !is_list {
-            partial(table);
+            make_keys_optional(table);
         }
     }
     keys.insert("extends".to_owned(), extends());
@@ -84,15 +84,15 @@ pub fn file() -> Value {
 /// The schema of a strategy's table: its `kind`, and the options of that kind.
 fn seam<B>(entries: &[Entry<B>], generator: &mut SchemaGenerator) -> Schema {
     let mut branch = |entry: &Entry<B>, name: &str| {
-        let mut options = options((entry.schema)(), generator);
+        let mut options = embed((entry.schema)(), generator);
         let kind = json!({ "const": name, "description": entry.about });
         let mut keys = Map::from_iter([("kind".to_owned(), kind)]);
-        if let Some(Value::Object(own)) = options.remove("properties") {
-            keys.extend(own);
+        if let Some(Value::Object(option_keys)) = options.remove("properties") {
+            keys.extend(option_keys);
         }
         let mut required = vec![json!("kind")];
-        if let Some(Value::Array(own)) = options.remove("required") {
-            required.extend(own);
+        if let Some(Value::Array(required_options)) = options.remove("required") {
+            required.extend(required_options);
         }
         json!({
             "type": "object",
@@ -113,7 +113,8 @@ fn seam<B>(entries: &[Entry<B>], generator: &mut SchemaGenerator) -> Schema {
     json_schema!({ "oneOf": branches })
 }
 
-fn options(mut schema: Schema, generator: &mut SchemaGenerator) -> Schema {
+/// Prepares a standalone schema for use inside the plan's schema, and moves its definitions to the generator.
+fn embed(mut schema: Schema, generator: &mut SchemaGenerator) -> Schema {
     if let Some(Value::Object(definitions)) = schema.remove("$defs") {
         generator.definitions_mut().extend(definitions);
     }
@@ -164,20 +165,22 @@ pub(super) fn repair(generator: &mut SchemaGenerator) -> Schema {
 
 pub(super) fn network(generator: &mut SchemaGenerator) -> Schema {
     let rules = RuleSpec::schemas(PlanSection::Network).into_iter();
-    list(rules.map(|rule| options(rule, generator)).collect())
+    list(rules.map(|rule| embed(rule, generator)).collect())
 }
 
 pub(super) fn fault(generator: &mut SchemaGenerator) -> Schema {
     let rules = RuleSpec::schemas(PlanSection::Fault).into_iter();
     let faults = rules.chain(MachineFault::schemas());
     let faults = faults.chain(MemberChange::schemas());
-    list(faults.map(|fault| options(fault, generator)).collect())
+    list(faults.map(|fault| embed(fault, generator)).collect())
 }
 
+/// The schema of a list in which each item matches one of `branches`.
 fn list(branches: Vec<Schema>) -> Schema {
     json_schema!({ "type": "array", "items": { "oneOf": branches }, "default": [] })
 }
 
+/// The schema of the key `extends`.
 fn extends() -> Value {
     json!({
         "type": "string",
@@ -186,6 +189,7 @@ fn extends() -> Value {
     })
 }
 
+/// The schema of the tables `[on.<back-end>]`.
 fn on() -> Value {
     let about = "Settings to override for this back-end, like \"client.rate\" = 2000.";
     let table = |(name, _): (&str, &str)| {
@@ -202,6 +206,7 @@ fn on() -> Value {
     })
 }
 
+/// The schema of the table `[vary]`.
 fn vary() -> Value {
     let seed = json!({ "type": "integer", "minimum": 0 });
     let text = json!({ "type": "string" });
@@ -232,10 +237,11 @@ fn vary() -> Value {
     })
 }
 
-/// Makes all keys optional.
-fn partial(schema: &mut Value) {
+/// Makes every key of a table's schema optional, also in its alternatives.
+fn make_keys_optional(schema: &mut Value) {
     if let Some(fields) = schema.as_object_mut() {
         fields.shift_remove("required");
+        // Without required keys, several alternatives can match at once, which `oneOf` would forbid.
         if let Some(branches) = fields.shift_remove("oneOf") {
             fields.insert("anyOf".to_owned(), branches);
         }
@@ -246,12 +252,12 @@ fn partial(schema: &mut Value) {
         .into_iter()
         .flatten()
     {
-        partial(branch);
+        make_keys_optional(branch);
     }
 }
 
-/// Removes null, which TOML does not have: optional keys are left out.
-fn without_null(schema: &mut Value) {
+/// Removes null from a schema, because TOML has no null: an optional key is simply left out.
+fn remove_nulls(schema: &mut Value) {
     let is_null = |branch: &Value| branch["type"] == "null" || branch.is_null();
     match schema {
         Value::Object(fields) => {
@@ -259,7 +265,7 @@ fn without_null(schema: &mut Value) {
                 fields.shift_remove("default");
             }
             if let Some(Value::Array(types)) = fields.get_mut("type") {
-                types.retain(|one| one != "null");
+                types.retain(|name| name != "null");
                 if let [only] = &types[..] {
                     let only = only.clone();
                     fields.insert("type".to_owned(), only);
@@ -279,9 +285,15 @@ fn without_null(schema: &mut Value) {
                     fields.entry(key).or_insert(value);
                 }
             }
-            fields.values_mut().for_each(without_null);
+            for field in fields.values_mut() {
+                remove_nulls(field);
+            }
         }
-        Value::Array(items) => items.iter_mut().for_each(without_null),
+        Value::Array(items) => {
+            for item in items {
+                remove_nulls(item);
+            }
+        }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }

@@ -12,8 +12,12 @@ use tidemark_replica::replication::quorum::FailedWrite;
 use tidemark_store::system;
 use tidemark_support::diagnostic::error::PlanError;
 
+/// Refuses a plan with sessions if it writes tombstones and collects them before the run ends.
 pub(super) fn check(plan: &Plan) -> Option<PlanError> {
-    let quorums = plan.quorums().filter(|_| plan.system.kind == system::OWN)?;
+    if plan.system.kind != system::OWN {
+        return None;
+    }
+    let quorums = plan.quorums()?;
     let kind = &plan.deletion.kind;
     let grace = plan.deletion.options.get("after");
     let grace = grace.and_then(|after| after.as_str()?.parse().ok());

@@ -3,7 +3,7 @@
 use crate::keys::VARY;
 use toml::{Table, Value as Toml};
 
-/// Whether every case of an axis changes only settings. `plan` is the TOML of a sweep.
+/// True if every case of this axis changes only settings, and not the faults, the network or the load. `plan` is the TOML of a sweep.
 pub fn varies_settings(plan: &str, axis: &str) -> bool {
     let plan: Table = plan.parse().unwrap_or_default();
     match plan.get(VARY).and_then(|vary| vary.get(axis)) {
@@ -28,6 +28,7 @@ pub fn is_setting(path: &str) -> bool {
     }
 }
 
+/// The tables of a plan that configure the store.
 const STORE: [&str; 12] = [
     "system",
     "cluster",

@@ -14,47 +14,53 @@ use tidemark_store::system::OWN;
 use tidemark_support::diagnostic::error::PlanError;
 
 impl Plan {
-    /// The replication strategy as nodes get it, with the sites among its options.
+    /// The replication options that nodes get: the plan's options, with the sites added if the strategy needs them.
     pub(super) fn replication_in_sites(&self) -> Cow<'_, StrategyChoice> {
         if let Some(choice) = self.placed_protocol() {
             return Cow::Owned(choice);
         }
-        let (choice, mut sites) = (&self.replication, self.cluster.sites.clone());
+        let choice = &self.replication;
+        let mut sites = self.cluster.sites.clone();
         if !self.streams() && (sites.is_empty() || !self.has_quorums()) {
             return Cow::Borrowed(choice);
         }
         let mut choice = choice.clone();
         if self.streams() {
+            // Without sites, each node counts as a site of its own.
             if sites.is_empty() {
                 sites = self.nodes().iter().map(ToString::to_string).collect();
             }
-            let each: Options = sites.iter().map(|site| (site.clone(), 1.into())).collect();
-            choice.options.insert("n".to_owned(), each.into());
+            let one_per_site: Options = sites.iter().map(|site| (site.clone(), 1.into())).collect();
+            choice.options.insert("n".to_owned(), one_per_site.into());
         }
         choice.options.insert(Sites::KEY.to_owned(), sites.into());
         Cow::Owned(choice)
     }
 
-    /// Whether each site has one replica of a key, and streams its writes to the others.
+    /// True if the replication keeps one replica of a key in each site, and streams each site's writes to the others.
     pub(super) fn streams(&self) -> bool {
         [StreamOptions::CAUSAL, StreamOptions::BOUNDED].contains(&self.replication.kind.as_str())
     }
 
-    /// Whether writes carry the time of their client's clock.
+    /// True if clients put timestamps from their own clocks on their writes.
     pub fn clients_stamp(&self) -> bool {
-        let says_so = self
+        let stamp_is_client = self
             .versioning
             .options
             .get("stamp")
-            .is_some_and(|it| it == "client");
-        self.system.kind == OWN && (self.streams() || says_so && self.has_quorums())
+            .is_some_and(|stamp| stamp == "client");
+        self.system.kind == OWN && (self.streams() || stamp_is_client && self.has_quorums())
     }
 
+    /// True if the replication is a built-in strategy with quorums.
     fn has_quorums(&self) -> bool {
-        let is_listed = ENTRIES.iter().any(|it| it.name == self.replication.kind);
-        is_listed && self.replication.options.contains_key("w")
+        let is_built_in = ENTRIES
+            .iter()
+            .any(|entry| entry.name == self.replication.kind);
+        is_built_in && self.replication.options.contains_key("w")
     }
 
+    /// The number of nodes that hold keys in this site.
     pub(super) fn nodes_in(&self, site: &str) -> usize {
         let sites = Sites::new(self.cluster.sites.clone());
         self.nodes()
@@ -64,15 +70,15 @@ impl Plan {
     }
 }
 
-/// Writes `n = { per_site = 3 }` out for each site.
+/// Expands `n = { per_site = 3 }` into one entry for each site. Returns an error if `n` is a table, but the cluster has no sites.
 pub(super) fn spell_out(plan: &mut Plan) -> Option<PlanError> {
-    let is_built_in = ENTRIES.iter().any(|it| it.name == plan.replication.kind);
-    let n = plan
-        .replication
-        .options
-        .get_mut("n")
-        .filter(|_| is_built_in);
-    let Some(Value::Object(n)) = n else {
+    if !ENTRIES
+        .iter()
+        .any(|entry| entry.name == plan.replication.kind)
+    {
+        return None;
+    }
+    let Some(Value::Object(n)) = plan.replication.options.get_mut("n") else {
         return None;
     };
     if plan.cluster.sites.is_empty() {
@@ -80,29 +86,29 @@ pub(super) fn spell_out(plan: &mut Plan) -> Option<PlanError> {
         let error = PlanError::new(at("replication.n"), reason).also(at("cluster"));
         return Some(error.help("name them in cluster.sites, or write a number"));
     }
-    let each = n.shift_remove("per_site")?;
+    let replicas_per_site = n.shift_remove("per_site")?;
     for site in &plan.cluster.sites {
-        n.entry(site).or_insert_with(|| each.clone());
+        n.entry(site).or_insert_with(|| replicas_per_site.clone());
     }
     None
 }
 
-/// The first thing in the replication strategy that does not fit the sites.
+/// Returns the first conflict between the replication strategy and the cluster's sites.
 pub(super) fn check(plan: &Plan) -> Option<PlanError> {
-    quotas(plan)
-        .or_else(|| levels(plan))
-        .or_else(|| streams(plan))
+    check_replicas_per_site(plan)
+        .or_else(|| check_levels(plan))
+        .or_else(|| check_streams(plan))
 }
 
-fn quotas(plan: &Plan) -> Option<PlanError> {
-    let quotas = per_site(
-        plan.replication
-            .options
-            .get("n")
-            .filter(|_| !plan.replication.is_protocol())?,
-    )?;
-    quotas.into_iter().find_map(|(site, n)| {
-        let (path, nodes) = (at("replication.n").key(&site), plan.nodes_in(&site));
+/// Checks that each site in `replication.n` exists, and has enough nodes for its replicas.
+fn check_replicas_per_site(plan: &Plan) -> Option<PlanError> {
+    if plan.replication.is_protocol() {
+        return None;
+    }
+    let replicas_by_site = per_site(plan.replication.options.get("n")?)?;
+    replicas_by_site.into_iter().find_map(|(site, n)| {
+            let path = at("replication.n").key(&site);
+            let nodes = plan.nodes_in(&site);
         let reason = if !plan.cluster.sites.contains(&site) {
             let sites = plan.cluster.sites.join(", ");
             format!("replication.n has {site:?}, which is not a site; choose among: per_site, {sites}")
@@ -115,12 +121,12 @@ fn quotas(plan: &Plan) -> Option<PlanError> {
     })
 }
 
-/// Refuses a level by site if it is left to chance in which sites a key has replicas.
-fn levels(plan: &Plan) -> Option<PlanError> {
+/// Refuses a consistency level that counts replicas by site, unless every key is sure to have a replica in each site.
+fn check_levels(plan: &Plan) -> Option<PlanError> {
     let options = plan.replication.quorums()?;
     let mut named = [("r", options.r), ("w", options.w)].into_iter();
     let (key, level) =
-        named.find_map(|(key, level)| Some((key, level.filter(|it| it.is_by_site())?)))?;
+        named.find_map(|(key, level)| Some((key, level.filter(|level| level.is_by_site())?)))?;
     let n = plan.replication.options["n"].as_u64()?;
     let sites = &plan.cluster.sites;
     if sites.iter().all(|site| *site == sites[0]) || n >= u64::from(plan.cluster.nodes) {
@@ -134,20 +140,27 @@ fn levels(plan: &Plan) -> Option<PlanError> {
     Some(error.help("give each site its replicas, like n = { per_site = 3 }"))
 }
 
-fn streams(plan: &Plan) -> Option<PlanError> {
-    let kind = plan.streams().then_some(&plan.replication.kind)?;
+/// Checks the cluster of a streaming replication: every site has a node, there are not too many nodes, and the members never change.
+fn check_streams(plan: &Plan) -> Option<PlanError> {
+    if !plan.streams() {
+        return None;
+    }
+    let kind = &plan.replication.kind;
     let nodes = plan.cluster.nodes;
     let is_change = |fault: &Fault| matches!(fault, Fault::Members(_));
-    let (path, reason) = if let Some(site) =
-        plan.cluster.sites.iter().find(|it| plan.nodes_in(it) == 0)
+    let (path, reason) = if let Some(site) = plan
+        .cluster
+        .sites
+        .iter()
+        .find(|site| plan.nodes_in(site) == 0)
     {
         let reason = format!(
             "cluster.nodes is {nodes}, so {site} has none, but {kind} has a replica in every site"
         );
         (at("cluster.nodes"), reason)
-    } else if nodes > MOST_STREAMING {
+    } else if nodes > MAX_STREAMING_NODES {
         let reason = format!(
-            "cluster.nodes is {nodes}, but with {kind} every node has a stream to every other; choose at most {MOST_STREAMING}"
+            "cluster.nodes is {nodes}, but with {kind} every node has a stream to every other; choose at most {MAX_STREAMING_NODES}"
         );
         (at("cluster.nodes"), reason)
     } else {
@@ -158,4 +171,4 @@ fn streams(plan: &Plan) -> Option<PlanError> {
     Some(PlanError::new(path, reason).also(at("replication.kind")))
 }
 
-const MOST_STREAMING: u16 = 100;
+const MAX_STREAMING_NODES: u16 = 100;

@@ -1,4 +1,4 @@
-//! The sources of protocols in Python, from which a result repeats.
+//! The source files of protocols in Python. Results store them, so that a run can be repeated with the same code.
 //!
 //! A resolved plan has them in `replication.sources`, so that nodes and manifests get them. Its text leaves them out.
 
@@ -10,48 +10,71 @@ use tidemark_core::registry::Options;
 use tidemark_support::limited::{OF_RESULTS, read_at_most};
 use toml::Value as Toml;
 
-/// The name, the file and the bytes of each module of a protocol, by every path under which a plan names that protocol.
+/// The source code of Python protocols. Maps each path under which a plan names a protocol to its modules, each as `[name, file,
+/// contents]`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct ProtocolSources(BTreeMap<String, Vec<[String; 3]>>);
 
 impl ProtocolSources {
-    /// Whether it has no protocol.
+    /// True if no protocol's sources are stored.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Takes them from the options of resolved replications.
-    pub(super) fn of<'a>(all: impl IntoIterator<Item = &'a Options>) -> Self {
-        let named = all.into_iter().filter_map(|options| {
-            let sources = options.get(KEY)?;
-            let modules = Vec::<[String; 3]>::deserialize(&sources[MODULES]).ok()?;
-            let names = [options.get(FILE)?, &sources[WRITTEN][FILE]];
-            Some(names.map(|it| Some((it.as_str()?.to_owned(), modules.clone()))))
-        });
-        Self(named.flatten().flatten().collect())
+    /// Collects the sources from the options of resolved replication strategies.
+    pub(super) fn of<'a>(replications: impl IntoIterator<Item = &'a Options>) -> Self {
+        let mut modules_by_path = BTreeMap::new();
+        for options in replications {
+            let (Some(sources), Some(resolved_path)) = (options.get(KEY), options.get(FILE)) else {
+                continue;
+            };
+            let Ok(modules) = Vec::<[String; 3]>::deserialize(&sources[MODULES]) else {
+                continue;
+            };
+            let written_path = &sources[WRITTEN][FILE];
+            for path in [resolved_path, written_path]
+                .into_iter()
+                .filter_map(Value::as_str)
+            {
+                modules_by_path.insert(path.to_owned(), modules.clone());
+            }
+        }
+        Self(modules_by_path)
     }
 
-    /// Takes them from the manifest of a run, a sweep or shards.
+    /// Reads the sources from the manifest of a run, a sweep or a set of shards.
     pub(super) fn of_manifest(manifest: &Value) -> serde_json::Result<Self> {
         let sweep = manifest.pointer("/work/sweep").unwrap_or(manifest);
         let of_run = || Ok(Self::of(manifest["plan"]["replication"].as_object()));
         sweep.get(KEY).map_or_else(of_run, Self::deserialize)
     }
 
-    /// Forgets the protocols that a change to the plan names: it means the files on disk.
+    /// Drops the stored sources of every protocol file that `change` names, so that the file on disk is used instead.
     pub(super) fn forget(&mut self, change: &Toml) {
         match change {
-            Toml::String(file) => _ = self.0.remove(file),
-            Toml::Array(items) => items.iter().for_each(|it| self.forget(it)),
-            Toml::Table(table) => table.values().for_each(|it| self.forget(it)),
+            Toml::String(file) => {
+                self.0.remove(file);
+            }
+            Toml::Array(items) => {
+                for item in items {
+                    self.forget(item);
+                }
+            }
+            Toml::Table(table) => {
+                for value in table.values() {
+                    self.forget(value);
+                }
+            }
             _ => {}
         }
     }
 
-    /// Puts the stored sources of a replication's file among its options.
+    /// Adds the stored sources to a replication's `options`, if there are any for the file that the options name.
     pub(super) fn restore(&self, options: &mut Options) {
-        if let Some(modules) = options.get(FILE).and_then(|it| self.0.get(it.as_str()?))
+        if let Some(modules) = options
+            .get(FILE)
+            .and_then(|path| self.0.get(path.as_str()?))
             && let Some([_, file, _]) = modules.first()
         {
             options.insert(FILE.to_owned(), json!(file));
@@ -59,11 +82,12 @@ impl ProtocolSources {
         }
     }
 
-    /// A file that now differs from its stored copy.
+    /// The first source file whose contents on disk differ from its stored copy.
     pub(super) fn edited(&self) -> Option<&str> {
         self.0.values().flatten().find_map(|[_, file, stored]| {
-            let now = read_at_most(Path::new(file), OF_RESULTS).ok()?;
-            now.into_iter()
+            let on_disk = read_at_most(Path::new(file), OF_RESULTS).ok()?;
+            on_disk
+                .into_iter()
                 .map(char::from)
                 .ne(stored.chars())
                 .then_some(file.as_str())
@@ -71,24 +95,33 @@ impl ProtocolSources {
     }
 }
 
-/// Keeps the file and the options as the plan wrote them beside the sources.
+/// Records the file and the options as the plan wrote them, next to the sources in the `resolved` options.
 pub(super) fn keep_written(resolved: &mut Options, written: &Options) {
-    if let Some(sources) = resolved.get_mut(KEY).filter(|it| it[MODULES].is_array()) {
+    if let Some(sources) = resolved
+        .get_mut(KEY)
+        .filter(|sources| sources[MODULES].is_array())
+    {
         let options = written.get(OPTIONS).cloned().unwrap_or_else(|| json!({}));
         sources[WRITTEN] = json!({ FILE: written.get(FILE), OPTIONS: options });
     }
 }
 
-/// Removes the defaults of a sweep's class if a cell has another file, whose defaults they would override.
+/// Resets the protocol options in a sweep's `base` plan to what the plan wrote, if any cell uses another file.
+///
+/// The resolved options include the defaults of the base plan's Python class, which would override those of the other file.
 pub(super) fn drop_defaults<'a>(base: &mut Options, mut cells: impl Iterator<Item = &'a Options>) {
-    if let Some(written) = base.get(KEY).and_then(|it| it[WRITTEN].get(OPTIONS))
-        && cells.any(|it| it.get(FILE) != base.get(FILE))
+    if let Some(written) = base
+        .get(KEY)
+        .and_then(|sources| sources[WRITTEN].get(OPTIONS))
+        && cells.any(|cell| cell.get(FILE) != base.get(FILE))
     {
         base.insert(OPTIONS.to_owned(), written.clone());
     }
 }
 
+/// The replication option that holds the sources.
 pub(super) const KEY: &str = "sources";
+/// The `kind` of a replication that is written in Python.
 pub(super) const KIND: &str = "python";
 const MODULES: &str = "modules";
 const WRITTEN: &str = "written";

@@ -7,6 +7,7 @@ use tidemark_metrics::figure::{DURING, FRESH_AFTER, FRESH_AT, FigureDefinition, 
 use tidemark_sweep::overlay::PREDICT;
 use tidemark_sweep::plot::Distribution;
 
+/// The schema of the key `backend`.
 pub(crate) fn backend() -> Value {
     let entry = |(name, about): &(&str, &str)| json!({ "const": name, "description": about });
     let predicted = json!({ "const": PREDICT, "description": "only computes what the WARS model \
@@ -25,14 +26,15 @@ pub(crate) fn backend() -> Value {
         "required": [KIND],
         "additionalProperties": false,
     });
-    let mut one = names.clone();
-    one.push(table);
+    let mut entry_forms = names.clone();
+    entry_forms.push(table);
     json!({
         "description": "The back-end that runs the plan, unless the command line names another. List several, including \"predict\", to compare them in one report.",
-        "anyOf": [{ "oneOf": one }, { "type": "array", "minItems": 1, "items": { "oneOf": one } }],
+        "anyOf": [{ "oneOf": entry_forms }, { "type": "array", "minItems": 1, "items": { "oneOf": entry_forms } }],
     })
 }
 
+/// The schema of the `[[oracle]]` tables, which have the keys of a goal and some more.
 pub(crate) fn oracles() -> Value {
     let mut schema = goals();
     schema["description"] =
@@ -51,6 +53,7 @@ pub(crate) fn oracles() -> Value {
     schema
 }
 
+/// The schema of the `[[goal]]` tables.
 pub(crate) fn goals() -> Value {
     json!({
         "type": "array",
@@ -69,6 +72,7 @@ pub(crate) fn goals() -> Value {
     })
 }
 
+/// The schema of the key `report`.
 pub(crate) fn reports() -> Value {
     json!({
         "type": "array",
@@ -77,6 +81,7 @@ pub(crate) fn reports() -> Value {
     })
 }
 
+/// The schema of a figure's name, in every form that a plan may use.
 pub(crate) fn figures() -> Value {
     let metric = |metric: &FigureDefinition<'_>| json!({ "const": metric.name, "description": metric.about() });
     let mut names: Vec<_> = FigureDefinition::all().map(metric).collect();
@@ -103,14 +108,17 @@ pub(crate) fn figures() -> Value {
     json!({ "description": "The figure.", "anyOf": names })
 }
 
+/// The schema of a number with this description.
 pub(crate) fn number(about: &str) -> Value {
     json!({ "type": "number", "description": about })
 }
 
+/// The schema of a string with this description.
 pub(crate) fn text(about: &str) -> Value {
     json!({ "type": "string", "description": about })
 }
 
+/// The schema of the `[[plot]]` tables.
 pub(crate) fn plots() -> Value {
     let text = |about: &str| json!({ "type": "string", "description": about });
     let texts = |about: &str| {

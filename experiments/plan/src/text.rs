@@ -1,4 +1,4 @@
-//! A plan as text: as TOML with all defaults, with the meaning of each key, as a template for a new plan, and in three lines.
+//! Renders a plan as text: as TOML with all defaults, as TOML with a comment on each key, or as a summary in three lines.
 
 use super::machine::{Injection, injections};
 use super::members::steps;
@@ -15,32 +15,32 @@ use toml_edit::Key;
 
 /// The plan as TOML, with every default filled in.
 pub fn to_toml(plan: &Plan) -> anyhow::Result<String> {
-    Ok(written(&value(plan)?, &BTreeMap::new()))
+    Ok(render_toml(&value(plan)?, &BTreeMap::new()))
 }
 
-/// The plan as TOML, with every default filled in and the meaning of each key. `aside` has the keys that are not part of a
-/// run.
+/// The plan as TOML, with every default filled in and a comment on each key. `aside` has the keys for the whole experiment, such as `vary`
+/// and `goal`.
 pub fn explained(plan: &Plan, aside: &Table) -> anyhow::Result<String> {
     let value = value(plan)?;
-    let plan = written(&value, &validation::meanings(schema::whole(), &value));
+    let plan = render_toml(&value, &validation::meanings(schema::whole(), &value));
     let mut text = String::new();
     if let Some(backend) = aside.get("backend") {
-        line(
+        write_line(
             &mut text,
             &format!("backend = {backend}"),
-            Some(&CARRIED_OUT.to_owned()),
+            Some(&BACKEND_COMMENT.to_owned()),
         );
     }
     if let Some(report) = aside.get("report") {
         let report = format!("report = {report}");
-        line(&mut text, &report, Some(&REPORTED.to_owned()));
+        write_line(&mut text, &report, Some(&REPORT_COMMENT.to_owned()));
     }
     let mut rest = String::new();
     let tables = [
-        ("vary", VARIED),
-        ("goal", REQUIRED),
-        ("oracle", EXPECTED),
-        ("plot", PLOTTED),
+        ("vary", VARY_COMMENT),
+        ("goal", GOAL_COMMENT),
+        ("oracle", ORACLE_COMMENT),
+        ("plot", PLOT_COMMENT),
     ];
     for (key, about) in tables {
         if let Some(value) = aside.get(key) {
@@ -54,7 +54,8 @@ pub fn explained(plan: &Plan, aside: &Table) -> anyhow::Result<String> {
     Ok(text + &plan + &rest)
 }
 
-/// A table as TOML in two parts. The first has values such as `goal = []`, which must stand before the first table of a plan.
+/// Renders a table as TOML in two parts: its plain values, such as `goal = []`, and its tables. TOML needs the plain values before any
+/// table header.
 pub(super) fn values_and_tables(table: &Table) -> anyhow::Result<(String, String)> {
     let has_header = |value: &toml::Value| match value.as_array() {
         Some(items) => !items.is_empty() && items.iter().all(toml::Value::is_table),
@@ -71,27 +72,28 @@ pub fn faults(plan: &Plan) -> Vec<String> {
     let injections = injections(plan)
         .into_iter()
         .map(|injection| injection.span.name);
-    let spans = tidemark_network::Network::new(plan.seed, &plan.spec()).map(|it| it.fault_spans());
+    let spans = tidemark_network::Network::new(plan.seed, &plan.spec())
+        .map(|network| network.fault_spans());
     let rules = spans.into_iter().flatten().map(|span| span.name);
     let steps = steps(plan).into_iter().map(|step| step.name);
     injections.chain(rules).chain(steps).collect()
 }
 
-/// The plans of a sweep in three lines: the cluster and its load, the network, and the faults. What differs between them has all of its
-/// values, like `N = 3 | 4`.
+/// Summarises the plans of a sweep in three lines: the cluster and its load, the network, and the faults. A setting that differs between
+/// the plans is shown with all its values, like `N = 3 | 4`.
 #[must_use]
 pub fn outline(name: &str, plans: &[&Plan]) -> String {
     format!(
         "{name}: {}, then {} of quiet\nnetwork: {}\nfaults: {}\n",
         setup(plans),
-        each(plans, &|plan| plan.settle.to_string()),
-        each(plans, &conditions),
-        each(plans, &times)
+        distinct_values(plans, &|plan| plan.settle.to_string()),
+        distinct_values(plans, &network_conditions),
+        distinct_values(plans, &fault_times)
     )
 }
 
-/// The different values that the plans have for one part.
-fn each(plans: &[&Plan], part: &dyn Fn(&Plan) -> String) -> String {
+/// Applies `part` to each plan, and joins the distinct non-empty results with ` | `.
+fn distinct_values(plans: &[&Plan], part: &dyn Fn(&Plan) -> String) -> String {
     let mut parts: Vec<String> = Vec::new();
     for part in plans.iter().map(|plan| part(plan)) {
         if !part.is_empty() && !parts.contains(&part) {
@@ -107,23 +109,24 @@ pub fn setup(plans: &[&Plan]) -> String {
     if plans.is_empty() {
         return String::new();
     }
-    let each = |part: &dyn Fn(&Plan) -> String| each(plans, part);
+    let each = |part: &dyn Fn(&Plan) -> String| distinct_values(plans, part);
     let gateways = match each(&|plan| plan.cluster.gateways.to_string()).as_str() {
         "0" => String::new(),
         "1" => ", 1 gateway".to_owned(),
         count => format!(", {count} gateways"),
     };
-    let quorum = |name: &str, of: fn(&QuorumOptions) -> String| {
+    let quorum = |name: &str, size_of: fn(&QuorumOptions) -> String| {
         let size = each(&|plan| {
-            let quorums = plan.replication.quorums().map(|quorums| of(&quorums));
-            let of_log = plan
-                .log()
-                .filter(|_| name == "N")
-                .map(|log| log.n.to_string());
-            of_log
-                .or(quorums)
-                .filter(|_| plan.system.kind == OWN)
-                .unwrap_or_default()
+            if plan.system.kind != OWN {
+                return String::new();
+            }
+            match plan.log() {
+                Some(log) if name == "N" => log.n.to_string(),
+                Some(_) | None => plan
+                    .replication
+                    .quorums()
+                    .map_or_else(String::new, |options| size_of(&options)),
+            }
         });
         match size.as_str() {
             "" => String::new(),
@@ -135,25 +138,12 @@ pub fn setup(plans: &[&Plan]) -> String {
         quorum("R", |options| options.names()[0].clone()),
         quorum("W", |options| options.names()[1].clone()),
     ];
-    let rate = each(&|plan| match plan.client.rate {
-        _ if plan.workload.kind == "trace" => String::new(),
-        _ if !plan.client.stages.is_empty() => format!("up to {}", plan.client.rates().peak()),
-        0.0 => String::new(),
-        rate => rate.to_string(),
-    });
+    let rate = each(&arrival_rate);
     let arrivals = match rate.as_str() {
         "" => String::new(),
         rate => format!("{rate} arrivals/s, "),
     };
-    let store = each(&|plan| match plan.system.kind == OWN {
-        true => match plan.log() {
-            None if plan.replication.quorums().is_some() => {
-                format!("{} quorum", plan.replication.kind)
-            }
-            Some(_) | None => plan.replication.kind.clone(),
-        },
-        false => plan.system.kind.clone(),
-    });
+    let store = each(&store_name);
     format!(
         "{} nodes{gateways}, {store}{}; {} clients, {arrivals}{} workload; {}",
         each(&|plan| plan.cluster.nodes.to_string()),
@@ -164,8 +154,32 @@ pub fn setup(plans: &[&Plan]) -> String {
     )
 }
 
+/// The plan's arrival rate per second, like `500` or `up to 800`; empty if the workload has its own times.
+fn arrival_rate(plan: &Plan) -> String {
+    if plan.workload.kind == "trace" {
+        String::new()
+    } else if !plan.client.stages.is_empty() {
+        format!("up to {}", plan.client.rates().peak())
+    } else if plan.client.rate == 0.0 {
+        String::new()
+    } else {
+        plan.client.rate.to_string()
+    }
+}
+
+/// The name of another store, or for Tidemark's own nodes the replication strategy, like `sloppy quorum`.
+fn store_name(plan: &Plan) -> String {
+    if plan.system.kind != OWN {
+        plan.system.kind.clone()
+    } else if plan.log().is_none() && plan.replication.quorums().is_some() {
+        format!("{} quorum", plan.replication.kind)
+    } else {
+        plan.replication.kind.clone()
+    }
+}
+
 /// The faults of a plan with their times.
-fn times(plan: &Plan) -> String {
+fn fault_times(plan: &Plan) -> String {
     let plan = &*plan.with_stand_ins();
     let mut faults: Vec<String> = (injections(plan).iter())
         .map(|Injection { span, .. }| {
@@ -196,7 +210,7 @@ fn times(plan: &Plan) -> String {
 }
 
 /// The network conditions of a plan outside faults.
-fn conditions(plan: &Plan) -> String {
+fn network_conditions(plan: &Plan) -> String {
     let rules = plan.network.iter().map(|rule| match &rule.name {
         Some(name) => format!("“{name}” ({})", rule.kind),
         None => rule.kind.clone(),
@@ -207,6 +221,7 @@ fn conditions(plan: &Plan) -> String {
     }
 }
 
+/// The plan as a JSON value that TOML can express: without nulls, and without the sources of a Python protocol.
 pub(super) fn value(plan: &Plan) -> anyhow::Result<Value> {
     let mut value = serde_json::to_value(plan)?;
     if let Value::Object(replication) = &mut value["replication"]
@@ -218,20 +233,26 @@ pub(super) fn value(plan: &Plan) -> anyhow::Result<Value> {
     Ok(value)
 }
 
-/// TOML has no null: absent values are left out.
+/// Removes every field that is null, because TOML has no null.
 fn drop_nulls(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             fields.retain(|_, field| !field.is_null());
-            fields.values_mut().for_each(drop_nulls);
+            for field in fields.values_mut() {
+                drop_nulls(field);
+            }
         }
-        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
+        Value::Array(items) => {
+            for item in items {
+                drop_nulls(item);
+            }
+        }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }
 
-/// A plan as TOML with the meaning of its paths: first its plain values, then its tables and lists of tables.
-fn written(plan: &Value, meanings: &BTreeMap<String, String>) -> String {
+/// Renders a plan as TOML: first its plain values, then its tables and lists of tables. `meanings` has the comment for each path.
+fn render_toml(plan: &Value, meanings: &BTreeMap<String, String>) -> String {
     let fields = plan.as_object();
     let fields = || fields.into_iter().flatten();
     let mut text = String::new();
@@ -239,14 +260,14 @@ fn written(plan: &Value, meanings: &BTreeMap<String, String>) -> String {
     for (key, value) in fields() {
         match value {
             Value::Object(table) => {
-                line(&mut tables, &format!("\n[{key}]"), meanings.get(key));
-                lines(&mut tables, key, table, meanings);
+                write_line(&mut tables, &format!("\n[{key}]"), meanings.get(key));
+                write_keys(&mut tables, key, table, meanings);
             }
             Value::Array(items) if items.iter().any(Value::is_object) => {
                 for (index, item) in items.iter().enumerate() {
-                    line(&mut tables, &format!("\n[[{key}]]"), meanings.get(key));
+                    write_line(&mut tables, &format!("\n[[{key}]]"), meanings.get(key));
                     let path = format!("{key}[{index}]");
-                    lines(
+                    write_keys(
                         &mut tables,
                         &path,
                         item.as_object().unwrap_or(&Map::new()),
@@ -254,9 +275,9 @@ fn written(plan: &Value, meanings: &BTreeMap<String, String>) -> String {
                     );
                 }
             }
-            _ => line(
+            _ => write_line(
                 &mut text,
-                &format!("{key} = {}", inline(value)),
+                &format!("{key} = {}", inline_toml(value)),
                 meanings.get(key),
             ),
         }
@@ -264,7 +285,8 @@ fn written(plan: &Value, meanings: &BTreeMap<String, String>) -> String {
     text + &tables
 }
 
-fn lines(
+/// Appends a line for each key of the table at `path`.
+fn write_keys(
     text: &mut String,
     path: &str,
     table: &Map<String, Value>,
@@ -272,16 +294,17 @@ fn lines(
 ) {
     for (key, value) in table {
         let meaning = meanings.get(&format!("{path}.{key}"));
-        line(
+        write_line(
             text,
-            &format!("{} = {}", Key::new(key), inline(value)),
+            &format!("{} = {}", Key::new(key), inline_toml(value)),
             meaning,
         );
     }
 }
 
-fn line(text: &mut String, code: &str, meaning: Option<&String>) {
-    let width = COLUMN + code.len() - code.trim_start_matches('\n').len();
+/// Appends a line of TOML, with `meaning` as an aligned comment. Line breaks at the start of `code` do not count towards the alignment.
+fn write_line(text: &mut String, code: &str, meaning: Option<&String>) {
+    let width = COMMENT_COLUMN + code.len() - code.trim_start_matches('\n').len();
     match meaning {
         Some(meaning) => writeln!(text, "{code:<width$} # {meaning}"),
         None => writeln!(text, "{code}"),
@@ -289,17 +312,19 @@ fn line(text: &mut String, code: &str, meaning: Option<&String>) {
     .expect("memory takes every write");
 }
 
-fn inline(value: &Value) -> String {
+/// Renders a value as TOML on one line.
+fn inline_toml(value: &Value) -> String {
     match value {
         Value::String(text) => toml_edit::Value::from(text).to_string(),
         Value::Array(items) => {
-            let items: Vec<_> = items.iter().map(inline).collect();
+            let items: Vec<_> = items.iter().map(inline_toml).collect();
             format!("[{}]", items.join(", "))
         }
         Value::Object(fields) if fields.is_empty() => "{}".to_owned(),
         Value::Object(fields) => {
-            let pair =
-                |(key, value): (&String, &Value)| format!("{} = {}", Key::new(key), inline(value));
+            let pair = |(key, value): (&String, &Value)| {
+                format!("{} = {}", Key::new(key), inline_toml(value))
+            };
             let pairs: Vec<_> = fields.iter().map(pair).collect();
             format!("{{ {} }}", pairs.join(", "))
         }
@@ -307,11 +332,11 @@ fn inline(value: &Value) -> String {
     }
 }
 
-const CARRIED_OUT: &str = "The back-end that runs the plan";
-const REPORTED: &str = "The metrics that a sweep compares";
-const REQUIRED: &str = "# Goals. A run that misses one ends with exit code 9";
-const VARIED: &str = "# What varies: every combination of cases, with each seed";
-const EXPECTED: &str = "# Theoretical predictions. The report says whether they hold";
-const PLOTTED: &str = "# Plots. The first one opens the report";
+const BACKEND_COMMENT: &str = "The back-end that runs the plan";
+const REPORT_COMMENT: &str = "The metrics that a sweep compares";
+const GOAL_COMMENT: &str = "# Goals. A run that misses one ends with exit code 9";
+const VARY_COMMENT: &str = "# What varies: every combination of cases, with each seed";
+const ORACLE_COMMENT: &str = "# Theoretical predictions. The report says whether they hold";
+const PLOT_COMMENT: &str = "# Plots. The first one opens the report";
 /// The column where comments begin.
-const COLUMN: usize = 33;
+const COMMENT_COLUMN: usize = 33;

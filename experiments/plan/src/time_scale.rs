@@ -47,7 +47,8 @@ impl Plan {
             rate, retry, keep, ..
         } = &mut self.handover;
         *rate = ((f64::from(*rate) / scale) as u32).max(1);
-        (*retry, *keep) = (retry.scaled(scale), keep.scaled(scale));
+        *retry = retry.scaled(scale);
+        *keep = keep.scaled(scale);
         self
     }
 }
@@ -59,6 +60,7 @@ fn stretch_options(options: &mut Options, scale: f64) {
     }
 }
 
+/// Multiplies every string within `value` that parses as a time by `scale`.
 fn stretch(value: &mut Value, scale: f64) {
     match value {
         Value::String(text) => {
@@ -67,7 +69,11 @@ fn stretch(value: &mut Value, scale: f64) {
             }
         }
         Value::Object(inner) => stretch_options(inner, scale),
-        Value::Array(items) => items.iter_mut().for_each(|item| stretch(item, scale)),
+        Value::Array(items) => {
+            for item in items {
+                stretch(item, scale);
+            }
+        }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }

@@ -1,9 +1,8 @@
 //! Checks the keys, kinds and values of a plan against its schema, and says how to fix each mistake.
 
+mod unknown_key;
+
 use super::form::{alternatives, fits, kind, meaning, required, shown, wanted, words};
-use super::machine::FaultKind;
-use super::members::MemberChange;
-use crate::keys::BACKEND;
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::id::NodeId;
@@ -13,32 +12,38 @@ use tidemark_network::selector::LinkPattern;
 use tidemark_support::diagnostic::error::{PlanError, meant};
 use tidemark_support::diagnostic::path::{Path, PathSegment};
 
+/// Checks a value against a schema, and returns every mistake.
 pub(super) fn check(schema: &Value, value: &Value) -> Vec<PlanError> {
-    visited(schema, value).errors
+    validate(schema, value).errors
 }
 
-/// The meaning of each key in a value, by its path, followed by the choices if there are several.
+/// The description of each key in `value`, by its path. If a key takes one of several words, the description lists them.
 pub(super) fn meanings(schema: &Value, value: &Value) -> BTreeMap<String, String> {
-    visited(schema, value).meanings
+    validate(schema, value).meanings
 }
 
-fn visited<'a>(schema: &'a Value, value: &Value) -> SchemaValidator<'a> {
-    let mut shape = SchemaValidator {
+/// Walks over the whole value, and returns the validator with what it has collected.
+fn validate<'a>(schema: &'a Value, value: &Value) -> SchemaValidator<'a> {
+    let mut validator = SchemaValidator {
         root: schema,
         errors: Vec::new(),
         meanings: BTreeMap::new(),
     };
-    shape.visit(schema, value, &Path::default());
-    shape
+    validator.visit(schema, value, &Path::default());
+    validator
 }
 
+/// Walks over a value together with its schema, and collects errors and the descriptions of keys.
 struct SchemaValidator<'a> {
+    /// The whole schema, against which `$ref` is resolved.
     root: &'a Value,
     errors: Vec<PlanError>,
+    /// The description of each visited key, by its path.
     meanings: BTreeMap<String, String>,
 }
 
 impl<'a> SchemaValidator<'a> {
+    /// Checks the value at `path`, and everything within it, against `schema`.
     fn visit(&mut self, schema: &'a Value, value: &Value, path: &Path) {
         let forms = self.forms(schema);
         let fitting: Vec<_> = forms
@@ -46,37 +51,26 @@ impl<'a> SchemaValidator<'a> {
             .copied()
             .filter(|form| fits(form, value))
             .collect();
+        if fitting.is_empty() {
+            self.errors.push(type_error(&forms, value, path));
+            return;
+        }
         match value {
-            _ if fitting.is_empty() => {
-                let reason = format!("{path} is {}, but must be {}", shown(value), wanted(&forms));
-                self.refuse(path, reason);
-                if let Some(share) = share(value)
-                    && forms.iter().any(|form| fits(form, &share))
-                {
-                    let last = self.errors.len() - 1;
-                    self.errors[last].help = Some(format!("write {share}"));
-                }
-                if value.is_object() && forms.iter().all(|form| form["type"] == "array") {
-                    let last = self.errors.len() - 1;
-                    self.errors[last].help =
-                        Some(format!("write it in double brackets: [[{path}]]"));
-                }
-            }
-            Value::Object(fields) => self.table(&fitting, fields, path),
+            Value::Object(fields) => self.visit_table(&fitting, fields, path),
             Value::Array(items) => {
                 for (index, item) in items.iter().enumerate() {
                     self.visit(&fitting[0]["items"], item, &path.index(index));
                 }
             }
-            Value::String(text) => self.text(&fitting, text, path),
-            Value::Number(number) => self.number(fitting[0], number, path),
+            Value::String(text) => self.visit_string(&fitting, text, path),
+            Value::Number(number) => self.visit_number(fitting[0], number, path),
             Value::Null | Value::Bool(_) => {}
         }
     }
 
     /// The forms that a value may have: the alternatives of a schema, or the schema itself.
     fn forms(&self, schema: &'a Value) -> Vec<&'a Value> {
-        let schema = self.followed(schema);
+        let schema = self.follow_reference(schema);
         let branches = ["oneOf", "anyOf"]
             .into_iter()
             .find_map(|key| schema[key].as_array());
@@ -90,7 +84,8 @@ impl<'a> SchemaValidator<'a> {
         }
     }
 
-    fn followed(&self, schema: &'a Value) -> &'a Value {
+    /// The schema that a `$ref` points to; the schema itself if it is no reference.
+    fn follow_reference(&self, schema: &'a Value) -> &'a Value {
         let Some(reference) = schema["$ref"].as_str() else {
             return schema;
         };
@@ -98,16 +93,21 @@ impl<'a> SchemaValidator<'a> {
         target.unwrap_or(schema)
     }
 
-    fn table(&mut self, forms: &[&'a Value], fields: &Map<String, Value>, path: &Path) {
-        let Some(form) = self.chosen(forms, fields, path) else {
+    /// Checks a table's keys against the one of `forms` that the table means, and then visits each value.
+    fn visit_table(&mut self, forms: &[&'a Value], fields: &Map<String, Value>, path: &Path) {
+        let Some(form) = self.choose_form(forms, fields, path) else {
             return;
         };
+        // A table may have keys of its own plus one of several alternatives. The remaining keys then choose the alternative.
         let mut parts = vec![form];
         if let Some(branches) = alternatives(form) {
-            let branches: Vec<_> = branches.iter().flat_map(|one| self.forms(one)).collect();
+            let branches: Vec<_> = branches
+                .iter()
+                .flat_map(|branch| self.forms(branch))
+                .collect();
             let mut others = fields.clone();
             others.retain(|key, _| form["properties"].get(key).is_none());
-            match self.chosen(&branches, &others, path) {
+            match self.choose_form(&branches, &others, path) {
                 Some(branch) => parts.push(branch),
                 None => return,
             }
@@ -118,6 +118,7 @@ impl<'a> SchemaValidator<'a> {
             .flat_map(keys)
             .map(|(key, value)| (key.as_str(), value))
             .collect();
+        // A schema without any listed keys is a free-form map.
         if keys.is_empty() && form["additionalProperties"] != false {
             return;
         }
@@ -126,35 +127,45 @@ impl<'a> SchemaValidator<'a> {
             .filter(|key| !keys.contains_key(key.as_str()))
             .collect();
         for key in &unknown {
-            self.unknown(key, &keys, path);
+            self.report_unknown_key(key, &keys, path);
         }
         let needed = parts.iter().flat_map(|part| required(part));
+        // A required key that was only misspelled has been reported as unknown already.
         let missing: Vec<_> = needed
             .filter(|key| !fields.contains_key(*key))
             .filter(|key| !unknown.iter().any(|other| meant(other, [*key]).is_some()))
             .collect();
-        let is_variant = is_root(path) && unknown.iter().any(|key| meant(key, [EXTENDS]).is_some());
-        if !missing.is_empty() && !is_variant {
-            self.missing(&missing, &keys, path);
+        // If `extends` is misspelled, the missing keys would have come from the base plan.
+        let has_misspelled_extends =
+            is_root(path) && unknown.iter().any(|key| meant(key, [EXTENDS]).is_some());
+        if !missing.is_empty() && !has_misspelled_extends {
+            self.report_missing_keys(&missing, &keys, path);
         }
         for (key, value) in fields {
             if let Some(schema) = keys.get(key.as_str()) {
                 let path = path.key(key);
-                let choices = self.forms(schema);
-                let choices: Vec<_> = choices.iter().flat_map(|form| words(form)).collect();
-                let meaning = meaning(schema).map(|meaning| match choices.len() {
-                    0 | 1 => meaning,
-                    _ => format!("{meaning}: {}", choices.join(" · ")),
-                });
-                self.meanings
-                    .extend(meaning.map(|meaning| (path.to_string(), meaning)));
+                self.record_meaning(schema, &path);
                 self.visit(schema, value, &path);
             }
         }
     }
 
-    /// Finds the table that is meant: by its `kind`, or by a key that only it has.
-    fn chosen(
+    /// Records the description of the key at `path`, followed by the words that it accepts if there are several.
+    fn record_meaning(&mut self, schema: &'a Value, path: &Path) {
+        let Some(meaning) = meaning(schema) else {
+            return;
+        };
+        let choices: Vec<_> = self.forms(schema).into_iter().flat_map(words).collect();
+        let meaning = if choices.len() > 1 {
+            format!("{meaning}: {}", choices.join(" · "))
+        } else {
+            meaning
+        };
+        self.meanings.insert(path.to_string(), meaning);
+    }
+
+    /// Picks the form that a table means: by its `kind`, or by a key that only one form requires. Reports an error if that is unclear.
+    fn choose_form(
         &mut self,
         forms: &[&'a Value],
         fields: &Map<String, Value>,
@@ -167,38 +178,61 @@ impl<'a> SchemaValidator<'a> {
         }
         let current = forms.iter().filter(|form| form["deprecated"] != true);
         let kinds: Vec<_> = current.filter_map(|form| kind(form)).collect();
-        if !kinds.is_empty() {
-            let choices = format!("choose one of: {}", kinds.join(", "));
-            match fields.get("kind") {
-                Some(Value::String(name)) => {
-                    let found = forms.iter().find(|form| kind(form) == Some(name));
-                    if found.is_none() {
-                        let reason = format!("{path} has no kind {name:?}");
-                        let error = PlanError::new(path.key("kind"), reason).help(choices);
-                        self.errors.push(error.label(did_you_mean(name, kinds)));
-                    }
-                    return found.copied();
-                }
-                Some(other) => {
-                    let reason = format!("{path}.kind is {}, but must be text", shown(other));
-                    self.errors
-                        .push(PlanError::new(path.key("kind"), reason).help(choices));
-                }
-                None => {
-                    let reason = format!("{path}.kind is missing");
-                    let error = PlanError::new(path.clone(), reason).help(choices);
-                    self.errors.push(error.label("kind is missing here"));
-                }
-            }
-            return None;
+        if kinds.is_empty() {
+            self.choose_by_tag(forms, fields, path)
+        } else {
+            self.choose_by_kind(forms, kinds, fields, path)
         }
-        let by_all = |key: &&str| {
+    }
+
+    /// Picks the form with the table's `kind`, or reports an error that offers `kinds`.
+    fn choose_by_kind(
+        &mut self,
+        forms: &[&'a Value],
+        kinds: Vec<&str>,
+        fields: &Map<String, Value>,
+        path: &Path,
+    ) -> Option<&'a Value> {
+        let choices = format!("choose one of: {}", kinds.join(", "));
+        let error = match fields.get("kind") {
+            Some(Value::String(name)) => {
+                if let Some(form) = forms.iter().find(|form| kind(form) == Some(name)) {
+                    return Some(form);
+                }
+                let reason = format!("{path} has no kind {name:?}");
+                PlanError::new(path.key("kind"), reason).label(did_you_mean(name, kinds))
+            }
+            Some(other) => {
+                let reason = format!("{path}.kind is {}, but must be text", shown(other));
+                PlanError::new(path.key("kind"), reason)
+            }
+            None => {
+                let reason = format!("{path}.kind is missing");
+                PlanError::new(path.clone(), reason).label("kind is missing here")
+            }
+        };
+        self.errors.push(error.help(choices));
+        None
+    }
+
+    /// Picks a form by its tag: a key that some forms require but not all, like `crash` in a fault. Reports an error unless the table
+    /// has exactly one tag.
+    fn choose_by_tag(
+        &mut self,
+        forms: &[&'a Value],
+        fields: &Map<String, Value>,
+        path: &Path,
+    ) -> Option<&'a Value> {
+        let is_required_by_all = |key: &&str| {
             forms
                 .iter()
-                .all(|form| required(form).any(|one| one == *key))
+                .all(|form| required(form).any(|name| name == *key))
         };
         let tags: BTreeSet<&str> = forms.iter().flat_map(|form| required(form)).collect();
-        let tags: Vec<&str> = tags.into_iter().filter(|tag| !by_all(tag)).collect();
+        let tags: Vec<&str> = tags
+            .into_iter()
+            .filter(|tag| !is_required_by_all(tag))
+            .collect();
         let given: Vec<&str> = tags
             .iter()
             .copied()
@@ -207,7 +241,7 @@ impl<'a> SchemaValidator<'a> {
         match given[..] {
             [tag] => forms
                 .iter()
-                .find(|form| required(form).any(|one| one == tag))
+                .find(|form| required(form).any(|name| name == tag))
                 .copied(),
             [] => {
                 let keys = forms
@@ -245,7 +279,13 @@ impl<'a> SchemaValidator<'a> {
         }
     }
 
-    fn missing(&mut self, missing: &[&str], keys: &BTreeMap<&str, &'a Value>, path: &Path) {
+    /// Reports that the table at `path` lacks the keys in `missing`, with a description of each.
+    fn report_missing_keys(
+        &mut self,
+        missing: &[&str],
+        keys: &BTreeMap<&str, &'a Value>,
+        path: &Path,
+    ) {
         let names: Vec<_> = missing
             .iter()
             .map(|key| path.key(key).to_string())
@@ -276,86 +316,13 @@ impl<'a> SchemaValidator<'a> {
         );
     }
 
-    fn unknown(&mut self, key: &str, keys: &BTreeMap<&str, &Value>, path: &Path) {
-        let place = path.key(key);
-        let error = PlanError::new(place.clone(), format!("unknown key {place}")).of_key();
-        let aside = if is_root(path) { &FILE_KEYS[..] } else { &[] };
-        let known = keys.keys().chain(aside).copied();
-        let takes = match path.steps() {
-            [] => "a plan has".to_owned(),
-            _ => format!("{path} takes"),
-        };
-        let mut names: Vec<&str> = keys.keys().copied().collect();
-        if !aside.contains(&key) {
-            names.extend(aside);
-        }
-        let mut help = format!("{takes}: {}", names.join(", "));
-        let label = if aside.contains(&key) {
-            "only a plan's file can set this".to_owned()
-        } else if let Some((_, path)) = OTHER_WORDS.iter().find(|(word, _)| *word == key) {
-            format!("did you mean `{path}`?")
-        } else if let Some((_, word)) =
-            (SYNONYMS.iter()).find(|(word, known)| *word == key && keys.contains_key(known))
-        {
-            format!("did you mean `{word}`?")
-        } else if is_root(path) && ["n", "r", "w"].contains(&key.to_lowercase().as_str()) {
-            format!("did you mean `replication.{}`?", key.to_lowercase())
-        } else if key == "kind" && is_root(path) {
-            "name its table too, as in `versioning.kind`".to_owned()
-        } else if meant(key, known.clone()).is_some() {
-            did_you_mean(key, known)
-        } else if let [PathSegment::Key(list), PathSegment::Index(_)] = path.steps()
-            && list == "network"
-            && (["at", "for", "until"].contains(&key)
-                || FaultKind::KINDS.contains(&key)
-                || MemberChange::KINDS.contains(&key))
-        {
-            help = "a rule with a beginning or an end is a fault: write it in [[fault]]".to_owned();
-            "the network's rules are always in force".to_owned()
-        } else if let ("kind", [PathSegment::Key(list), PathSegment::Index(_)]) =
-            (key, path.steps())
-            && list == "fault"
-        {
-            help =
-                "write for example crash = \"n1\" instead of kind = \"crash\"\n".to_owned() + &help;
-            "faults do not take `kind`; use the fault type as the key, such as `crash`".to_owned()
-        } else if let Some(home) = self.home(key) {
-            format!("{key} belongs in {home}")
-        } else {
-            "not known here".to_owned()
-        };
-        self.errors.push(error.label(label).help(help));
-    }
-
-    fn home(&self, key: &str) -> Option<String> {
-        let tables = self.root["properties"].as_object()?;
-        if tables.contains_key(key) {
-            return Some("the plan itself, above its first [table]".to_owned());
-        }
-        tables.iter().find_map(|(name, table)| {
-            let is_list = table.get("items").is_some();
-            let forms = self.forms(if is_list { &table["items"] } else { table });
-            let form = forms
-                .iter()
-                .find(|form| form["properties"].get(key).is_some())?;
-            let written = if is_list {
-                format!("[[{name}]]")
-            } else {
-                format!("[{name}]")
-            };
-            Some(match kind(form) {
-                Some(kind) => format!("{written} of kind {kind:?}"),
-                None => written,
-            })
-        })
-    }
-
-    fn text(&mut self, forms: &[&'a Value], text: &str, path: &Path) {
+    /// Checks that a string is one of the words that `forms` allow, or else parses in the format of the first form that takes other text.
+    fn visit_string(&mut self, forms: &[&'a Value], text: &str, path: &Path) {
         let choices: Vec<_> = forms.iter().flat_map(|form| words(form)).collect();
         if choices.contains(&text) {
             return;
         }
-        let Some(free) = forms.iter().find(|form| words(form).next().is_none()) else {
+        let Some(free_form) = forms.iter().find(|form| words(form).next().is_none()) else {
             let reason = format!("{path} is {text:?}, but must be {}", wanted(forms));
             let error = PlanError::new(path.clone(), reason);
             self.errors.push(match meant(text, choices) {
@@ -364,7 +331,7 @@ impl<'a> SchemaValidator<'a> {
             });
             return;
         };
-        let unread = match free["format"].as_str() {
+        let parse_error = match free_form["format"].as_str() {
             Some("span") => text.parse::<Span>().err().map(|error| error.to_string()),
             Some("period") => text.parse::<Period>().err().map(|error| error.to_string()),
             Some("participant") => text.parse::<NodeId>().err().map(|error| match choices[..] {
@@ -375,36 +342,54 @@ impl<'a> SchemaValidator<'a> {
             Some("link") => text.parse::<LinkPattern>().err(),
             Some(_) | None => None,
         };
-        if let Some(why) = unread {
+        if let Some(why) = parse_error {
             let why = why.strip_prefix(&format!("{text:?}")).unwrap_or(&why);
             let reason = format!("{path} is {text:?}, which{why}");
             self.refuse(path, reason);
         }
     }
 
-    fn number(&mut self, form: &'a Value, number: &serde_json::Number, path: &Path) {
+    /// Checks that a number is within the bounds of its schema.
+    fn visit_number(&mut self, form: &'a Value, number: &serde_json::Number, path: &Path) {
         let Some(value) = number.as_f64() else { return };
         let bound = |key: &str| form[key].as_f64();
-        let is_within = bound("minimum").is_none_or(|least| value >= least)
-            && bound("maximum").is_none_or(|most| value <= most)
-            && bound("exclusiveMinimum").is_none_or(|below| value > below);
+        let is_within = bound("minimum").is_none_or(|min| value >= min)
+            && bound("maximum").is_none_or(|max| value <= max)
+            && bound("exclusiveMinimum").is_none_or(|exclusive_min| value > exclusive_min);
         if !is_within {
             let reason = format!("{path} is {number}, but must be {}", wanted(&[form]));
-            self.refuse(path, reason);
+            let mut error = PlanError::new(path.clone(), reason);
+            // A share between 1 and 100 was probably meant as a percentage.
             if bound("maximum") == Some(1.0) && (1.0..=100.0).contains(&value) {
-                let last = self.errors.len() - 1;
-                self.errors[last].help = Some(format!("{number}% is {}", value / 100.0));
+                error.help = Some(format!("{number}% is {}", value / 100.0));
             }
+            self.errors.push(error);
         }
     }
 
+    /// Records an error at `path`.
     fn refuse(&mut self, path: &Path, reason: String) {
         self.errors.push(PlanError::new(path.clone(), reason));
     }
 }
 
-/// The number that a text like "5%" stands for.
-fn share(value: &Value) -> Option<Value> {
+/// The error for a value whose type fits none of `forms`, with help for two common mistakes.
+fn type_error(forms: &[&Value], value: &Value, path: &Path) -> PlanError {
+    let reason = format!("{path} is {}, but must be {}", shown(value), wanted(forms));
+    let mut error = PlanError::new(path.clone(), reason);
+    if let Some(share) = percent_as_share(value)
+        && forms.iter().any(|form| fits(form, &share))
+    {
+        error.help = Some(format!("write {share}"));
+    }
+    if value.is_object() && forms.iter().all(|form| form["type"] == "array") {
+        error.help = Some(format!("write it in double brackets: [[{path}]]"));
+    }
+    error
+}
+
+/// The share that a text like `"5%"` stands for; `None` for any other value.
+fn percent_as_share(value: &Value) -> Option<Value> {
     let percent: f64 = value.as_str()?.strip_suffix('%')?.trim().parse().ok()?;
     Some((percent / 100.0).into())
 }
@@ -413,6 +398,7 @@ fn is_root(path: &Path) -> bool {
     path.steps().is_empty()
 }
 
+/// The label for an unknown word, which suggests the closest of `choices` if one is close.
 fn did_you_mean<'a>(word: &str, choices: impl IntoIterator<Item = &'a str>) -> String {
     match meant(word, choices) {
         Some(choice) => format!("did you mean `{choice}`?"),
@@ -420,24 +406,4 @@ fn did_you_mean<'a>(word: &str, choices: impl IntoIterator<Item = &'a str>) -> S
     }
 }
 
-/// Words of other stores, and the keys that mean the same.
-const OTHER_WORDS: [(&str, &str); 6] = [
-    ("replicas", "replication.n"),
-    ("replication_factor", "replication.n"),
-    ("read_quorum", "replication.r"),
-    ("write_quorum", "replication.w"),
-    ("servers", "cluster.nodes"),
-    ("clients", "client.count"),
-];
-/// Words that are easily confused with a key of the same table.
-const SYNONYMS: [(&str, &str); 4] = [
-    ("for", "restart_after"),
-    ("every", "period"),
-    ("interval", "period"),
-    ("delay", "latency"),
-];
 const EXTENDS: &str = "extends";
-/// Keys of a plan file that are not part of the resulting plan.
-const FILE_KEYS: [&str; 8] = [
-    EXTENDS, BACKEND, "on", "vary", "oracle", "goal", "report", "plot",
-];

@@ -1,6 +1,6 @@
 //! Checks machine faults: the nodes they name, their times, and that no two strike a machine in the same way at once.
 
-use super::injection::MOST_INJECTIONS;
+use super::injection::MAX_INJECTIONS;
 use super::{FaultKind, FaultTargets, MachineFault, RandomTargets};
 use crate::Fault;
 use crate::Plan;
@@ -13,36 +13,37 @@ use tidemark_network::selector::check_participant;
 use tidemark_support::diagnostic::error::PlanError;
 use tidemark_support::diagnostic::path::Path;
 
-/// The mistakes in the machine faults of a plan whose tables are well formed.
+/// Checks the targets, amounts and times of the plan's machine faults. The plan must have passed the schema.
 pub(crate) fn faults(plan: &Plan) -> Vec<PlanError> {
     let mut errors = Vec::new();
-    let mut before = Vec::new();
+    let mut earlier_faults = Vec::new();
     let mut injections = 0;
     for (index, fault) in plan.fault.iter().enumerate() {
         let Fault::Machine(fault) = fault else {
             continue;
         };
         let table = at("fault").index(index);
-        let targets = table.join(&at(&fault.kind.place()));
-        injections += fault.moments(plan.duration.0).count();
-        if injections >= MOST_INJECTIONS {
-            errors.push(too_many(fault, &table));
+        let targets = table.join(&at(&fault.kind.targets_path()));
+        injections += fault.nominal_times(plan.duration.0).count();
+        if injections >= MAX_INJECTIONS {
+            errors.push(too_many_injections_error(fault, &table));
             return errors;
         }
-        errors.extend(names(plan, &fault.kind, &targets));
-        errors.extend(amounts(fault, &table));
-        errors.extend(repetition(fault, &table));
-        errors.extend(overlap(plan, fault, &before, &targets));
-        before.push(&**fault);
+        errors.extend(check_targets(plan, &fault.kind, &targets));
+        errors.extend(check_amounts(fault, &table));
+        errors.extend(check_repetition(fault, &table));
+        errors.extend(check_overlap(plan, fault, &earlier_faults, &targets));
+        earlier_faults.push(&**fault);
     }
     errors
 }
 
+/// Refuses `power_loss` for Tidemark's own nodes on a back-end with real processes.
 pub(crate) fn in_backend(plan: &Plan, backend: &str) -> Vec<PlanError> {
     if !crate::backends::is_real(backend) || servers(plan).is_some() {
         return Vec::new();
     }
-    let of_power = |(index, fault): (usize, &Fault)| match fault {
+    let refuse_power_loss = |(index, fault): (usize, &Fault)| match fault {
         Fault::Machine(fault) if matches!(fault.kind, FaultKind::PowerLoss(_)) => {
             let path = at("fault").index(index).key("power_loss");
             let reason = format!(
@@ -58,29 +59,47 @@ pub(crate) fn in_backend(plan: &Plan, backend: &str) -> Vec<PlanError> {
         }
         Fault::Machine(_) | Fault::Members(_) | Fault::Rule(_) | Fault::ByRole(_) => None,
     };
-    plan.fault.iter().enumerate().filter_map(of_power).collect()
+    plan.fault
+        .iter()
+        .enumerate()
+        .filter_map(refuse_power_loss)
+        .collect()
+}
+
+/// When a fault begins and ends, as its table says.
+pub(crate) struct FaultExtent {
+    pub(crate) from: Duration,
+    /// `None` if the table sets no end.
+    pub(crate) until: Option<Duration>,
+    /// The key that sets the end, for error messages.
+    pub(crate) end_key: &'static str,
 }
 
 impl MachineFault {
-    /// When the fault begins, when it ends if the plan says so, and the key that sets the end.
-    pub(crate) fn extent(&self) -> (Duration, Option<Duration>, &'static str) {
-        let key = if FaultKind::is_killing(self.kind.name()) {
+    /// When the fault begins and ends. A repeating fault has an end only if it sets `until`.
+    pub(crate) fn extent(&self) -> FaultExtent {
+        let length_key = if FaultKind::is_killing(self.kind.name()) {
             "restart_after"
         } else {
             "for"
         };
-        let (end, key) = match (self.until, self.length) {
+        let (until, end_key) = match (self.until, self.length) {
             (Some(until), _) => (Some(until.0), "until"),
             (None, Some(length)) if self.every.is_none() => {
-                (Some(self.at.0.saturating_add(length.0)), key)
+                (Some(self.at.0.saturating_add(length.0)), length_key)
             }
-            (None, _) => (None, key),
+            (None, _) => (None, length_key),
         };
-        (self.at.0, end, key)
+        FaultExtent {
+            from: self.at.0,
+            until,
+            end_key,
+        }
     }
 }
 
-fn names(plan: &Plan, kind: &FaultKind, path: &Path) -> Vec<PlanError> {
+/// Checks that a fault's targets at `path` exist, are not repeated, and are not empty.
+fn check_targets(plan: &Plan, kind: &FaultKind, path: &Path) -> Vec<PlanError> {
     let targets = kind.targets();
     let mut members = plan.members();
     // A client has a clock that matters only if it stamps its writes.
@@ -104,13 +123,13 @@ fn names(plan: &Plan, kind: &FaultKind, path: &Path) -> Vec<PlanError> {
             let reason = format!("{path} is \"{id}\", but {reason}");
             Some(PlanError::new(path, reason).also(at("cluster")))
         });
-    let twice = targets.named().iter().enumerate().find_map(|(index, id)| {
+    let repeated = targets.named().iter().enumerate().find_map(|(index, id)| {
         let is_second = targets.named()[..index].contains(id);
         let path = path.index(index);
         let reason = format!("{path} repeats \"{id}\"; name it once");
         is_second.then(|| PlanError::new(path, reason).label("the second"))
     });
-    let nobody = match targets {
+    let no_target = match targets {
         FaultTargets::These(ids) if ids.is_empty() => Some("names nobody".to_owned()),
         FaultTargets::Drawn(RandomTargets::Minority) if plan.cluster.nodes < 3 => Some(format!(
             "is \"minority\", but a cluster of {} nodes is too small to have one; choose at least 3 nodes, or another value",
@@ -121,14 +140,15 @@ fn names(plan: &Plan, kind: &FaultKind, path: &Path) -> Vec<PlanError> {
         }
         FaultTargets::Drawn(_) | FaultTargets::One(_) | FaultTargets::These(_) => None,
     };
-    let nobody = nobody.map(|reason| {
+    let no_target = no_target.map(|reason| {
         let error = PlanError::new(path.clone(), format!("{path} {reason}"));
         error.label("no node would be affected")
     });
-    named.chain(twice).chain(nobody).collect()
+    named.chain(repeated).chain(no_target).collect()
 }
 
-fn amounts(fault: &MachineFault, table: &Path) -> Vec<PlanError> {
+/// Checks the size of a clock fault or a slow sync. A clock must be wrong in exactly one way.
+fn check_amounts(fault: &MachineFault, table: &Path) -> Vec<PlanError> {
     let refuse = |path: Path, reason: &str| {
         let reason = format!("{path} {reason}");
         vec![PlanError::new(path, reason)]
@@ -142,37 +162,38 @@ fn amounts(fault: &MachineFault, table: &Path) -> Vec<PlanError> {
                 ("strobe", clock.strobe.is_some()),
                 ("steady_drift", clock.steady_drift.is_some()),
             ];
-            let given: Vec<_> = given.iter().filter(|(_, given)| *given).collect();
-            match (given[..].first(), given.get(1)) {
-                (None, _) => refuse(
+            let mut given = given
+                .into_iter()
+                .filter(|(_, is_given)| *is_given)
+                .map(|(key, _)| key);
+            let Some(first) = given.next() else {
+                return refuse(
                     path,
                     "does not say how the clock is wrong; give one of: offset, drift, strobe, steady_drift",
-                ),
-                (Some((first, _)), Some((second, _))) => refuse(
-                    path.key(second),
-                    &format!(
-                        "cannot be combined with {first}; choose one of: offset, drift, \
-                        strobe, steady_drift"
-                    ),
-                ),
-                (Some(_), None)
-                    if clock
-                        .drift
-                        .is_some_and(|rate| rate <= -1.0 || !rate.is_finite()) =>
-                {
-                    refuse(
-                        path.key("drift"),
-                        "is -1 or less, but no clock runs backwards; choose more, like 0.001",
-                    )
-                }
-                (Some(_), None) if clock.strobe.is_some_and(|strobe| strobe.every.0.is_zero()) => {
-                    refuse(
-                        path.key("strobe").key("every"),
-                        "is 0s, but must be longer; choose for example 1s",
-                    )
-                }
-                (Some(_), None) => Vec::new(),
+                );
+            };
+            if let Some(second) = given.next() {
+                let reason = format!(
+                    "cannot be combined with {first}; choose one of: offset, drift, strobe, steady_drift"
+                );
+                return refuse(path.key(second), &reason);
             }
+            if clock
+                .drift
+                .is_some_and(|rate| rate <= -1.0 || !rate.is_finite())
+            {
+                return refuse(
+                    path.key("drift"),
+                    "is -1 or less, but no clock runs backwards; choose more, like 0.001",
+                );
+            }
+            if clock.strobe.is_some_and(|strobe| strobe.every.0.is_zero()) {
+                return refuse(
+                    path.key("strobe").key("every"),
+                    "is 0s, but must be longer; choose for example 1s",
+                );
+            }
+            Vec::new()
         }
         FaultKind::SlowSync(slow) if slow.by.0.is_zero() => refuse(
             table.key("slow_sync").key("by"),
@@ -189,21 +210,23 @@ fn amounts(fault: &MachineFault, table: &Path) -> Vec<PlanError> {
     }
 }
 
-fn too_many(fault: &MachineFault, table: &Path) -> PlanError {
+/// The error for the fault with which the plan reaches the limit on injections.
+fn too_many_injections_error(fault: &MachineFault, table: &Path) -> PlanError {
     let Some(every) = fault.every else {
         let reason = format!(
-            "{table} makes machine faults strike too often; the total must be below {MOST_INJECTIONS}"
+            "{table} makes machine faults strike too often; the total must be below {MAX_INJECTIONS}"
         );
         return PlanError::new(table.clone(), reason);
     };
     let path = table.key("every");
     let reason = format!(
-        "{path} is {every}, so the fault would strike {MOST_INJECTIONS} times or more; choose a longer time, or an earlier `until`"
+        "{path} is {every}, so the fault would strike {MAX_INJECTIONS} times or more; choose a longer time, or an earlier `until`"
     );
     PlanError::new(path, reason)
 }
 
-fn repetition(fault: &MachineFault, table: &Path) -> Option<PlanError> {
+/// Checks `every` and `until`: the interval must be positive, and `until` needs a repeating fault that begins before it.
+fn check_repetition(fault: &MachineFault, table: &Path) -> Option<PlanError> {
     let Some(every) = fault.every else {
         let until = fault.until.map(|_| table.key("until"))?;
         let reason = format!(
@@ -228,33 +251,35 @@ fn repetition(fault: &MachineFault, table: &Path) -> Option<PlanError> {
     Some(PlanError::new(path, reason))
 }
 
-/// Refuses a fault that names a node which an earlier one is still striking. Nodes drawn at random avoid such nodes.
-fn overlap(
+/// Refuses a fault that names a node on which an earlier fault of the same sort is still active. Random targets need no check, because
+/// they avoid such nodes.
+fn check_overlap(
     plan: &Plan,
     fault: &MachineFault,
-    before: &[&MachineFault],
+    earlier_faults: &[&MachineFault],
     path: &Path,
 ) -> Option<PlanError> {
     let span = |fault: &MachineFault| {
-        let end = fault.extent().1.unwrap_or(plan.duration.0);
+        let end = fault.extent().until.unwrap_or(plan.duration.0);
         (fault.at.0, end.min(plan.duration.0))
     };
     let (from, until) = span(fault);
-    let both = |other: &&&MachineFault| {
+    let overlaps = |other: &&&MachineFault| {
         let (begin, end) = span(other);
         other.every.is_none()
             && fault.every.is_none()
+            // The two different fault indices keep two commands from counting as a collision.
             && other.kind.part(0) == fault.kind.part(1)
             && begin < until
             && from < end
     };
-    let common = |other: &&MachineFault| -> Option<NodeId> {
+    let common_node = |other: &&MachineFault| -> Option<NodeId> {
         let named = fault.kind.targets().named();
         let others = other.kind.targets().named();
         named.iter().copied().find(|id| others.contains(id))
     };
-    let mut others = before.iter().filter(both);
-    let (other, id) = others.find_map(|other| Some((other, common(other)?)))?;
+    let mut others = earlier_faults.iter().filter(overlaps);
+    let (other, id) = others.find_map(|other| Some((other, common_node(other)?)))?;
     let (begin, end) = span(other);
     let reason = format!(
         "{path} is \"{id}\", but {:?} affects that node from {} until {}",
@@ -263,7 +288,7 @@ fn overlap(
         Span(end)
     );
     let error = PlanError::new(path.clone(), reason).label("is affected already");
-    let key = other.extent().2;
+    let key = other.extent().end_key;
     Some(error.help(format!(
         "choose another time, or end the first fault earlier with {key}"
     )))

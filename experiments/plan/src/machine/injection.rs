@@ -1,8 +1,9 @@
-//! When machine faults strike, and which machines: this follows from the plan alone, so that both back-ends do the same.
+//! Schedules machine faults: when each one strikes, and which machines. The schedule depends only on the plan, so all back-ends agree.
 
 use super::{FaultKind, MachineFault};
 use crate::Fault;
 use crate::Plan;
+use crate::request::unit;
 use rand::Rng as _;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::collections::BTreeMap;
@@ -17,38 +18,38 @@ use tidemark_replica::random;
 /// One injection of a machine fault, on the run's clock.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Injection {
-    /// The machines struck, at least one.
+    /// The affected machines, at least one.
     pub nodes: Vec<NodeId>,
-    /// What the injection does to them.
+    /// What the injection does to the machines.
     pub effect: FaultEffect,
-    /// How results describe it.
+    /// The injection's name, times and targets, as results show them.
     pub span: FaultSpan,
 }
 
 /// What an injection does to a machine.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum FaultEffect {
-    /// Kills its process.
+    /// Kills the machine's process.
     Crash,
-    /// Cuts its power.
+    /// Cuts the machine's power.
     PowerLoss,
-    /// Kills its process and empties its disk.
+    /// Kills the machine's process and empties its disk.
     Wipe,
-    /// Freezes it.
+    /// Freezes the machine's process.
     Pause,
-    /// Flips bits on its disk. The seed decides which.
+    /// Flips bits on the machine's disk. The number is the seed that chooses the bits.
     Rot(u64),
-    /// Sets one of its clocks wrong.
+    /// Sets one of the machine's clocks wrong.
     Skew(Skew),
     /// Makes each sync take this much longer.
     SlowSync(Duration),
-    /// Fills its disk.
+    /// Fills the machine's disk.
     FillDisk,
-    /// Runs the command of the fault that has this place among the plan's faults.
+    /// Runs the command of the fault with this index in the plan's `fault` list.
     Command(usize),
 }
 
-/// The part of a machine that a fault strikes: each part can be struck only once at a time.
+/// The part of a machine that a fault affects. Only one fault at a time can affect each part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum MachinePart {
     Process,
@@ -56,68 +57,97 @@ pub(super) enum MachinePart {
     Sync,
     Disk,
     Data,
-    /// Any number of commands can run on a machine; this is one fault's.
+    /// The command of the fault with this index. Commands of different faults can run on a machine at the same time.
     Command(usize),
 }
 
-/// Every injection of the plan's machine faults, in order of time. All are over when everything heals.
+/// Every injection of the plan's machine faults, in order of time. All of them end by the plan's `duration`.
 #[must_use]
 pub fn injections(plan: &Plan) -> Vec<Injection> {
     let faults = plan.fault.iter().enumerate();
-    let faults = faults.filter_map(|(place, fault)| match fault {
-        Fault::Machine(fault) => Some((place, &**fault)),
+    let faults = faults.filter_map(|(fault_index, fault)| match fault {
+        Fault::Machine(fault) => Some((fault_index, &**fault)),
         Fault::Members(_) | Fault::Rule(_) | Fault::ByRole(_) => None,
     });
     injections_of(plan, faults)
 }
 
-/// The injections of only these faults, each of which comes with its place in the plan.
+/// Like [`injections`], but only for the given faults. Each comes with its index in the plan's `fault` list.
 pub fn injections_of<'a>(
     plan: &Plan,
     faults: impl Iterator<Item = (usize, &'a MachineFault)>,
 ) -> Vec<Injection> {
     let healed = plan.duration.0;
-    let mut names: BTreeMap<String, u32> = BTreeMap::new();
-    let mut faults: Vec<_> = faults
-        .map(|(place, fault)| {
-            let name = fault.called();
-            let number = names.entry(name.clone()).or_default();
-            *number += 1;
-            let purpose = format!("fault {name} {number}");
-            let chance = random::stream(plan.seed, &purpose, NodeId::client(1));
-            ((place, fault), name, chance, fault.series(healed))
-        })
-        .collect();
-    let mut moments = Vec::new();
-    for (index, ((_, fault), _, chance, _)) in faults.iter_mut().enumerate() {
-        let drawn = fault.moments(healed).map(|at| at + fault.delay(chance));
-        let before_all_heals = drawn.filter(|at| *at < healed);
-        moments.extend(before_all_heals.map(|at| (at, index)));
+    let mut uses_of_name: BTreeMap<String, u32> = BTreeMap::new();
+    let mut sources = Vec::new();
+    for (fault_index, fault) in faults {
+        // Each fault has its own random stream, derived from its name. Faults with the same name are numbered.
+        let name = fault.called();
+        let number = uses_of_name.entry(name.clone()).or_default();
+        *number += 1;
+        let purpose = format!("fault {name} {number}");
+        let rng = random::stream(plan.seed, &purpose, NodeId::client(1));
+        sources.push(InjectionSource {
+            fault_index,
+            fault,
+            name,
+            rng,
+            series: fault.series(healed),
+        });
     }
-    moments.sort_by(Ord::cmp);
-    let mut struck: BTreeMap<(MachinePart, NodeId), Duration> = BTreeMap::new();
+
+    // Targets are drawn in order of time, because each injection avoids the machines that earlier ones still affect.
+    let mut timeline = Vec::new();
+    for (source_index, source) in sources.iter_mut().enumerate() {
+        for nominal in source.fault.nominal_times(healed) {
+            let at = nominal + source.fault.draw_jitter(&mut source.rng);
+            if at < healed {
+                timeline.push((at, source_index));
+            }
+        }
+    }
+    timeline.sort_by(Ord::cmp);
+
+    let mut affected_until: BTreeMap<(MachinePart, NodeId), Duration> = BTreeMap::new();
     let mut injections = Vec::new();
-    for (at, index) in moments {
-        let ((place, fault), name, chance, series) = &mut faults[index];
-        let part = fault.kind.part(*place);
-        let is_free = |id| struck.get(&(part, id)).is_none_or(|until| *until <= at);
-        let nodes = fault.kind.targets().draw(plan, is_free, chance);
+    for (at, source_index) in timeline {
+        let source = &mut sources[source_index];
+        let kind = &source.fault.kind;
+        let part = kind.part(source.fault_index);
+        let is_free = |id| {
+            affected_until
+                .get(&(part, id))
+                .is_none_or(|until| *until <= at)
+        };
+        let nodes = kind.targets().draw(plan, is_free, &mut source.rng);
         if nodes.is_empty() {
             continue;
         }
-        let about = (name.clone(), *series);
-        let effect = fault.kind.effect(*place, at, chance);
-        let injection = fault.inject(at, healed, about, nodes, effect);
-        let until = injection.span.until;
-        struck.extend(injection.nodes.iter().map(|id| ((part, *id), until)));
+        let effect = kind.effect(source.fault_index, at, &mut source.rng);
+        let injection = source.inject(at, healed, nodes, effect);
+        for id in &injection.nodes {
+            affected_until.insert((part, *id), injection.span.until);
+        }
         injections.push(injection);
     }
     injections
 }
 
+/// A machine fault, with what all of its injections share.
+struct InjectionSource<'a> {
+    /// The fault's index in the plan's `fault` list.
+    fault_index: usize,
+    fault: &'a MachineFault,
+    /// The fault's name in results.
+    name: String,
+    rng: Xoshiro256PlusPlus,
+    /// The start of the first and the end of the last injection; `None` if the fault does not repeat.
+    series: Option<(Duration, Duration)>,
+}
+
 impl MachineFault {
-    /// When it strikes, without random delays, in a run that heals at `healed`.
-    pub(super) fn moments(&self, healed: Duration) -> impl Iterator<Item = Duration> {
+    /// The times at which the fault strikes before jitter is added. `healed` is when all faults end.
+    pub(super) fn nominal_times(&self, healed: Duration) -> impl Iterator<Item = Duration> {
         let end = self.until.map_or(healed, |until| until.0.min(healed));
         let next = move |at: &Duration| {
             let every = self.every.map(|every| every.0);
@@ -125,47 +155,51 @@ impl MachineFault {
         };
         std::iter::successors(Some(self.at.0), next)
             .take_while(move |at| *at < end)
-            .take(MOST_INJECTIONS)
+            .take(MAX_INJECTIONS)
     }
 
-    fn delay(&self, chance: &mut Xoshiro256PlusPlus) -> Duration {
-        let most = self.jitter.map_or(Duration::ZERO, |jitter| jitter.0);
-        if most.is_zero() {
-            return most;
+    /// Draws the delay of one injection, uniformly from zero to `jitter`. Without jitter, no random number is used.
+    fn draw_jitter(&self, rng: &mut Xoshiro256PlusPlus) -> Duration {
+        let max_delay = self.jitter.map_or(Duration::ZERO, |jitter| jitter.0);
+        if max_delay.is_zero() {
+            return max_delay;
         }
-        most.mul_f64((chance.next_u64() >> 11) as f64 / 2f64.powi(53))
+        max_delay.mul_f64(unit(rng))
     }
 
+    /// When an injection that begins at `at` ends; at the latest at `healed`, when all faults end.
     fn end(&self, at: Duration, healed: Duration) -> Duration {
         let length = self.length.map_or(Duration::MAX, |length| length.0);
         at.saturating_add(length).min(healed)
     }
 
-    /// From when to when a repeated fault strikes; `None` if it strikes once.
+    /// The start of a repeating fault's first injection, and the latest end of its last one; `None` if the fault does not repeat.
     fn series(&self, healed: Duration) -> Option<(Duration, Duration)> {
         self.every?;
         let jitter = self.jitter.map_or(Duration::ZERO, |jitter| jitter.0);
-        let last = self.moments(healed).last()?.saturating_add(jitter);
+        let last = self.nominal_times(healed).last()?.saturating_add(jitter);
         Some((self.at.0, self.end(last, healed)))
     }
+}
 
+impl InjectionSource<'_> {
+    /// Describes one injection that begins at `at`.
     fn inject(
         &self,
         at: Duration,
         healed: Duration,
-        (name, series): (String, Option<(Duration, Duration)>),
         nodes: Vec<NodeId>,
         effect: FaultEffect,
     ) -> Injection {
         let names: Vec<_> = nodes.iter().map(NodeId::to_string).collect();
         Injection {
             span: FaultSpan {
-                name,
-                kind: self.kind.name().to_owned(),
+                name: self.name.clone(),
+                kind: self.fault.kind.name().to_owned(),
                 from: at,
-                until: self.end(at, healed),
+                until: self.fault.end(at, healed),
                 about: names.join(", ") + &effect.about(),
-                series,
+                series: self.series,
                 targets: FaultTargets::of(&nodes),
             },
             nodes,
@@ -175,7 +209,13 @@ impl MachineFault {
 }
 
 impl FaultKind {
-    fn effect(&self, place: usize, at: Duration, chance: &mut Xoshiro256PlusPlus) -> FaultEffect {
+    /// The effect of an injection of this fault that begins at `at`.
+    fn effect(
+        &self,
+        fault_index: usize,
+        at: Duration,
+        rng: &mut Xoshiro256PlusPlus,
+    ) -> FaultEffect {
         match self {
             Self::Crash(_) => FaultEffect::Crash,
             Self::PowerLoss(_) => FaultEffect::PowerLoss,
@@ -184,12 +224,13 @@ impl FaultKind {
             Self::Clock(clock) => FaultEffect::Skew(clock.skew(at)),
             Self::SlowSync(slow) => FaultEffect::SlowSync(slow.by.0),
             Self::DiskFull(_) => FaultEffect::FillDisk,
-            Self::BitRot(_) => FaultEffect::Rot(chance.next_u64()),
-            Self::Command(_) => FaultEffect::Command(place),
+            Self::BitRot(_) => FaultEffect::Rot(rng.next_u64()),
+            Self::Command(_) => FaultEffect::Command(fault_index),
         }
     }
 
-    pub(super) fn part(&self, place: usize) -> MachinePart {
+    /// The part of a machine that this fault affects. `fault_index` tells the commands of different faults apart.
+    pub(super) fn part(&self, fault_index: usize) -> MachinePart {
         match self {
             Self::Crash(_) | Self::PowerLoss(_) | Self::Wipe(_) | Self::Pause(_) => {
                 MachinePart::Process
@@ -198,13 +239,13 @@ impl FaultKind {
             Self::SlowSync(_) => MachinePart::Sync,
             Self::DiskFull(_) => MachinePart::Disk,
             Self::BitRot(_) => MachinePart::Data,
-            Self::Command(_) => MachinePart::Command(place),
+            Self::Command(_) => MachinePart::Command(fault_index),
         }
     }
 }
 
 impl FaultEffect {
-    /// The change of the machine, as events report it; `None` for a command, whose effect is not known.
+    /// The change to the machine, as events report it; `None` for a command, whose effect is not known.
     #[must_use]
     pub fn change(self) -> Option<MachineChange> {
         Some(match self {
@@ -220,7 +261,7 @@ impl FaultEffect {
         })
     }
 
-    /// Whether the two strike the same part of a machine, so that the end of one would end the other.
+    /// True if both effects change the same part of a machine, so that ending one would also end the other.
     #[must_use]
     pub fn collides_with(self, other: Self) -> bool {
         match self {
@@ -231,7 +272,7 @@ impl FaultEffect {
         }
     }
 
-    /// Whether it kills or freezes the process.
+    /// True if the effect kills or freezes the process.
     #[must_use]
     pub fn stops_process(self) -> bool {
         matches!(
@@ -240,7 +281,8 @@ impl FaultEffect {
         )
     }
 
-    /// Worsens the machine's conditions, and returns the change; `None` if the fault kills or freezes the process instead.
+    /// Applies the effect to a running machine's conditions, and returns the change to report. Returns `None` for a command, and for an
+    /// effect that stops the process.
     pub fn worsen(self, conditions: &mut MachineConditions) -> Option<MachineChange> {
         match self {
             Self::Crash | Self::PowerLoss | Self::Wipe | Self::Pause | Self::Command(_) => {
@@ -256,7 +298,7 @@ impl FaultEffect {
 
     /// Undoes [`FaultEffect::worsen`], and returns the change. Flipped bits stay as they are.
     pub fn recover(self, conditions: &mut MachineConditions) -> Option<MachineChange> {
-        let right = MachineConditions::default();
+        let healthy = MachineConditions::default();
         Some(match self {
             Self::Crash
             | Self::PowerLoss
@@ -265,21 +307,21 @@ impl FaultEffect {
             | Self::Rot(_)
             | Self::Command(_) => return None,
             Self::Skew(_) => {
-                conditions.skew = right.skew;
+                conditions.skew = healthy.skew;
                 MachineChange::ClockMended
             }
             Self::SlowSync(_) => {
-                conditions.slow_sync = right.slow_sync;
+                conditions.slow_sync = healthy.slow_sync;
                 MachineChange::SyncMended
             }
             Self::FillDisk => {
-                conditions.disk_full = right.disk_full;
+                conditions.disk_full = healthy.disk_full;
                 MachineChange::DiskFreed
             }
         })
     }
 
-    /// The size of the fault in words, to follow the names of the nodes.
+    /// The size of the effect in words, like `, ahead by 200ms`, to be appended to the names of the nodes. Empty if it has no size.
     #[must_use]
     pub fn about(self) -> String {
         match self {
@@ -308,4 +350,4 @@ impl FaultEffect {
 }
 
 /// All machine faults of a plan together must strike fewer times than this.
-pub(super) const MOST_INJECTIONS: usize = 10_000;
+pub(super) const MAX_INJECTIONS: usize = 10_000;

@@ -23,19 +23,19 @@ use tidemark_core::span::Span;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(try_from = "FaultTable", into = "FaultTable")]
 pub struct MachineFault {
-    /// Its name in results; if `None`, it is named after its nodes and what happens to them.
+    /// The fault's name in results; if `None`, it is named after its nodes and what happens to them.
     pub name: Option<String>,
-    /// When it first strikes.
+    /// When the fault first strikes.
     pub at: Span,
-    /// How long each injection lasts; if `None`, until everything heals.
+    /// How long each injection lasts; if `None`, until the end of the plan's `duration`.
     pub length: Option<Span>,
     /// The time between occurrences; if `None`, there is only one.
     pub every: Option<Span>,
-    /// When it stops striking; if `None`, when everything heals.
+    /// When the fault stops repeating; if `None`, at the end of the plan's `duration`.
     pub until: Option<Span>,
     /// The longest random delay of an injection; if `None`, there is no delay.
     pub jitter: Option<Span>,
-    /// What it does to which machines.
+    /// What the fault does, and to which machines.
     pub kind: FaultKind,
 }
 
@@ -122,7 +122,7 @@ pub struct CommandFault {
 }
 
 impl MachineFault {
-    /// Its name in results.
+    /// The fault's name in results: the name that the plan gives, or a description like `n2 crashes`.
     #[must_use]
     pub fn called(&self) -> String {
         let name = self.name.clone();
@@ -165,6 +165,7 @@ impl MachineFault {
             .then(|| Self::deserialize(Value::Object(table.clone())))
     }
 
+    /// The schema of a `[[fault]]` table for each kind of machine fault: the keys that all kinds share, plus the key of that kind.
     pub(super) fn schemas() -> Vec<Schema> {
         let mut kinds = schema::<FaultKind>();
         let branches = kinds.get_mut("oneOf").and_then(Value::as_array_mut);
@@ -173,6 +174,7 @@ impl MachineFault {
             let mut table = schema::<FaultTable>();
             let keys = table.get_mut("properties").and_then(Value::as_object_mut);
             let keys = keys.expect("it has keys");
+            // A fault that kills has `restart_after` for its length, and any other has `for`.
             keys.shift_remove(if FaultKind::is_killing(kind) {
                 "for"
             } else {
@@ -204,7 +206,7 @@ impl FaultKind {
         FaultSpan::COMMAND,
     ];
 
-    /// What each kind does.
+    /// A description of each kind, in the order of [`Self::KINDS`].
     pub const ABOUT: [&str; 9] = [
         "kills a process and restarts it with what its storage kept",
         "a crash that also loses what was not synced; in `sim`, and for other stores",
@@ -233,7 +235,7 @@ impl FaultKind {
         }]
     }
 
-    /// The machines it strikes.
+    /// The machines that the fault affects.
     #[must_use]
     pub fn targets(&self) -> &FaultTargets {
         match self {
@@ -249,7 +251,7 @@ impl FaultKind {
         }
     }
 
-    /// The machines it strikes, to be changed.
+    /// Mutable access to the machines that the fault affects.
     pub fn targets_mut(&mut self) -> &mut FaultTargets {
         match self {
             Self::Crash(targets)
@@ -271,7 +273,7 @@ impl FaultKind {
     }
 
     /// The path in the fault's table that names the machines.
-    fn place(&self) -> String {
+    fn targets_path(&self) -> String {
         match self {
             Self::Clock(_) | Self::SlowSync(_) | Self::Command(_) => {
                 format!("{}.node", self.name())
@@ -280,7 +282,7 @@ impl FaultKind {
         }
     }
 
-    /// What happens, said of one machine and of several.
+    /// The verb phrase for the fault's default name, as `[singular, plural]`.
     pub(crate) fn verbs(&self) -> [&'static str; 2] {
         match self {
             Self::Crash(_) => ["crashes", "crash"],
@@ -297,6 +299,7 @@ impl FaultKind {
 }
 
 impl ClockFault {
+    /// The skew of a clock that goes wrong at the time `since`.
     fn skew(&self, since: Duration) -> Skew {
         match (self.offset, self.drift, self.strobe) {
             (Some(offset), _, _) => Skew::Offset(offset),
@@ -315,7 +318,8 @@ impl ClockFault {
             *offset = offset.scaled(scale);
         }
         if let Some(ClockStrobe { by, every }) = &mut self.strobe {
-            (*by, *every) = (by.scaled(scale), every.scaled(scale));
+            *by = by.scaled(scale);
+            *every = every.scaled(scale);
         }
     }
 }
@@ -352,10 +356,10 @@ impl TryFrom<FaultTable> for MachineFault {
     type Error = String;
 
     fn try_from(table: FaultTable) -> Result<Self, String> {
-        let known = |key: &&String| !FaultKind::KINDS.contains(&key.as_str());
-        let kind = table.kind.keys().find(|key| !known(key)).cloned();
-        let kind = kind.unwrap_or_default();
-        if let Some(unknown) = table.kind.keys().find(known) {
+        // `table.kind` has every key that is not one of the common ones.
+        let is_kind = |key: &&String| FaultKind::KINDS.contains(&key.as_str());
+        let kind = table.kind.keys().find(is_kind).cloned().unwrap_or_default();
+        if let Some(unknown) = table.kind.keys().find(|key| !is_kind(key)) {
             return Err(format!("unknown key {unknown:?}; {kind} takes: {KEYS}"));
         }
         if let Some(second) = table.kind.keys().find(|key| **key != kind) {
@@ -363,12 +367,13 @@ impl TryFrom<FaultTable> for MachineFault {
                 "{kind} and {second} are two faults; write each in a table of its own"
             ));
         }
-        let (length, other, right) = match FaultKind::is_killing(&kind) {
-            true => (table.restart_after, table.length, "restart_after"),
-            false => (table.length, table.restart_after, "for"),
+        let (length, misplaced_length, length_key) = if FaultKind::is_killing(&kind) {
+            (table.restart_after, table.length, "restart_after")
+        } else {
+            (table.length, table.restart_after, "for")
         };
-        if other.is_some() {
-            return Err(format!("{right} says how long a {kind} lasts"));
+        if misplaced_length.is_some() {
+            return Err(format!("{length_key} says how long a {kind} lasts"));
         }
         Ok(Self {
             name: table.name,
@@ -385,9 +390,10 @@ impl TryFrom<FaultTable> for MachineFault {
 
 impl From<MachineFault> for FaultTable {
     fn from(fault: MachineFault) -> Self {
-        let (length, restart_after) = match FaultKind::is_killing(fault.kind.name()) {
-            true => (None, fault.length),
-            false => (fault.length, None),
+        let (length, restart_after) = if FaultKind::is_killing(fault.kind.name()) {
+            (None, fault.length)
+        } else {
+            (fault.length, None)
         };
         let kind = serde_json::to_value(&fault.kind).expect("a fault is a table");
         Self {
@@ -403,4 +409,5 @@ impl From<MachineFault> for FaultTable {
     }
 }
 
+/// The keys that all machine faults share, for error messages.
 const KEYS: &str = "name, at, for, restart_after, every, until, jitter";

@@ -20,9 +20,14 @@ pub fn replace_sites(table: &mut Options, spec: &NetworkSpec, path: &Path) -> Ve
         return errors;
     }
     if let Some(Value::Array(links)) = table.get_mut("links") {
-        replace(links, |index, text| {
-            let found = links_of(text, spec, path.key("links").index(index));
-            found.map_err(|error| errors.push(error)).ok()?
+        expand_items(links, |index, text| {
+            match links_of(text, spec, path.key("links").index(index)) {
+                Ok(links) => links,
+                Err(error) => {
+                    errors.push(error);
+                    None
+                }
+            }
         });
     }
     if let Some(kind) = FaultKind::KINDS
@@ -36,7 +41,7 @@ pub fn replace_sites(table: &mut Options, spec: &NetworkSpec, path: &Path) -> Ve
 
 /// Replaces the names of sites in a plan that has not been checked yet. Returns the mistakes.
 pub(crate) fn replace_all(plan: &mut Value) -> Vec<PlanError> {
-    let Some(spec) = spec(plan) else {
+    let Some(spec) = network_spec(plan) else {
         return Vec::new();
     };
     let mut errors = Vec::new();
@@ -51,8 +56,9 @@ pub(crate) fn replace_all(plan: &mut Value) -> Vec<PlanError> {
     errors
 }
 
-/// The participants and sites; `None` if the plan has no sites, or a mistake that later checks report.
-fn spec(plan: &Value) -> Option<NetworkSpec> {
+/// Reads the participants and sites from an unchecked plan. `None` if the plan has no sites, or has a mistake that later checks will
+/// report.
+fn network_spec(plan: &Value) -> Option<NetworkSpec> {
     let sites = Vec::deserialize(plan.pointer("/cluster/sites")?).ok()?;
     let count = |pointer| match plan.pointer(pointer) {
         Some(count) => u16::deserialize(count).ok().filter(|count| *count <= 1_000),
@@ -67,27 +73,30 @@ fn spec(plan: &Value) -> Option<NetworkSpec> {
     })
 }
 
-/// The links that a link with a site stands for; `None` if it names no site.
+/// Expands a link that names a site, like `eu -> us`, into links between participants; `None` if the link names no site.
 fn links_of(text: &str, spec: &NetworkSpec, path: Path) -> Result<Option<Vec<String>>, PlanError> {
-    let has_role = text.split("->").any(|end| is_role(end.trim()));
-    let link = text.parse::<SiteLink>().ok().filter(|_| !has_role);
+    if text.split("->").any(|end| is_role(end.trim())) {
+        return Ok(None);
+    }
+    let link = text.parse::<SiteLink>().ok();
     let Some(link) = link.filter(|link| link.sites().next().is_some()) else {
         return Ok(None);
     };
     for site in link.sites() {
-        check_site(site, spec).map_err(|reason| unknown(&path, site, &reason, spec))?;
+        check_site(site, spec).map_err(|reason| site_error(&path, site, &reason, spec))?;
     }
-    let links = link.patterns(spec).take(MOST_LINKS + 1);
+    let links = link.patterns(spec).take(MAX_LINKS + 1);
     let links: Vec<_> = links.map(String::from).collect();
     let reason = match links.len() {
         0 => "matches no link".to_owned(),
-        1..=MOST_LINKS => return Ok(Some(links)),
-        _ => format!("stands for more than {MOST_LINKS} links; write * or c* at one end"),
+        1..=MAX_LINKS => return Ok(Some(links)),
+        _ => format!("stands for more than {MAX_LINKS} links; write * or c* at one end"),
     };
     let reason = format!("{path} is {text:?}, which {reason}");
     Err(PlanError::new(path, reason))
 }
 
+/// Replaces each site among a machine fault's targets with the machines of that site. `kind` is the fault's key. Returns the mistakes.
 fn replace_machines(
     table: &mut Options,
     kind: &str,
@@ -106,13 +115,14 @@ fn replace_machines(
     let written = (targets.as_array().cloned()).unwrap_or_else(|| vec![targets.clone()]);
     // Gateways have no disk.
     let has_gateways = !["slow_sync", "disk_full", "bit_rot"].contains(&kind);
-    let is_struck = |id: &NodeId| match id.role() {
+    let is_affected = |id: &NodeId| match id.role() {
         Role::Node => true,
         Role::Gateway => has_gateways,
         Role::Client => false,
     };
-    let (mut errors, mut machines) = (Vec::new(), written.clone());
-    replace(&mut machines, |index, name| {
+    let mut errors = Vec::new();
+    let mut machines = written.clone();
+    expand_items(&mut machines, |index, name| {
         if name.parse::<NodeId>().is_ok() || is_role(name) {
             return None;
         }
@@ -121,21 +131,22 @@ fn replace_machines(
         } else {
             path.clone()
         };
-        let struck = participants(name, spec).filter(is_struck);
-        let struck: Vec<_> = struck.map(|id| id.to_string()).collect();
+        let affected = participants(name, spec).filter(is_affected);
+        let affected: Vec<_> = affected.map(|id| id.to_string()).collect();
         let reason = match check_site(name, spec) {
-            Ok(()) if !struck.is_empty() => return Some(struck),
+            Ok(()) if !affected.is_empty() => return Some(affected),
             Ok(()) => format!("the site {name:?} has no node"),
             Err(reason) => reason,
         };
-        let error = unknown(&path, name, &reason, spec);
-        errors.push(match is_list {
-            true => error,
-            false => error.help(format!(
+        let error = site_error(&path, name, &reason, spec);
+        errors.push(if is_list {
+            error
+        } else {
+            error.help(format!(
                 "the sites are: {}; or choose one of: {}",
                 spec.sites.join(", "),
-                LOTS.join(", ")
-            )),
+                RANDOM_TARGETS.join(", ")
+            ))
         });
         None
     });
@@ -143,22 +154,27 @@ fn replace_machines(
         return errors;
     }
     *targets = machines.into();
+    // The fault's default name keeps the sites as written, instead of listing all their machines.
     let names: Vec<_> = written.iter().filter_map(Value::as_str).collect();
-    let harm = Options::from_iter([(kind.to_owned(), table[kind].clone())]);
-    if let Ok(harm) = FaultKind::deserialize(Value::Object(harm))
-        && names.len() <= MOST_NAMED
+    let fault_kind = Options::from_iter([(kind.to_owned(), table[kind].clone())]);
+    if let Ok(fault_kind) = FaultKind::deserialize(Value::Object(fault_kind))
+        && names.len() <= MAX_LISTED_NAMES
     {
-        let verb = harm.verbs()[usize::from(names.len() > 1)];
+        let [singular, plural] = fault_kind.verbs();
+        let verb = if names.len() > 1 { plural } else { singular };
         let name = format!("{} {verb}", names.join(" and "));
         table.entry("name").or_insert(name.into());
     }
     errors
 }
 
-/// Replaces each text for which `by` returns others. Every item keeps its place, so that later errors point at what was written.
-fn replace(list: &mut Vec<Value>, mut by: impl FnMut(usize, &str) -> Option<Vec<String>>) {
+/// Replaces each string in `list` with the strings that `expand` returns for it, if any.
+///
+/// The first new string takes the old one's index, and the rest are appended. So no item moves, and later errors point at what was
+/// written.
+fn expand_items(list: &mut Vec<Value>, mut expand: impl FnMut(usize, &str) -> Option<Vec<String>>) {
     for index in 0..list.len() {
-        let others = list[index].as_str().and_then(|text| by(index, text));
+        let others = list[index].as_str().and_then(|text| expand(index, text));
         let mut others = others.into_iter().flatten().map(Value::from);
         if let Some(first) = others.next() {
             list[index] = first;
@@ -167,17 +183,19 @@ fn replace(list: &mut Vec<Value>, mut by: impl FnMut(usize, &str) -> Option<Vec<
     }
 }
 
-fn unknown(path: &Path, name: &str, reason: &str, spec: &NetworkSpec) -> PlanError {
+/// The error for a site `name` that cannot be used, with a suggestion if it looks misspelled.
+fn site_error(path: &Path, name: &str, reason: &str, spec: &NetworkSpec) -> PlanError {
     let error = PlanError::new(path.clone(), format!("{path}: {reason}")).also(at("cluster"));
-    let choices = spec.sites.iter().map(String::as_str).chain(LOTS);
+    let choices = spec.sites.iter().map(String::as_str).chain(RANDOM_TARGETS);
     match meant(name, choices).filter(|choice| *choice != name) {
         Some(choice) => error.label(format!("did you mean `{choice}`?")),
         None => error,
     }
 }
 
-const LOTS: [&str; 6] = ["any", "any-two", "minority", "some", "all", "a-coordinator"];
-/// The most links that one link with sites may stand for. Each new lane is compared with all of them.
-const MOST_LINKS: usize = 10_000;
+/// The words that choose a fault's targets at random.
+const RANDOM_TARGETS: [&str; 6] = ["any", "any-two", "minority", "some", "all", "a-coordinator"];
+/// The limit on the links that one link with sites expands to, because the network compares each new lane with all of them.
+const MAX_LINKS: usize = 10_000;
 /// The most sites and nodes in the default name of a fault.
-const MOST_NAMED: usize = 3;
+const MAX_LISTED_NAMES: usize = 3;

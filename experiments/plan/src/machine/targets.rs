@@ -61,7 +61,7 @@ pub enum RandomTargets {
 }
 
 impl FaultTargets {
-    /// The machines that are named; empty if they are drawn.
+    /// The machines that the plan names; empty if the targets are drawn at random.
     #[must_use]
     pub fn named(&self) -> &[NodeId] {
         match self {
@@ -71,17 +71,18 @@ impl FaultTargets {
         }
     }
 
+    /// Chooses the machines for one injection, among those for which `is_free` is true.
     pub(super) fn draw(
         &self,
         plan: &Plan,
         is_free: impl Fn(NodeId) -> bool,
-        chance: &mut Xoshiro256PlusPlus,
+        rng: &mut Xoshiro256PlusPlus,
     ) -> Vec<NodeId> {
-        let Self::Drawn(lot) = self else {
+        let Self::Drawn(choice) = self else {
             let named = self.named().iter().copied();
             return named.filter(|id| is_free(*id)).collect();
         };
-        let all = match lot {
+        let candidates = match choice {
             RandomTargets::ACoordinator => plan.coordinators(),
             RandomTargets::Any
             | RandomTargets::AnyTwo
@@ -89,64 +90,80 @@ impl FaultTargets {
             | RandomTargets::Some
             | RandomTargets::All => plan.nodes(),
         };
-        let struck = all.iter().filter(|id| !is_free(**id)).count();
-        let mut free: Vec<NodeId> = all.iter().copied().filter(|id| is_free(*id)).collect();
-        let count = match lot {
+        let already_affected = candidates.iter().filter(|id| !is_free(**id)).count();
+        let mut free: Vec<NodeId> = candidates
+            .iter()
+            .copied()
+            .filter(|id| is_free(*id))
+            .collect();
+        let count = match choice {
             RandomTargets::Any | RandomTargets::ACoordinator => 1,
             RandomTargets::AnyTwo => 2,
-            RandomTargets::Minority => ((all.len() - 1) / 2).saturating_sub(struck),
-            RandomTargets::All => all.len(),
+            // The machines that are still affected count towards the minority.
+            RandomTargets::Minority => {
+                ((candidates.len() - 1) / 2).saturating_sub(already_affected)
+            }
+            RandomTargets::All => candidates.len(),
             // Every non-empty set is equally likely.
             RandomTargets::Some => {
-                let mut draws = (0..MOST_DRAWS).map(|_| {
-                    let some = free.iter().filter(|_| below(2, chance) == 1);
-                    some.copied().collect::<Vec<_>>()
-                });
-                let some = draws.find(|some| !some.is_empty());
-                return some.unwrap_or(free);
+                for _ in 0..MAX_DRAWS {
+                    let subset: Vec<_> = free
+                        .iter()
+                        .copied()
+                        .filter(|_| below(2, rng) == 1)
+                        .collect();
+                    if !subset.is_empty() {
+                        return subset;
+                    }
+                }
+                return free;
             }
         };
         let count = count.min(free.len());
+        // A partial Fisher-Yates shuffle moves `count` random machines to the front.
         for index in 0..count {
             let left = (free.len() - index) as u64;
-            free.swap(index, index + below(left, chance) as usize);
+            free.swap(index, index + below(left, rng) as usize);
         }
         free.truncate(count);
         free.sort_by(Ord::cmp);
         free
     }
 
-    /// A sentence about the machines, like `n2 crashes` or `two nodes crash`.
-    pub(super) fn describe(&self, [one, several]: [&str; 2]) -> String {
+    /// Combines the targets with the fitting form of a verb, like `n2 crashes` or `two nodes crash`.
+    pub(super) fn describe(&self, [singular, plural]: [&str; 2]) -> String {
         match self {
-            Self::One(id) => format!("{id} {one}"),
-            Self::These(ids) if ids.len() > MOST_NAMED => format!("{} nodes {several}", ids.len()),
+            Self::One(id) => format!("{id} {singular}"),
+            Self::These(ids) if ids.len() > MAX_LISTED_NAMES => {
+                format!("{} nodes {plural}", ids.len())
+            }
             Self::These(ids) => {
                 let names: Vec<_> = ids.iter().map(NodeId::to_string).collect();
-                let verb = if ids.len() == 1 { one } else { several };
+                let verb = if ids.len() == 1 { singular } else { plural };
                 format!("{} {verb}", names.join(" and "))
             }
-            Self::Drawn(lot) => match lot {
-                RandomTargets::Any => format!("a node {one}"),
-                RandomTargets::AnyTwo => format!("two nodes {several}"),
-                RandomTargets::Minority => format!("a minority {one}"),
-                RandomTargets::Some => format!("some nodes {several}"),
-                RandomTargets::All => format!("all nodes {several}"),
-                RandomTargets::ACoordinator => format!("a coordinator {one}"),
+            Self::Drawn(choice) => match choice {
+                RandomTargets::Any => format!("a node {singular}"),
+                RandomTargets::AnyTwo => format!("two nodes {plural}"),
+                RandomTargets::Minority => format!("a minority {singular}"),
+                RandomTargets::Some => format!("some nodes {plural}"),
+                RandomTargets::All => format!("all nodes {plural}"),
+                RandomTargets::ACoordinator => format!("a coordinator {singular}"),
             },
         }
     }
 }
 
-/// Whether a name in a fault is a role that was spelled out.
+/// True if a name in a fault is a role in its stored form: `the leader` or `a follower`.
 pub(crate) fn is_role(name: &str) -> bool {
     ROLES.iter().any(|(_, role)| *role == name)
 }
 
 pub(crate) const LEADER: &str = "the leader";
 pub(crate) const FOLLOWER: &str = "a follower";
-/// As people write them, and as stored plans have them.
+/// Each role as users write it, and as resolved plans store it.
 pub(crate) const ROLES: [(&str, &str); 2] = [("leader", LEADER), ("follower", FOLLOWER)];
-const MOST_NAMED: usize = 10;
-/// How often an empty set is drawn again before all nodes are struck.
-const MOST_DRAWS: usize = 64;
+/// The most nodes that a fault's default name lists. More are only counted.
+const MAX_LISTED_NAMES: usize = 10;
+/// How many times `some` draws a subset while it comes out empty. After that, it takes all free nodes.
+const MAX_DRAWS: usize = 64;

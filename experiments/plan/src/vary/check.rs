@@ -1,38 +1,56 @@
-//! Refuses sweeps with cells that are not what their names say.
+//! Refuses sweeps whose axes contradict each other, or whose cells cannot be told apart.
 
-use super::{Axis, Cell};
+use super::Cell;
+use super::axis::Axis;
 use crate::keys::VARY;
 use std::collections::BTreeMap;
 use tidemark_support::diagnostic::error::PlanError;
 use tidemark_support::diagnostic::path::Path;
 use toml::Value as Toml;
 
-/// Finds a key that two axes set to different values. Only the later one would count.
-pub(super) fn contradiction(axes: &[Axis]) -> Option<PlanError> {
-    let mut known: BTreeMap<String, Vec<(usize, &Path, &Toml)>> = BTreeMap::new();
+/// One value that a case gives to a key.
+struct Assignment<'a> {
+    /// The index of the case's axis.
+    axis: usize,
+    written_at: &'a Path,
+    value: &'a Toml,
+}
+
+/// Finds a key that two axes set to different values. In a cell that combines them, only the later axis would take effect.
+pub(super) fn find_contradiction(axes: &[Axis]) -> Option<PlanError> {
+    let mut assignments_by_key: BTreeMap<String, Vec<Assignment<'_>>> = BTreeMap::new();
     for (axis, Axis { cases, .. }) in axes.iter().enumerate() {
-        for (place, path, value) in cases.iter().flat_map(|case| &case.changes) {
-            for (key, value) in settings(path, value) {
-                let others = known.entry(key.clone()).or_default();
-                let different =
-                    |(by, _, other): &&(usize, &Path, &Toml)| *by != axis && *other != value;
-                if let Some((_, by, other)) = others.iter().find(different) {
-                    let reason =
-                        format!("{place} sets {key} to {value}, but {by} sets it to {other}");
+        for change in cases.iter().flat_map(|case| &case.changes) {
+            let written_at = &change.written_at;
+            for (key, value) in settings(&change.path, &change.value) {
+                let assignments = assignments_by_key.entry(key.clone()).or_default();
+                let conflict = assignments
+                    .iter()
+                    .find(|earlier| earlier.axis != axis && earlier.value != value);
+                if let Some(earlier) = conflict {
+                    let reason = format!(
+                        "{written_at} sets {key} to {value}, but {} sets it to {}",
+                        earlier.written_at, earlier.value
+                    );
                     let help = format!(
                         "set {key} on one axis only, because each cell combines a case from every axis"
                     );
-                    let error = PlanError::new(place.clone(), reason).help(help);
+                    let error = PlanError::new(written_at.clone(), reason).help(help);
                     return Some(error.label("another axis sets it too"));
                 }
-                others.push((axis, place, value));
+                assignments.push(Assignment {
+                    axis,
+                    written_at,
+                    value,
+                });
             }
         }
     }
     None
 }
 
-/// The keys that a change sets, with their values. A table leaves the keys that it does not have as they are.
+/// Flattens a change into the full paths that it sets, each with its value. A table is merged into the plan, so it sets only the keys that
+/// it has.
 fn settings<'a>(path: &str, value: &'a Toml) -> Vec<(String, &'a Toml)> {
     match value {
         Toml::Table(table) => {
@@ -44,8 +62,8 @@ fn settings<'a>(path: &str, value: &'a Toml) -> Vec<(String, &'a Toml)> {
     }
 }
 
-/// Finds two cells that are the same plan, or one whose name has a line break.
-pub(super) fn alike(cells: &[Cell]) -> anyhow::Result<Option<PlanError>> {
+/// Finds two cells that resolve to the same plan, or a cell whose label has a control character.
+pub(super) fn find_duplicate_or_misnamed_cell(cells: &[Cell]) -> anyhow::Result<Option<PlanError>> {
     let mut plans: BTreeMap<String, &str> = BTreeMap::new();
     for Cell { label, plan, .. } in cells {
         let refuse = |reason: String| PlanError::new(Path::default().key(VARY), reason);

@@ -1,24 +1,28 @@
 //! The names of a sweep's cells, in reports and in paths.
 
-use super::{Axis, Cell, Plan};
+use super::axis::Axis;
+use super::{Cell, Plan};
 use crate::keys::slug;
 use std::collections::BTreeSet;
 
+/// One combination of cases, with its label for reports and its slug for file paths.
 #[derive(Default)]
 pub(super) struct CellName {
+    /// The index of the case on each axis.
     pub(super) cases: Vec<usize>,
     pub(super) label: String,
     pub(super) slug: String,
 }
 
 impl CellName {
+    /// Names the cell that has these `cases`, one index for each axis.
     pub(super) fn new(axes: &[Axis], cases: Vec<usize>) -> Self {
         // An axis with one case tells no cells apart.
         let is_single = |axis: &Axis| axis.cases.len() == 1;
-        let is_alone = axes.iter().all(is_single);
+        let is_only_cell = axes.iter().all(is_single);
         let labels = axes.iter().zip(&cases);
         let labels: Vec<_> = labels
-            .filter(|(axis, _)| is_alone || !is_single(axis))
+            .filter(|(axis, _)| is_only_cell || !is_single(axis))
             .map(|(axis, case)| axis.cases[*case].label.as_str())
             .collect();
         let label = if labels.is_empty() {
@@ -33,6 +37,7 @@ impl CellName {
         }
     }
 
+    /// The cell with this name and the resolved `plan`.
     pub(super) fn cell(&self, backend: &str, plan: Plan) -> Cell {
         let Self { cases, label, slug } = self;
         Cell {
@@ -46,12 +51,13 @@ impl CellName {
     }
 }
 
-/// Numbers the cells whose labels differ only in signs, like `-10%` and `+10%`, or have no letters, so that each gets its own folder.
-pub(super) fn number_alike(names: &mut [CellName]) {
-    let plain: Vec<String> = names.iter().map(|name| name.slug.clone()).collect();
-    let mut taken: BTreeSet<String> = plain.iter().cloned().collect();
+/// Appends a number to each slug that is empty or shared, so that every cell gets its own folder. Labels like `-10%` and `+10%` have the
+/// same slug.
+pub(super) fn make_slugs_unique(names: &mut [CellName]) {
+    let original: Vec<String> = names.iter().map(|name| name.slug.clone()).collect();
+    let mut taken: BTreeSet<String> = original.iter().cloned().collect();
     for CellName { slug, .. } in names {
-        if slug.is_empty() || plain.iter().filter(|other| *other == slug).count() > 1 {
+        if slug.is_empty() || original.iter().filter(|other| *other == slug).count() > 1 {
             let stem = if slug.is_empty() {
                 "cell"
             } else {
@@ -59,7 +65,7 @@ pub(super) fn number_alike(names: &mut [CellName]) {
             };
             let mut numbered = (1..=usize::MAX).map(|number| format!("{stem}-{number}"));
             *slug = numbered
-                .find(|it| taken.insert(it.clone()))
+                .find(|candidate| taken.insert(candidate.clone()))
                 .unwrap_or_default();
         }
     }

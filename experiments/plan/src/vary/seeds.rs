@@ -1,6 +1,6 @@
 //! The seeds of a sweep.
 
-use super::MOST_RUNS;
+use super::MAX_RUNS;
 use crate::keys::MAX;
 use crate::precision::MAX_SEEDS;
 use serde::Deserialize;
@@ -9,27 +9,36 @@ use tidemark_support::diagnostic::path::Path;
 use tidemark_sweep::precision::FEWEST_SEEDS;
 use toml::Value as Toml;
 
-/// `seed = { from = 1, count = 20 }`.
+/// The table form of `vary.seed`, like `{ from = 1, count = 20 }`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Seeds {
-    /// `None` for the plan's own seed.
+    /// The first seed; `None` for the plan's own seed.
     from: Option<u64>,
     count: Option<u64>,
     precision: Option<Toml>,
     max: Option<u64>,
 }
 
-/// The seeds that every cell begins with, and the most that one can get.
-pub(super) fn listed(
+/// The seeds of a sweep.
+pub(super) struct SweepSeeds {
+    /// The seeds that every cell runs with first.
+    pub(super) initial: Vec<u64>,
+    /// The most seeds that a cell can get. A precision may add seeds to the initial ones.
+    pub(super) max_count: usize,
+}
+
+/// Parses `vary.seed`, which is a list or a table. `seed_override` is the text of a `--set seed=…`, if there is one.
+pub(super) fn read_seeds(
     path: &Path,
     value: &Toml,
-    own: u64,
-    change: Option<&str>,
-) -> Result<(Vec<u64>, usize), PlanError> {
-    let mut most = 0;
+    plan_seed: u64,
+    seed_override: Option<&str>,
+) -> Result<SweepSeeds, PlanError> {
+    let mut max_count = 0;
     let refuse = |reason: String| PlanError::new(path.clone(), reason);
-    let fixed = |seeds: Vec<u64>| match change {
+    // Seeds that do not start at the plan's own seed would silently ignore `--set seed=…`.
+    let unless_overridden = |seeds: Vec<u64>| match seed_override {
         Some(change) => Err(refuse(format!(
             "{path} conflicts with --set {change}, because both set the seeds; change {path}, or remove its `from`"
         ))),
@@ -37,7 +46,7 @@ pub(super) fn listed(
     };
     let seeds = if let Toml::Array(_) = value {
         let seeds = Vec::<u64>::deserialize(value.clone());
-        fixed(seeds.map_err(|_| {
+        unless_overridden(seeds.map_err(|_| {
             refuse(format!(
                 "{path} is {value}, but a seed is a whole number, 0 or more"
             ))
@@ -55,6 +64,7 @@ pub(super) fn listed(
             precision,
             max,
         } = Seeds::deserialize(value.clone()).map_err(|_| unreadable())?;
+        // A precision starts with at least `FEWEST_SEEDS` seeds, and may add more up to `max`.
         let count = match (precision, max) {
             (None, None) => count.ok_or_else(unreadable)?,
             (None, Some(max)) => {
@@ -70,19 +80,23 @@ pub(super) fn listed(
                 return Err(PlanError::new(path.key(MAX), reason));
             }
             (Some(_), max) => {
-                most = max.map_or(MAX_SEEDS, |max| usize::try_from(max).unwrap_or(usize::MAX));
+                max_count = max.map_or(MAX_SEEDS, |max| usize::try_from(max).unwrap_or(usize::MAX));
                 count
                     .unwrap_or(0)
                     .clamp(FEWEST_SEEDS as u64, max.unwrap_or(u64::MAX))
             }
         };
-        if count > MOST_RUNS as u64 {
-            let reason = format!("{path}.count is {count}; at most {MOST_RUNS}");
+        if count > MAX_RUNS as u64 {
+            let reason = format!("{path}.count is {count}; at most {MAX_RUNS}");
             return Err(PlanError::new(path.key("count"), reason));
         }
-        let first = from.unwrap_or(own);
+        let first = from.unwrap_or(plan_seed);
         let seeds = (first..first.saturating_add(count)).collect();
-        if from.is_some() { fixed(seeds)? } else { seeds }
+        if from.is_some() {
+            unless_overridden(seeds)?
+        } else {
+            seeds
+        }
     };
     if seeds.is_empty() {
         return Err(refuse(format!(
@@ -97,6 +111,8 @@ pub(super) fn listed(
             pair[0]
         )));
     }
-    let most = most.max(seeds.len());
-    Ok((seeds, most))
+    Ok(SweepSeeds {
+        max_count: max_count.max(seeds.len()),
+        initial: seeds,
+    })
 }

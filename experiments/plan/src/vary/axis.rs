@@ -1,0 +1,147 @@
+//! The axes under `[vary]`, and their cases.
+
+use crate::keys::{SEED, SWEEP_KEYS};
+use tidemark_support::diagnostic::error::PlanError;
+use tidemark_support::diagnostic::path::Path;
+use tidemark_sweep as observed;
+use toml::Value as Toml;
+
+/// One thing that a sweep varies.
+pub(super) struct Axis {
+    pub(super) name: String,
+    pub(super) cases: Vec<Case>,
+}
+
+/// One value of an axis.
+pub(super) struct Case {
+    pub(super) label: String,
+    pub(super) changes: Vec<CaseChange>,
+}
+
+/// A setting that a case changes.
+pub(super) struct CaseChange {
+    /// Where the plan writes the change, for error messages.
+    pub(super) written_at: Path,
+    /// The path of the setting.
+    pub(super) path: String,
+    pub(super) value: Toml,
+}
+
+impl Axis {
+    /// The axis as the observer describes it, with only the labels of its cases.
+    pub(super) fn observed(&self) -> observed::Axis {
+        observed::Axis {
+            name: self.name.clone(),
+            cases: self.cases.iter().map(|case| case.label.clone()).collect(),
+        }
+    }
+
+    /// Parses one key of `[vary]`: either `"a.path" = [values]`, or a name with a table of cases. Returns `None` if every case is dropped
+    /// with `false`.
+    pub(super) fn read(path: &Path, name: &str, value: &Toml) -> Result<Option<Self>, PlanError> {
+        let cases: Vec<Case> = match value {
+            Toml::Array(values) => {
+                let setting = name.rsplit('.').next().unwrap_or(name);
+                let case = |(index, value): (usize, &Toml)| Case {
+                    label: match value {
+                        Toml::String(text) => format!("{setting} = {text}"),
+                        other => format!("{setting} = {other}"),
+                    },
+                    changes: vec![CaseChange {
+                        written_at: path.index(index),
+                        path: name.to_owned(),
+                        value: value.clone(),
+                    }],
+                };
+                values.iter().enumerate().map(case).collect()
+            }
+            Toml::Table(cases) => {
+                // `false` drops a case of the plan that this one extends.
+                let kept = cases
+                    .iter()
+                    .filter(|(_, changes)| changes.as_bool() != Some(false));
+                let case =
+                    |(label, changes): (&String, &Toml)| Case::read(path, name, label, changes);
+                kept.map(case).collect::<Result<_, _>>()?
+            }
+            other => {
+                let advice = match name {
+                    "seeds" => format!("write seed = {{ count = {other} }}"),
+                    _ => format!(
+                        "if {name:?} is a setting, list its values; otherwise give a table of named cases"
+                    ),
+                };
+                let reason = format!("{path} is {other}; {advice}");
+                return Err(PlanError::new(path.clone(), reason));
+            }
+        };
+        if cases.is_empty() {
+            let all_were_dropped = value.as_table().is_some_and(|cases| !cases.is_empty());
+            if all_were_dropped {
+                return Ok(None);
+            }
+            return Err(PlanError::new(path.clone(), format!("{path} has no cases")));
+        }
+        for change in cases.iter().flat_map(|case| &case.changes) {
+            let changed = &change.path;
+            let first = changed.split('.').next().unwrap_or(changed);
+            if first == SEED || SWEEP_KEYS.contains(&first) {
+                let reason = format!(
+                    "{path} changes {changed}, which must be the same in every cell; seeds are listed \
+                     in vary.seed"
+                );
+                return Err(PlanError::new(change.written_at.clone(), reason));
+            }
+        }
+        Ok(Some(Self {
+            name: name.to_owned(),
+            cases,
+        }))
+    }
+}
+
+impl Case {
+    /// Parses the case `label`, a table of paths and values. `name` is the name of its axis, and `axis` is where the axis is written.
+    fn read(axis: &Path, name: &str, label: &str, changes: &Toml) -> Result<Self, PlanError> {
+        let case_path = axis.key(label);
+        let reason = match changes {
+            Toml::Table(changes) => {
+                let change = |(path, value): (&String, &Toml)| CaseChange {
+                    written_at: case_path.key(path),
+                    path: path.clone(),
+                    value: value.clone(),
+                };
+                // These words say nothing without the name of the axis.
+                let is_bare = ["on", "off", "yes", "no", "true", "false"].contains(&label);
+                return Ok(Self {
+                    label: if is_bare {
+                        format!("{name} = {label}")
+                    } else {
+                        label.to_owned()
+                    },
+                    changes: changes.iter().map(change).collect(),
+                });
+            }
+            Toml::Array(_) => format!(
+                "{case_path} is a list, but a case is a table of changes; to vary a setting, put its name in quotes: \
+                 \"{name}.{label}\" = {changes}"
+            ),
+            other => format!(
+                "{case_path} is {other}, but a case is a table of changes; write it like {label} = \
+                 {{ \"replication.r\" = 2 }}"
+            ),
+        };
+        Err(PlanError::new(case_path, reason))
+    }
+}
+
+/// The index of the case on each axis for the cell with this number. The last axis changes fastest.
+pub(super) fn case_indices(axes: &[Axis], mut number: usize) -> Vec<usize> {
+    let mut indices = Vec::new();
+    for axis in axes.iter().rev() {
+        indices.push(number % axis.cases.len());
+        number /= axis.cases.len();
+    }
+    indices.reverse();
+    indices
+}
