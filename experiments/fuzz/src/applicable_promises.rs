@@ -1,8 +1,9 @@
 //! Lists the promises that apply to a run: those that its strategies make, about features that its plan has.
 
 use super::features::{converges_by_plugin, deletes, has, says};
+use super::guarantee::{Guarantee, MergeLaw};
 use super::healing::has_removal;
-use super::merge_laws::{Merge, MergeLaw};
+use super::merge_laws::Merge;
 use super::trial_run::TrialRun;
 use serde_json::Value;
 use tidemark_core::event::{Event, OperationKind};
@@ -11,89 +12,10 @@ use tidemark_core::registry::Promise;
 use tidemark_plan::client::RoutingPolicy;
 use tidemark_plan::members::MemberChange;
 use tidemark_plan::{Fault, Plan};
-use tidemark_replica::promises::{LevelPromise, REPLICAS_AGREE, level_promises, promises};
+use tidemark_replica::promises::{LevelPromise, level_promises, promises};
 use tidemark_replica::replication::quorum::ReadSet;
-use tidemark_verdict::{Chance, ClaimKind};
-
-/// A promise of any origin.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Guarantee {
-    OfStrategy(Promise),
-    OfLevel(LevelPromise),
-    OfMerge(MergeLaw),
-    /// Convergence, if only a plugin promises it.
-    ReplicasAgree,
-    /// Linearizability, if a plugin promises it.
-    Linearizable,
-    /// The session guarantees, if a protocol promises them.
-    Session,
-    /// What `NoFailedValue` is for a protocol.
-    NoRefusedValue,
-    RunEnds,
-    NoPanic,
-    Deterministic,
-    ReturnsOnce,
-    ChangesComplete,
-    NoInventedValue,
-    NoFutureValue,
-    NoFailedValue,
-}
 
 impl Guarantee {
-    pub(super) fn text(self) -> &'static str {
-        match self {
-            Self::OfStrategy(promise) => promise.text(),
-            Self::OfLevel(promise) => promise.text(),
-            Self::OfMerge(law) => law.text(),
-            Self::ReplicasAgree => REPLICAS_AGREE,
-            Self::Linearizable => "every key is linearizable, unless a node loses its storage",
-            Self::Session => {
-                "for each key, a session reads its own writes and never goes back, and its writes follow its reads and each other, unless a node loses its storage"
-            }
-            Self::NoRefusedValue => {
-                "no read returns a write that failed, unless a copy of it reaches a node that has restarted"
-            }
-            Self::RunEnds => "every run ends",
-            Self::NoPanic => "no node panics",
-            Self::Deterministic => "the same seed gives the same run",
-            Self::ReturnsOnce => "every operation returns once",
-            Self::ChangesComplete => "every membership change completes",
-            Self::NoInventedValue => "reads return only what was written",
-            Self::NoFutureValue => "no read returns a value from a future write",
-            Self::NoFailedValue => {
-                "no read returns a write that failed, unless a copy of it reaches a coordinator that has restarted, or a host of a log loses its storage"
-            }
-        }
-    }
-
-    /// What gives the promise a chance to break. Those about the insides of nodes count their own checks.
-    pub(super) fn chance(self) -> Chance {
-        match self {
-            Self::OfLevel(LevelPromise::Recovers) => Chance::Event,
-            Self::OfLevel(LevelPromise::StaysAvailable) => Chance::Request,
-            Self::OfLevel(_)
-            | Self::Linearizable
-            | Self::Session
-            | Self::OfStrategy(Promise::Linearizable | Promise::FreshWhenQuorumsOverlap) => {
-                Chance::ReadAfterWrite
-            }
-            Self::OfStrategy(Promise::NoDeposedReads) => Chance::AnsweredRead,
-            Self::OfStrategy(Promise::KeepsAcknowledged) => Chance::ReadBackWrite,
-            Self::OfStrategy(Promise::Converges) | Self::ReplicasAgree => Chance::StoredKey,
-            Self::NoInventedValue
-            | Self::NoFutureValue
-            | Self::NoFailedValue
-            | Self::NoRefusedValue => Chance::ReturnedValue,
-            Self::OfStrategy(_)
-            | Self::OfMerge(_)
-            | Self::RunEnds
-            | Self::NoPanic
-            | Self::Deterministic
-            | Self::ReturnsOnce
-            | Self::ChangesComplete => Chance::Event,
-        }
-    }
-
     /// Whether the plan has what the promise is about.
     pub(super) fn applies(self, trial: &TrialRun<'_>) -> bool {
         let plan = trial.plan;
@@ -150,21 +72,6 @@ pub(super) fn promised(trial: &TrialRun<'_>) -> Vec<Guarantee> {
     });
     let laws = Merge::of(plan).map(|_| MergeLaw::ALL.map(Guarantee::OfMerge));
     all.chain(laws.into_iter().flatten()).collect()
-}
-
-/// Whether a longer quiet phase may mend a promise, which is given in words.
-pub(super) fn takes_time(promise: &str) -> bool {
-    TAKE_TIME.iter().any(|it| it.text() == promise)
-}
-
-/// The property of a promise, which is given in words.
-pub(super) fn property(promise: &str) -> ClaimKind {
-    let mut liveness = TAKE_TIME.iter().chain(&OTHER_LIVENESS);
-    if liveness.any(|it| it.text() == promise) {
-        ClaimKind::Liveness
-    } else {
-        ClaimKind::Safety
-    }
 }
 
 fn has_feature(trial: &TrialRun<'_>, promise: Promise) -> bool {
@@ -233,19 +140,4 @@ const OF_EVERY_PLAN: [Guarantee; 6] = [
     Guarantee::NoInventedValue,
     Guarantee::NoFutureValue,
     Guarantee::NoFailedValue,
-];
-
-const TAKE_TIME: [Guarantee; 6] = [
-    Guarantee::ReplicasAgree,
-    Guarantee::OfStrategy(Promise::DeliversHints),
-    Guarantee::OfStrategy(Promise::Converges),
-    Guarantee::OfStrategy(Promise::DetectsCrashes),
-    Guarantee::OfLevel(LevelPromise::Recovers),
-    Guarantee::ChangesComplete,
-];
-
-const OTHER_LIVENESS: [Guarantee; 3] = [
-    Guarantee::OfStrategy(Promise::RepairsWhatIsRead),
-    Guarantee::OfLevel(LevelPromise::StaysAvailable),
-    Guarantee::RunEnds,
 ];

@@ -1,7 +1,7 @@
 //! The check of each promise, with the conditions under which its result counts.
 
 use super::agreement::agreement;
-use super::applicable_promises::{Guarantee, promised};
+use super::applicable_promises::promised;
 use super::changes::{changes, stays_split, with_drill};
 use super::check_result::{CheckResult, CheckResults, outside};
 use super::exclusions::{
@@ -9,6 +9,7 @@ use super::exclusions::{
     lost_storage, lost_writes, own_quorums, reforwarded_writes, rollbacks,
 };
 use super::features::{converges_by_plugin, says, syncs_late};
+use super::guarantee::Guarantee;
 use super::healing::broken_quorums;
 use super::history::{Ancestry, RetryMemory};
 use super::network::{hinders_repairs, outlasts_sweeps};
@@ -28,11 +29,11 @@ pub(super) fn records(trial: &TrialRun<'_>) -> CheckResults {
     records_of(trial, promised(trial))
 }
 
-/// The record of one promise, which is given in words.
-pub(super) fn record(trial: &TrialRun<'_>, promise: &str) -> Option<CheckResult> {
+/// Checks one promise. Returns `None` if the plan does not make the promise, or if the promise neither applies nor is broken.
+pub(super) fn record(trial: &TrialRun<'_>, promise: Guarantee) -> Option<CheckResult> {
     let mut promises = promised(trial);
-    promises.retain(|it| it.text() == promise);
-    records_of(trial, promises).remove(promise)
+    promises.retain(|made| *made == promise);
+    records_of(trial, promises).remove(&promise)
 }
 
 fn records_of(trial: &TrialRun<'_>, promises: Vec<Guarantee>) -> CheckResults {
@@ -58,7 +59,7 @@ fn records_of(trial: &TrialRun<'_>, promises: Vec<Guarantee>) -> CheckResults {
                 .check(guarantee)
                 .unless(|| super::assumptions::breach(trial))
         };
-        (applies || record.broken.is_some()).then(|| (guarantee.text(), record))
+        (applies || record.broken.is_some()).then_some((guarantee, record))
     });
     records.collect()
 }

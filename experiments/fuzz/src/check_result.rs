@@ -1,13 +1,14 @@
 //! What a check found out about one promise, and the claim that follows from it.
 
+use super::guarantee::Guarantee;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use tidemark_core::id::OperationId;
 use tidemark_stats::words::counted;
 use tidemark_verdict::{Chance, Chances, NotJudgedReason, ReasonKind, Status};
 
-/// The record of every promise that applies to a run, by the promise in words.
-pub(super) type CheckResults = BTreeMap<&'static str, CheckResult>;
+/// The result of every promise that applies to a run.
+pub(super) type CheckResults = BTreeMap<Guarantee, CheckResult>;
 
 /// How often a promise could have been broken, and how it was broken first.
 #[derive(Clone, Default)]

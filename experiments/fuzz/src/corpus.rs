@@ -1,9 +1,8 @@
 //! What all calls of `tidemark fuzz` together have tried, and what the seeds reached.
 
-use super::applicable_promises::property;
 use super::candidate::CandidatePlan;
 use super::findings::Findings;
-use super::merge_laws::MergeLaw;
+use super::guarantee::{Guarantee, StoredPromise};
 use super::plan_schema::{FAULT, NETWORK, SchemaSection, WeightedKind, forms};
 use super::promise_tallies::PromiseTallies;
 use serde::{Deserialize, Serialize};
@@ -34,7 +33,7 @@ pub struct Corpus {
     /// What plans had: strategies, rules and faults, and pairs of a strategy and a fault. Also the states that nodes reached.
     reached: BTreeMap<String, CoverageCount>,
     /// The promises that were judged.
-    tested: BTreeMap<String, CoverageCount>,
+    tested: BTreeMap<StoredPromise, CoverageCount>,
     /// Empty if a release that did not count them wrote the corpus.
     #[serde(default)]
     shares: PromiseTallies,
@@ -89,17 +88,8 @@ impl Corpus {
         self.refused += shard.refused;
         self.shares.add(&shard.shares);
         self.recent.add(&shard.shares);
-        for (all, more) in [
-            (&mut self.reached, shard.reached),
-            (&mut self.tested, shard.tested),
-        ] {
-            for (name, more) in more {
-                let add = |all: &mut CoverageCount| {
-                    (all.plans, all.times) = (all.plans + more.plans, all.times + more.times)
-                };
-                all.entry(name).and_modify(add).or_insert(more);
-            }
-        }
+        merge_coverage(&mut self.reached, shard.reached);
+        merge_coverage(&mut self.tested, shard.tested);
     }
 
     /// Whether this is the same search, and has come at least as far.
@@ -133,9 +123,12 @@ impl Corpus {
         let shares = PromiseTallies::of(seed, findings);
         self.shares.add(&shares);
         self.recent.add(&shares);
-        let tested = shares.iter().filter(|(_, it)| it.judged() > 0);
-        let tested =
-            tested.map(|(promise, _)| (promise.to_owned(), findings.promises[promise].chances));
+        let tested = shares.iter().filter_map(|(promise, tally)| match promise {
+            StoredPromise::Known(known) if tally.judged() > 0 => {
+                Some((promise.clone(), findings.promises[known].chances))
+            }
+            _ => None,
+        });
         note(&mut self.reached, seed, times);
         note(&mut self.tested, seed, tested);
     }
@@ -162,7 +155,7 @@ impl Corpus {
     /// How often each promise could have been broken.
     pub fn chances(&self) -> impl Iterator<Item = (&str, u64)> {
         let tested = self.tested.iter();
-        tested.map(|(promise, reached)| (promise.as_str(), reached.times))
+        tested.map(|(promise, reached)| (promise.text(), reached.times))
     }
 
     /// The verdict on the plans of this call, or of the shards that were absorbed, of which `found` broke a promise. Not every search
@@ -171,8 +164,16 @@ impl Corpus {
     #[must_use]
     pub fn verdict(&self, found: u64) -> Verdict {
         let mut verdict = Verdict::default();
-        for claim in self.claims() {
-            verdict.judge(ClaimSource::Promise, claim);
+        // A search with a CRDT is about its merge, so the promises of the store cannot stand in for the laws of that merge.
+        let mut open_law = None;
+        for (promise, status) in self.statuses() {
+            let claim = Claim::new(promise.text(), promise.claim_kind(), status);
+            let status = verdict.judge(ClaimSource::Promise, claim);
+            if let StoredPromise::Known(law @ Guarantee::OfMerge(_)) = promise
+                && matches!(status, Status::NotJudged(_))
+            {
+                open_law.get_or_insert(law);
+            }
         }
         let all = verdict.claims().len();
         let judged = (verdict
@@ -180,10 +181,6 @@ impl Corpus {
             .iter()
             .filter(|it| it.outcome() != Outcome::NotJudged))
         .count();
-        // A search with a CRDT is about its merge, so the promises of the store cannot stand in for these.
-        let mut claims = verdict.claims().iter();
-        let open_law = claims
-            .find(|it| MergeLaw::is_one(&it.claim.statement) && it.outcome() == Outcome::NotJudged);
         let mut chances = self.recent.chances();
         chances.faults.clone_from(&self.requested_faults);
         let status = match (found, judged) {
@@ -195,10 +192,7 @@ impl Corpus {
             ),
             (0, _) if let Some(law) = open_law => Status::not_judged(
                 ReasonKind::NoOpportunity,
-                format!(
-                    "no plan had the concurrent states to judge whether {}",
-                    law.claim.statement
-                ),
+                format!("no plan had the concurrent states to judge whether {law}"),
                 "try more seeds, with commands that change the state on several replicas",
             ),
             (0, _) if self.lacks_shares() => Status::held("", Chances::new(self.plans, "plans")),
@@ -217,16 +211,16 @@ impl Corpus {
         verdict
     }
 
-    /// A promise has held if any plan judged it and none broke it.
-    fn claims(&self) -> Vec<Claim> {
+    /// The status of each promise. A promise has held if any plan judged it and none broke it.
+    fn statuses(&self) -> Vec<(StoredPromise, Status)> {
         if !self.lacks_shares() {
-            return self.recent.claims();
+            return self.recent.statuses();
         }
-        let claim = |(promise, reached): (&String, &CoverageCount)| {
-            let chances = Chances::new(reached.plans, "plans");
-            Claim::new(promise, property(promise), Status::held("", chances))
+        let held = |(promise, coverage): (&StoredPromise, &CoverageCount)| {
+            let chances = Chances::new(coverage.plans, "plans");
+            (promise.clone(), Status::held("", chances))
         };
-        self.tested.iter().map(claim).collect()
+        self.tested.iter().map(held).collect()
     }
 
     /// Whether its plans were tried by a release that counted only those in which a promise was judged.
@@ -246,11 +240,16 @@ impl Corpus {
                 &tally.share(),
                 &count(tally.plans()),
                 &count(checks),
-                promise,
+                promise.text(),
             );
         }
         for (promise, reached) in self.tested.iter().filter(|_| self.lacks_shares()) {
-            text += &line(&count(reached.plans), "?", &count(reached.times), promise);
+            text += &line(
+                &count(reached.plans),
+                "?",
+                &count(reached.times),
+                promise.text(),
+            );
         }
         text
     }
@@ -311,18 +310,33 @@ impl Corpus {
     }
 }
 
-fn note(
-    all: &mut BTreeMap<String, CoverageCount>,
-    seed: u64,
-    times: impl IntoIterator<Item = (String, u64)>,
+/// Adds the counts of a shard to the totals. An entry that both have keeps its first seed.
+fn merge_coverage<K: Ord>(
+    totals: &mut BTreeMap<K, CoverageCount>,
+    shard: BTreeMap<K, CoverageCount>,
 ) {
-    for (name, times) in times.into_iter().filter(|(_, times)| *times > 0) {
-        let reached = all.entry(name).or_insert(CoverageCount {
+    for (key, added) in shard {
+        let add = |total: &mut CoverageCount| {
+            total.plans += added.plans;
+            total.times += added.times;
+        };
+        totals.entry(key).and_modify(add).or_insert(added);
+    }
+}
+
+/// Adds one plan to the totals. `occurrences` says how often the plan reached each entry.
+fn note<K: Ord>(
+    totals: &mut BTreeMap<K, CoverageCount>,
+    seed: u64,
+    occurrences: impl IntoIterator<Item = (K, u64)>,
+) {
+    for (key, times) in occurrences.into_iter().filter(|(_, times)| *times > 0) {
+        let total = totals.entry(key).or_insert(CoverageCount {
             first: seed,
             ..CoverageCount::default()
         });
-        reached.plans += 1;
-        reached.times += times;
+        total.plans += 1;
+        total.times += times;
     }
 }
 

@@ -1,9 +1,9 @@
 //! Finds the few operations that show a broken promise: it removes others from the history, as long as the check still says the same.
 
 use super::PlanMutation;
-use super::applicable_promises::property;
 use super::check_context::record;
 use super::findings::violation;
+use super::guarantee::Guarantee;
 use super::shrink::minimize;
 use super::trial_run::{TrialRun, caught};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,16 +14,17 @@ use tidemark_metrics::judge::ConflictModel;
 use tidemark_plan::Plan;
 use tidemark_report::pages::counterexample::{Counterexample, RunTrace};
 use tidemark_sim::Remarks;
-use tidemark_verdict::{Chance, ClaimKind};
+use tidemark_verdict::Chance;
 
-/// Of several broken promises, the one to explain. Safety needs no long run to show.
-pub fn clearest<'a>(promises: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    promises.min_by_key(|it| property(it) != ClaimKind::Safety)
+/// Parses the statements of broken claims, and picks the promise to explain. Safety properties come first, because a short run can show
+/// their violation.
+pub fn clearest<'a>(statements: impl Iterator<Item = &'a str>) -> Option<Guarantee> {
+    Guarantee::clearest(statements.filter_map(Guarantee::from_text))
 }
 
 /// Simulates a plan that breaks a promise, and explains how.
 #[must_use]
-pub fn explain(plan: &Plan, plant: PlanMutation, promise: &str) -> Counterexample {
+pub fn explain(plan: &Plan, plant: PlanMutation, promise: Guarantee) -> Counterexample {
     let plan = Plan {
         events: DetailLevel::All,
         ..plan.clone()
@@ -41,7 +42,7 @@ pub fn explain(plan: &Plan, plant: PlanMutation, promise: &str) -> Counterexampl
 
 /// The same for the history of a run on real processes.
 #[must_use]
-pub fn explain_history(plan: &Plan, events: Vec<Event>, promise: &str) -> Counterexample {
+pub fn explain_history(plan: &Plan, events: Vec<Event>, promise: Guarantee) -> Counterexample {
     of_trial(
         &TrialRun::of(&plan.clone().scaled(), events),
         &Remarks::default(),
@@ -49,7 +50,7 @@ pub fn explain_history(plan: &Plan, events: Vec<Event>, promise: &str) -> Counte
     )
 }
 
-fn of_trial(trial: &TrialRun<'_>, remarks: &Remarks, promise: &str) -> Counterexample {
+fn of_trial(trial: &TrialRun<'_>, remarks: &Remarks, promise: Guarantee) -> Counterexample {
     let result = caught(|| record(trial, promise))
         .ok()
         .flatten()
@@ -88,12 +89,12 @@ fn of_trial(trial: &TrialRun<'_>, remarks: &Remarks, promise: &str) -> Counterex
         run.is_contradiction = !run.witnesses.is_empty();
     }
     let mut found = Counterexample::of(&run);
-    (found.promise, found.violation) = (promise.to_owned(), result.broken.unwrap_or_default());
+    (found.promise, found.violation) = (promise.to_string(), result.broken.unwrap_or_default());
     found
 }
 
 /// Empty if the operations alone do not show the violation.
-fn witnesses(trial: &TrialRun<'_>, promise: &str, example: &str) -> BTreeSet<OperationId> {
+fn witnesses(trial: &TrialRun<'_>, promise: Guarantee, example: &str) -> BTreeSet<OperationId> {
     let all = BTreeMap::from_iter(trial.operations().map(|it| (it.id, it)));
     let events = Vec::from_iter(trial.events.iter().filter(|event| match event {
         Event::Sent { method, .. } | Event::Received { method, .. } => *method == Method::Forward,

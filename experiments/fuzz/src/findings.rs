@@ -1,9 +1,10 @@
 //! Runs a plan, and judges every promise that applies to it.
 
 use super::PlanMutation;
-use super::applicable_promises::{Guarantee, promised, takes_time};
+use super::applicable_promises::promised;
 use super::check_context::{record, records};
 use super::check_result::{CheckResult, CheckResults, outside, unsettled};
+use super::guarantee::Guarantee;
 use super::network::round_trip;
 use super::quiescence::Quiescence;
 use super::tombstones::grace_cycle;
@@ -30,11 +31,19 @@ pub(super) struct Findings {
 
 impl Findings {
     /// The broken promises, each with an example.
-    pub(super) fn broken(&self) -> BTreeMap<&'static str, String> {
+    pub(super) fn broken(&self) -> BTreeMap<Guarantee, String> {
         let all = self.promises.iter();
         all.filter_map(|(promise, record)| Some((*promise, record.broken.clone()?)))
             .collect()
     }
+}
+
+/// Replaces each broken promise by its sentence, which is how the public interface names promises.
+pub(super) fn by_sentence(broken: BTreeMap<Guarantee, String>) -> BTreeMap<&'static str, String> {
+    broken
+        .into_iter()
+        .map(|(promise, example)| (promise.text(), example))
+        .collect()
 }
 
 /// Which plans run a second time, to show that the simulator is deterministic.
@@ -53,7 +62,7 @@ pub(super) fn find(plan: &Plan, plant: PlanMutation, repeat: DeterminismCheck) -
         Err(panic) => (Guarantee::NoPanic, panic),
     };
     let mut promises = cut_short(plan, &[Guarantee::NoPanic]);
-    promises.insert(guarantee.text(), CheckResult::broken(example));
+    promises.insert(guarantee, CheckResult::broken(example));
     Findings {
         promises,
         ..Findings::default()
@@ -61,18 +70,15 @@ pub(super) fn find(plan: &Plan, plant: PlanMutation, repeat: DeterminismCheck) -
 }
 
 /// How a plan breaks one promise. It spares the checks and the longer runs that only other promises need.
-pub(super) fn violation(plan: &Plan, plant: PlanMutation, promise: &str) -> Option<String> {
-    let mut of_simulator = [
-        Guarantee::RunEnds,
-        Guarantee::NoPanic,
-        Guarantee::Deterministic,
-    ]
-    .into_iter();
-    if takes_time(promise) || plan.time_scale != 1.0 || of_simulator.any(|it| it.text() == promise)
-    {
+pub(super) fn violation(plan: &Plan, plant: PlanMutation, promise: Guarantee) -> Option<String> {
+    let is_of_simulator = matches!(
+        promise,
+        Guarantee::RunEnds | Guarantee::NoPanic | Guarantee::Deterministic
+    );
+    if promise.takes_time() || plan.time_scale != 1.0 || is_of_simulator {
         return find(plan, plant, DeterminismCheck::Sample)
             .promises
-            .remove(promise)?
+            .remove(&promise)?
             .broken;
     }
     caught(|| record(&TrialRun::run(plan, plant).ok()?, promise)?.broken).ok()?
@@ -88,7 +94,7 @@ pub(super) fn cut_short(plan: &Plan, more: &[Guarantee]) -> CheckResults {
     );
     let all = promised(&trial).into_iter().chain(more.iter().copied());
     let applicable = all.filter(|guarantee| guarantee.applies(&trial));
-    let record = |it: Guarantee| (it.text(), CheckResult::not_judged(obstacle.clone()));
+    let record = |promise: Guarantee| (promise, CheckResult::not_judged(obstacle.clone()));
     applicable.map(record).collect()
 }
 
@@ -101,17 +107,17 @@ fn patiently(
     repeat: DeterminismCheck,
 ) -> Result<Findings, String> {
     let (mut findings, mut rest) = once(plan, plant, Some(repeat))?;
-    let may_recover = |name: &str, record: &CheckResult| {
+    let may_recover = |promise: &Guarantee, record: &CheckResult| {
         let is_early = record
             .obstacle
             .as_ref()
             .is_some_and(|it| it.reason == ReasonKind::NotSettled);
-        takes_time(name) && (record.broken.is_some() || is_early)
+        promise.takes_time() && (record.broken.is_some() || is_early)
     };
     let mut longer = plan.clone();
     for attempt in 0..3 {
         let mut records = findings.promises.iter();
-        if !records.any(|(name, record)| may_recover(name, record)) {
+        if !records.any(|(promise, record)| may_recover(promise, record)) {
             break;
         }
         longer.settle = Span(match longer.settle.0 {
@@ -130,25 +136,25 @@ fn patiently(
             break;
         };
         rest = later_rest;
-        for (name, record) in &mut findings.promises {
-            if may_recover(name, record) {
+        for (promise, record) in &mut findings.promises {
+            if may_recover(promise, record) {
                 *record = later
                     .promises
-                    .remove(name)
+                    .remove(promise)
                     .unwrap_or_else(CheckResult::held);
                 record.caveat = Some(format!("with settle = \"{}\"", longer.settle));
             }
         }
     }
-    let recovers = LevelPromise::Recovers.text();
-    for (name, record) in findings
+    let recovers = Guarantee::OfLevel(LevelPromise::Recovers);
+    for (promise, record) in findings
         .promises
         .iter_mut()
-        .filter(|(name, _)| takes_time(name))
+        .filter(|(promise, _)| promise.takes_time())
     {
         *record = std::mem::take(record)
             .unless(|| (rest == Quiescence::Delayed).then(|| unsettled(DELAYED)))
-            .unless(|| (*name == recovers).then(|| fails_without_faults(plan, plant))?);
+            .unless(|| (*promise == recovers).then(|| fails_without_faults(plan, plant))?);
     }
     Ok(findings)
 }
@@ -178,7 +184,7 @@ fn once(
     let mut trial = TrialRun::run(plan, plant)?;
     trial.plan = scaled.as_ref().unwrap_or(plan);
     let mut promises = records(&trial);
-    promises.insert(Guarantee::NoPanic.text(), CheckResult::held());
+    promises.insert(Guarantee::NoPanic, CheckResult::held());
     if repeat.is_some_and(|repeat| repeat == DeterminismCheck::Always || trial.is_thorough()) {
         let again = TrialRun::run(plan, plant)?;
         let mut record = CheckResult::default();
@@ -189,7 +195,7 @@ fn once(
             let is_longer = trial.events.len() != again.events.len();
             evidence.or_else(|| is_longer.then(|| "one run has more events".to_owned()))
         });
-        promises.insert(Guarantee::Deterministic.text(), record);
+        promises.insert(Guarantee::Deterministic, record);
     }
     let (mut maintenance_kinds, mut fault_kinds) = (BTreeSet::new(), BTreeSet::new());
     for event in &trial.events {
@@ -246,9 +252,9 @@ mod tests {
             let findings = find(&plan.unwrap(), &|_| {}, DeterminismCheck::Sample).promises;
             let broken = findings.values().find_map(|record| record.broken.as_ref());
             assert_eq!(broken, None, "most: {most}");
-            let text = Promise::SupersedesWhatWasRead.text();
+            let promise = Guarantee::OfStrategy(Promise::SupersedesWhatWasRead);
             assert_eq!(
-                findings[text].obstacle.is_none(),
+                findings[&promise].obstacle.is_none(),
                 is_promised,
                 "most: {most}"
             );

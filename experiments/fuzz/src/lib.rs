@@ -25,6 +25,7 @@ mod faults;
 mod features;
 mod findings;
 pub mod folder;
+mod guarantee;
 mod healing;
 mod hints;
 mod history;
@@ -55,6 +56,7 @@ mod write_order;
 
 pub use corpus::Corpus;
 pub use counterexample::{clearest, explain, explain_history};
+pub use guarantee::{Guarantee, MergeLaw};
 pub use replay::{claims, pending_claims};
 pub use scope::{SearchScope, fault_kinds, is_python_protocol};
 pub use search::{FailingSeed, FuzzOptions, fuzz};
@@ -72,17 +74,14 @@ pub type PlanMutation = &'static (dyn Fn(&mut Plan) + Sync);
 /// The promise that membership changes complete, or can be ended if a node never returns. It is in words, as in [`broken`].
 #[must_use]
 pub fn changes_complete() -> &'static str {
-    applicable_promises::Guarantee::ChangesComplete.text()
+    Guarantee::ChangesComplete.text()
 }
 
 /// Runs a plan, and returns the promises that it breaks, each with an example.
 #[must_use]
 pub fn broken(plan: &Plan, plant: PlanMutation) -> BTreeMap<&'static str, String> {
-    let findings = findings::find(plan, plant, findings::DeterminismCheck::Sample)
-        .promises
-        .into_iter();
-    let broken = findings.filter_map(|(promise, record)| Some((promise, record.broken?)));
-    broken.collect()
+    let findings = findings::find(plan, plant, findings::DeterminismCheck::Sample);
+    findings::by_sentence(findings.broken())
 }
 
 /// A varied plan that was drawn from a seed. For some seeds, a search makes a storm of it.
@@ -119,9 +118,12 @@ impl RandomPlan {
     /// Makes the plan as small as possible, as long as it breaks this promise.
     #[must_use]
     pub fn smallest(&self, promise: &str) -> Self {
+        let promise = Guarantee::from_text(promise);
         let breaks = |candidate: &CandidatePlan| {
-            let plan = candidate.plan();
-            plan.is_ok_and(|plan| findings::violation(&plan, &|_| {}, promise).is_some())
+            let (Some(promise), Ok(plan)) = (promise, candidate.plan()) else {
+                return false;
+            };
+            findings::violation(&plan, &|_| {}, promise).is_some()
         };
         let candidate = shrink(&self.candidate, breaks);
         let plan = candidate.plan().expect("only valid plans break promises");

@@ -7,6 +7,7 @@
 use super::check_result::{CheckResult, outside};
 use super::exclusions::{bit_rot, rollbacks};
 use super::features::says;
+use super::guarantee::MergeLaw;
 use super::random::RandomChoices;
 use super::trial_run::TrialRun;
 use bytes::Bytes;
@@ -14,37 +15,7 @@ use std::collections::BTreeMap;
 use tidemark_plan::{Plan, workload};
 use tidemark_replica::datatype::{Author, CustomType};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum MergeLaw {
-    Commutative,
-    Associative,
-    Idempotent,
-    /// Without it, a merge that keeps the smaller of two counts would pass.
-    Inflationary,
-}
-
 impl MergeLaw {
-    pub(super) const ALL: [Self; 4] = [
-        Self::Commutative,
-        Self::Associative,
-        Self::Idempotent,
-        Self::Inflationary,
-    ];
-
-    pub(super) fn text(self) -> &'static str {
-        match self {
-            Self::Commutative => "the merge is commutative",
-            Self::Associative => "the merge is associative",
-            Self::Idempotent => "the merge is idempotent",
-            Self::Inflationary => "merging an earlier state undoes no command",
-        }
-    }
-
-    /// Whether a promise, which is given in words, is one of these.
-    pub(super) fn is_one(promise: &str) -> bool {
-        Self::ALL.iter().any(|law| law.text() == promise)
-    }
-
     pub(super) fn check(self, trial: &TrialRun<'_>) -> CheckResult {
         let (Some(merge), Some(aftermath)) = (Merge::of(trial.plan), &trial.aftermath) else {
             let cause = "a history does not hold the states of a data type";

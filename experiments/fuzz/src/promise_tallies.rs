@@ -1,16 +1,16 @@
 //! For each promise, the share of plans in which it was judged, of those to which it applies.
 
-use super::applicable_promises::{Guarantee, property};
 use super::check_result::CheckResult;
 use super::findings::Findings;
+use super::guarantee::{Guarantee, StoredPromise};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tidemark_stats::words::{count, counted, percent};
-use tidemark_verdict::{Chance, Chances, Claim, NotJudgedReason, ReasonKind, Status};
+use tidemark_verdict::{Chance, Chances, NotJudgedReason, ReasonKind, Status};
 
-/// The tally of each promise, by the promise in words.
+/// The tally of each promise over the plans of a search.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct PromiseTallies(BTreeMap<String, PromiseTally>);
+pub(super) struct PromiseTallies(BTreeMap<StoredPromise, PromiseTally>);
 
 /// How a promise ended in the plans to which it applies.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -53,7 +53,7 @@ impl PromiseTallies {
         };
         let all = findings.promises.iter();
         Self(
-            all.map(|(promise, it)| ((*promise).to_owned(), tally(it)))
+            all.map(|(promise, record)| (StoredPromise::Known(*promise), tally(record)))
                 .collect(),
         )
     }
@@ -69,7 +69,7 @@ impl PromiseTallies {
                 // A single plan may well leave the conditions of a promise.
                 && (plans > 1 || obstacle.reason != ReasonKind::OutsideConditions)
             {
-                obstacle.cause = format!("“{promise}” was not judged: {}", obstacle.cause);
+                obstacle.cause = format!("“{}” was not judged: {}", promise.text(), obstacle.cause);
                 chances.withdraw(None, obstacle);
             }
         }
@@ -91,22 +91,19 @@ impl PromiseTallies {
         }
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&str, &PromiseTally)> {
-        self.0
-            .iter()
-            .map(|(promise, tally)| (promise.as_str(), tally))
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&StoredPromise, &PromiseTally)> {
+        self.0.iter()
     }
 
-    /// One claim for each promise. If no plan ran, there is one claim that says so.
-    pub(super) fn claims(&self) -> Vec<Claim> {
-        let claim = |promise: &str, status| Claim::new(promise, property(promise), status);
+    /// The status of each promise over all plans. If no plan ran, there is a single status that says so.
+    pub(super) fn statuses(&self) -> Vec<(StoredPromise, Status)> {
         if self.0.is_empty() {
             let remedy = "try more seeds";
             let status = Status::not_judged(ReasonKind::NoOpportunity, "no plan ran", remedy);
-            return vec![claim(Guarantee::RunEnds.text(), status)];
+            return vec![(StoredPromise::Known(Guarantee::RunEnds), status)];
         }
         self.iter()
-            .map(|(promise, tally)| claim(promise, tally.status()))
+            .map(|(promise, tally)| (promise.clone(), tally.status()))
             .collect()
     }
 }

@@ -1,14 +1,13 @@
 //! Checks a finished run, simulated or real, against the promises of its plan.
 
-use super::applicable_promises::{property, takes_time};
 use super::check_context::records;
 use super::check_result::{CheckResult, CheckResults, unsettled};
 use super::findings::{DeterminismCheck, cut_short, find};
+use super::guarantee::Guarantee;
 use super::trial_run::{TrialRun, is_checked};
 use tidemark_core::event::{DetailLevel, Event, Milestone};
 use tidemark_core::registry::Promise;
 use tidemark_plan::Plan;
-use tidemark_replica::promises::REPLICAS_AGREE;
 use tidemark_verdict::{Claim, Coverage, NotJudgedReason, ReasonKind};
 
 /// Returns a claim for every promise that applies to the run, with how often it was checked. A simulated run is repeated for it.
@@ -18,11 +17,11 @@ pub fn claims<E>(
     coverage: &Coverage,
     history: impl Iterator<Item = Result<Event, E>>,
 ) -> Result<Vec<(Claim, u64)>, E> {
-    let claim = |(promise, record): (&str, CheckResult)| {
+    let claim = |(promise, record): (Guarantee, CheckResult)| {
         (
             Claim::new(
-                promise,
-                property(promise),
+                promise.text(),
+                promise.claim_kind(),
                 record.status(coverage.of(record.kind)),
             ),
             record.chances,
@@ -39,8 +38,8 @@ pub fn pending_claims(plan: &Plan) -> impl Iterator<Item = Claim> {
     let records = cut_short(plan, &[]).into_iter();
     records.map(|(promise, record)| {
         Claim::new(
-            promise,
-            property(promise),
+            promise.text(),
+            promise.claim_kind(),
             record.status(Default::default()),
         )
     })
@@ -96,12 +95,11 @@ fn of_real_run(trial: &TrialRun<'_>) -> CheckResults {
         .map(|(cause, remedy)| NotJudgedReason::new(ReasonKind::MissingEvents, cause, remedy));
     let mut records = records(trial);
     for (promise, record) in &mut records {
-        let needs_all =
-            *promise == REPLICAS_AGREE || NEED_EVERY_EVENT.iter().any(|one| one.text() == *promise);
+        let needs_all = needs_every_event(*promise);
         let is_empty = record.chances == 0 && trial.plan.events != DetailLevel::All;
         if let Some(obstacle) = missing.as_ref().filter(|_| needs_all || is_empty) {
             *record = CheckResult::not_judged(obstacle.clone());
-        } else if let Some(example) = record.broken.take_if(|_| takes_time(promise)) {
+        } else if let Some(example) = record.broken.take_if(|_| promise.takes_time()) {
             record.obstacle = Some(unsettled(format!(
                 "{example}, but the store may need more time"
             )));
@@ -110,14 +108,20 @@ fn of_real_run(trial: &TrialRun<'_>) -> CheckResults {
     records
 }
 
-/// Promises that seem broken if some of a node's events are missing.
-const NEED_EVERY_EVENT: [Promise; 8] = [
-    Promise::AgreesInAnyOrder,
-    Promise::NoDeposedReads,
-    Promise::SurvivesCrash,
-    Promise::KeepsAcknowledged,
-    Promise::RepairsWhatIsRead,
-    Promise::DeliversHints,
-    Promise::Converges,
-    Promise::DetectsCrashes,
-];
+/// True if a promise seems broken when some of a node's events are missing from the history.
+fn needs_every_event(promise: Guarantee) -> bool {
+    matches!(
+        promise,
+        Guarantee::ReplicasAgree
+            | Guarantee::OfStrategy(
+                Promise::AgreesInAnyOrder
+                    | Promise::NoDeposedReads
+                    | Promise::SurvivesCrash
+                    | Promise::KeepsAcknowledged
+                    | Promise::RepairsWhatIsRead
+                    | Promise::DeliversHints
+                    | Promise::Converges
+                    | Promise::DetectsCrashes
+            )
+    )
+}

@@ -2,10 +2,11 @@
 
 use super::candidate::CandidatePlan;
 use super::corpus::Corpus;
-use super::counterexample::{clearest, explain};
+use super::counterexample::explain;
 use super::draw::{BasePlan, draw};
-use super::findings::{DeterminismCheck, Findings, find, violation};
+use super::findings::{DeterminismCheck, Findings, by_sentence, find, violation};
 use super::folder::SearchDir;
+use super::guarantee::Guarantee;
 use super::scope::SearchScope;
 use super::shrink::shrink;
 use super::trial_run::caught;
@@ -76,6 +77,24 @@ impl FailingSeed {
             program(),
             quoted(&self.path.display().to_string())
         )
+    }
+}
+
+/// A plan that breaks promises. When the search ends, it becomes a [`FailingSeed`], which has the promises as sentences.
+struct BrokenPlan {
+    seed: u64,
+    /// The promises that the plan in `path` breaks, each with an example.
+    broken: BTreeMap<Guarantee, String>,
+    path: PathBuf,
+}
+
+impl BrokenPlan {
+    fn into_failing_seed(self) -> FailingSeed {
+        FailingSeed {
+            seed: self.seed,
+            broken: by_sentence(self.broken),
+            path: self.path,
+        }
     }
 }
 
@@ -230,7 +249,14 @@ pub fn search(
         .class(ErrorClass::File)?;
     match state.failed {
         Some(error) => Err(error),
-        None => Ok((state.corpus, state.found)),
+        None => Ok((
+            state.corpus,
+            state
+                .found
+                .into_iter()
+                .map(BrokenPlan::into_failing_seed)
+                .collect(),
+        )),
     }
 }
 
@@ -253,7 +279,7 @@ struct SearchState {
     turns: VecDeque<(u64, u64)>,
     /// The results that wait for their turn; `None` for a seed without a valid plan.
     tried: Vec<(u64, Option<(CandidatePlan, Findings)>)>,
-    found: Vec<FailingSeed>,
+    found: Vec<BrokenPlan>,
     /// How many plans broke a promise, with those that are still being shrunk.
     failing: u64,
     /// Lines that the user has not seen yet.
@@ -361,18 +387,18 @@ impl Search<'_> {
     fn try_seed(
         &self,
         seed: u64,
-    ) -> anyhow::Result<Option<(CandidatePlan, Findings, Option<FailingSeed>)>> {
+    ) -> anyhow::Result<Option<(CandidatePlan, Findings, Option<BrokenPlan>)>> {
         let Ok((candidate, plan)) = self.request.scope.draw(seed, self.base.as_ref()) else {
             return Ok(None);
         };
         let findings = find(&plan, self.request.plant, DeterminismCheck::Sample);
         let mut broken = findings.broken();
-        let Some(first) = clearest(broken.keys().copied()) else {
+        let Some(first) = Guarantee::clearest(broken.keys().copied()) else {
             return Ok(Some((candidate, findings, None)));
         };
-        let keep = |plan: &CandidatePlan, broken: &BTreeMap<&str, String>| {
-            let promise = clearest(broken.keys().copied()).unwrap_or(first);
-            let head = format!("Breaks a promise: {promise}\n{}", broken[promise]);
+        let keep = |plan: &CandidatePlan, broken: &BTreeMap<Guarantee, String>| {
+            let promise = Guarantee::clearest(broken.keys().copied()).unwrap_or(first);
+            let head = format!("Breaks a promise: {promise}\n{}", broken[&promise]);
             let head = escaped(&head).replace('\n', "\n# ");
             let text = format!("# {head}\n\n{}", plan.text());
             self.folder.write_found(seed, &text).class(ErrorClass::File)
@@ -382,11 +408,12 @@ impl Search<'_> {
         let mut state = self.state();
         state.failing += 1;
         state.is_over |= self.request.stops_at_first;
-        let alike = state
+        let is_new = state
             .found
             .iter()
-            .filter(|it| it.broken.contains_key(first));
-        let is_new = alike.count() < MOST_ALIKE;
+            .filter(|found| found.broken.contains_key(&first))
+            .count()
+            < MOST_ALIKE;
         if is_new {
             let path = path.display();
             state
@@ -399,11 +426,11 @@ impl Search<'_> {
             broken = self.explained(&smallest, first).unwrap_or(broken);
             keep(&smallest, &broken)?;
         }
-        let found = FailingSeed { seed, broken, path };
+        let found = BrokenPlan { seed, broken, path };
         Ok(Some((candidate, findings, Some(found))))
     }
 
-    fn smallest(&self, candidate: &CandidatePlan, promise: &str) -> CandidatePlan {
+    fn smallest(&self, candidate: &CandidatePlan, promise: Guarantee) -> CandidatePlan {
         shrink(candidate, |candidate| {
             let plan = candidate
                 .plan()
@@ -417,14 +444,15 @@ impl Search<'_> {
     fn explained(
         &self,
         candidate: &CandidatePlan,
-        promise: &str,
-    ) -> Option<BTreeMap<&'static str, String>> {
+        promise: Guarantee,
+    ) -> Option<BTreeMap<Guarantee, String>> {
         let plan = candidate
             .plan()
             .ok()
             .filter(|_| !self.progress.is_stopped())?;
         let mut broken = find(&plan, self.request.plant, DeterminismCheck::Sample).broken();
-        let first = clearest(broken.keys().copied()).filter(|_| broken.contains_key(promise))?;
+        let first = Guarantee::clearest(broken.keys().copied())
+            .filter(|_| broken.contains_key(&promise))?;
         let found = explain(&plan, self.request.plant, first);
         broken.insert(
             first,
