@@ -1,5 +1,6 @@
 //! A plan's table while it can still change: after it was drawn, and while it is made smaller.
 
+use super::allowed_words::AllowedWords;
 use super::random::RandomChoices;
 use serde_json::Value;
 use std::cmp::Reverse;
@@ -27,7 +28,9 @@ impl CandidatePlan {
             let mut elements = Vec::new();
             for error in errors {
                 last = error.to_string();
-                if self.recover(dice, &error.path, &last) {
+                if let Some(words) = AllowedWords::of_plan_error(&error)
+                    && self.replace_word(dice, &error.path, &words)
+                {
                     continue;
                 }
                 match error.path.steps() {
@@ -51,16 +54,17 @@ impl CandidatePlan {
         Err(last)
     }
 
-    /// If a word was refused and the refusal lists the choices, takes one of them. Returns whether it did.
-    pub(super) fn recover(&mut self, dice: &mut RandomChoices, path: &Path, refusal: &str) -> bool {
-        let choices = refusal.rsplit_once(": ");
-        let choices = choices.filter(|(reason, _)| reason.contains("choose"));
-        let (Some(Value::String(word)), Some((_, choices))) = (self.at(path.steps()), choices)
-        else {
+    /// Replaces the word at a path by a random one of the allowed words. Returns false if the value at the path is not a string.
+    pub(super) fn replace_word(
+        &mut self,
+        dice: &mut RandomChoices,
+        path: &Path,
+        allowed: &AllowedWords,
+    ) -> bool {
+        let Some(Value::String(word)) = self.at(path.steps()) else {
             return false;
         };
-        let choices: Vec<&str> = choices.split(", ").collect();
-        *word = dice.one_of(&choices).to_owned();
+        *word = allowed.draw(dice);
         true
     }
 
@@ -110,11 +114,14 @@ mod tests {
         let mut candidate = CandidatePlan(json!({ "fault": [{ "loss": 1, "methods": ["?"] }] }));
         let path: Path = "fault[0].methods[0]".parse().unwrap();
         let refusal = "there is no method \"?\"; choose one of: Get, Put";
-        assert!(candidate.recover(&mut RandomChoices::new(1), &path, refusal));
+        let allowed =
+            |refusal: &str| AllowedWords::of_plan_error(&PlanError::new(path.clone(), refusal));
+        let words = allowed(refusal).unwrap();
+        assert!(candidate.replace_word(&mut RandomChoices::new(1), &path, &words));
         let word = candidate.at(path.steps()).unwrap();
         assert!(*word == "Get" || *word == "Put", "{word}");
         for refusal in ["it matches no link", "it has no effect: n1 is alone"] {
-            assert!(!candidate.recover(&mut RandomChoices::new(1), &path, refusal));
+            assert_eq!(allowed(refusal), None);
         }
     }
 }

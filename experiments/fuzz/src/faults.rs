@@ -1,5 +1,6 @@
 //! The faults and network rules of a drawn plan.
 
+use super::allowed_words::AllowedWords;
 use super::candidate::CandidatePlan;
 use super::options::OptionBias;
 use super::plan_schema::{FAULT, WeightedKind, forms};
@@ -61,7 +62,9 @@ pub(super) fn fault(
             break;
         };
         let path: Option<Path> = error.option.as_ref().and_then(|path| path.parse().ok());
-        let is_mended = path.is_some_and(|path| fault.recover(dice, &path, &error.reason));
+        let is_mended = path
+            .zip(AllowedWords::of_option_error(&error))
+            .is_some_and(|(path, words)| fault.replace_word(dice, &path, &words));
         if !is_mended {
             fault = CandidatePlan(table(dice, scene, kind, number));
         }

@@ -5,6 +5,7 @@
 //! Begin with [`fuzz`], then `findings.rs`.
 
 mod agreement;
+mod allowed_words;
 mod applicable_promises;
 mod assumptions;
 mod candidate;
