@@ -1,6 +1,6 @@
 //! Lists the promises that apply to a run: those that its strategies make, about features that its plan has.
 
-use super::features::{converges_by_plugin, deletes, has, says};
+use super::features::{converges_by_plugin, has_deletes, has_machine_fault, has_option};
 use super::guarantee::{Guarantee, MergeLaw};
 use super::healing::has_removal;
 use super::merge_laws::Merge;
@@ -16,7 +16,7 @@ use tidemark_replica::promises::{LevelPromise, level_promises, promises};
 use tidemark_replica::replication::quorum::ReadSet;
 
 impl Guarantee {
-    /// Whether the plan has what the promise is about.
+    /// True if the run has the feature that the promise is about. For example, a promise about reads does not apply to a run without reads.
     pub(super) fn applies(self, trial: &TrialRun<'_>) -> bool {
         let plan = trial.plan;
         match self {
@@ -34,59 +34,82 @@ impl Guarantee {
             | Self::Session
             | Self::NoRefusedValue
             | Self::NoFailedValue => has_reads(trial),
-            Self::ChangesComplete => changes(plan).next().is_some() || has_removal(trial),
+            Self::ChangesComplete => planned_changes(plan).next().is_some() || has_removal(trial),
             Self::RunEnds | Self::NoPanic | Self::Deterministic | Self::ReturnsOnce => true,
         }
     }
 }
 
 /// The promises that the plan's strategies make, whether or not they [apply](Guarantee::applies).
-pub(super) fn promised(trial: &TrialRun<'_>) -> Vec<Guarantee> {
-    let (plan, config, deletes) = (trial.plan, trial.plan.config(), deletes(trial));
+pub(super) fn promises_made(trial: &TrialRun<'_>) -> Vec<Guarantee> {
+    let plan = trial.plan;
+    let config = plan.config();
+    let deletes = has_deletes(trial);
+
+    // Some promises of strategies hold only with certain options.
     let repairs_every_read = plan.repair.iter().any(|repair| {
-        let chance = repair.options.get("chance").and_then(Value::as_f64);
-        chance == Some(1.0) && !says(repair, "mode", "off")
+        let probability = repair.options.get("chance").and_then(Value::as_f64);
+        probability == Some(1.0) && !has_option(repair, "mode", "off")
     });
+    let quorums_overlap = plan
+        .quorums()
+        .is_some_and(|quorums| quorums.r + quorums.w > quorums.n);
     let mut of_strategies = promises(&config, deletes);
-    if plan.quorums().is_none_or(|it| it.r + it.w <= it.n) {
+    if !quorums_overlap {
         of_strategies.remove(&Promise::FreshWhenQuorumsOverlap);
     }
     if !repairs_every_read {
         of_strategies.remove(&Promise::RepairsWhatIsRead);
     }
-    if says(&plan.storage, "sync", "off") {
+    if has_option(&plan.storage, "sync", "off") {
         of_strategies.remove(&Promise::SurvivesCrash);
     }
-    let of_strategies = of_strategies.into_iter().map(|promise| match promise {
-        Promise::Converges if converges_by_plugin(plan) => Guarantee::ReplicasAgree,
-        Promise::Linearizable if plan.log().is_none() => Guarantee::Linearizable,
-        promise => Guarantee::OfStrategy(promise),
-    });
-    let of_levels = level_promises(&config, deletes).into_iter();
-    let all = of_strategies.chain(of_levels.map(Guarantee::OfLevel));
+
+    let mut made = Vec::from_iter(of_strategies.into_iter().map(Guarantee::OfStrategy));
+    made.extend(
+        level_promises(&config, deletes)
+            .into_iter()
+            .map(Guarantee::OfLevel),
+    );
+    made.extend(OF_EVERY_PLAN);
+    if Merge::of(plan).is_some() {
+        made.extend(MergeLaw::ALL.map(Guarantee::OfMerge));
+    }
+
+    // The sentences of the built-in promises name built-in mechanisms, so plugins get variants with their own conditions.
     let is_protocol = plan.replication.is_protocol();
-    let all = all.chain(OF_EVERY_PLAN).map(|it| match it {
-        Guarantee::OfLevel(LevelPromise::Session) if is_protocol => Guarantee::Session,
-        Guarantee::NoFailedValue if is_protocol => Guarantee::NoRefusedValue,
-        other => other,
-    });
-    let laws = Merge::of(plan).map(|_| MergeLaw::ALL.map(Guarantee::OfMerge));
-    all.chain(laws.into_iter().flatten()).collect()
+    for promise in &mut made {
+        *promise = match *promise {
+            Guarantee::OfStrategy(Promise::Converges) if converges_by_plugin(plan) => {
+                Guarantee::ReplicasAgree
+            }
+            Guarantee::OfStrategy(Promise::Linearizable) if plan.log().is_none() => {
+                Guarantee::Linearizable
+            }
+            Guarantee::OfLevel(LevelPromise::Session) if is_protocol => Guarantee::Session,
+            Guarantee::NoFailedValue if is_protocol => Guarantee::NoRefusedValue,
+            unchanged => unchanged,
+        };
+    }
+    made
 }
 
+/// True if the run has the feature that a strategy's promise is about, such as a crash for the promise to survive crashes.
 fn has_feature(trial: &TrialRun<'_>, promise: Promise) -> bool {
     let plan = trial.plan;
     match promise {
         Promise::MovesFewOwners | Promise::MovesFewReplicas => {
-            changes(plan).any(|change| change.replace.is_none())
+            planned_changes(plan).any(|change| change.replace.is_none())
         }
-        Promise::ReplacesInPlace => changes(plan).any(|change| change.replace.is_some()),
-        Promise::DeletesForGood => deletes(trial),
-        Promise::SurvivesCrash => has(plan, &["crash"]),
+        Promise::ReplacesInPlace => planned_changes(plan).any(|change| change.replace.is_some()),
+        Promise::DeletesForGood => has_deletes(trial),
+        Promise::SurvivesCrash => has_machine_fault(plan, &["crash"]),
         Promise::DetectsCrashes => plan.cluster.nodes > 1,
         Promise::AgreesInAnyOrder | Promise::Converges => plan.replicas() > 1,
         Promise::FreshWhenQuorumsOverlap | Promise::NoDeposedReads => has_reads(trial),
-        Promise::RepairsWhatIsRead => has_reads(trial) && plan.replicas() > 1 && asks_all(plan),
+        Promise::RepairsWhatIsRead => {
+            has_reads(trial) && plan.replicas() > 1 && reads_ask_all_replicas(plan)
+        }
         Promise::DeliversHints => has_hints(trial),
         Promise::PlacesEveryKey
         | Promise::EveryNodeOwns
@@ -99,21 +122,24 @@ fn has_feature(trial: &TrialRun<'_>, promise: Promise) -> bool {
     }
 }
 
-fn changes(plan: &Plan) -> impl Iterator<Item = &MemberChange> {
+/// The joins, leaves and replacements among the plan's faults.
+fn planned_changes(plan: &Plan) -> impl Iterator<Item = &MemberChange> {
     plan.fault.iter().filter_map(|fault| match fault {
         Fault::Members(change) => Some(&**change),
         Fault::Machine(_) | Fault::Rule(_) | Fault::ByRole(_) => None,
     })
 }
 
-/// Whether clients read. A run without any operation may have been meant to.
+/// True if a client reads. Also true if the run has no operations at all, because its workload may have been meant to read.
 fn has_reads(trial: &TrialRun<'_>) -> bool {
     trial.operations().next().is_none()
-        || trial.operations().any(|it| it.kind == OperationKind::Get)
+        || trial
+            .operations()
+            .any(|operation| operation.kind == OperationKind::Get)
 }
 
-/// Whether reads ask all replicas of their key.
-fn asks_all(plan: &Plan) -> bool {
+/// True if every read asks all replicas of its key.
+fn reads_ask_all_replicas(plan: &Plan) -> bool {
     plan.replication.quorums().is_some_and(|options| {
         let quorums = &options.quorums;
         let asks_enough = quorums.preferred_reads.unwrap_or(quorums.r) >= quorums.n;
@@ -122,17 +148,17 @@ fn asks_all(plan: &Plan) -> bool {
     })
 }
 
-/// Whether a node kept a hint, or a fault makes a node unreachable and so should cause one.
+/// True if a node kept a hint, or if the plan has a fault that makes a node unreachable and so should cause a hint.
 fn has_hints(trial: &TrialRun<'_>) -> bool {
-    let is_hint =
-        |event: &Event| matches!(event, Event::Upkeep(it) if it.kind == MaintenanceKind::HintKept);
-    let is_partition = |fault: &Fault| matches!(fault, Fault::Rule(it) if it.kind == "partition");
-    has(trial.plan, &["crash", "power_loss", "wipe", "pause"])
+    let is_hint = |event: &Event| matches!(event, Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::HintKept);
+    let is_partition =
+        |fault: &Fault| matches!(fault, Fault::Rule(rule) if rule.kind == "partition");
+    has_machine_fault(trial.plan, &["crash", "power_loss", "wipe", "pause"])
         || trial.plan.fault.iter().any(is_partition)
         || trial.events.iter().any(is_hint)
 }
 
-/// What holds whatever the strategies are, and shows in a history.
+/// The promises that every plan makes, whatever its strategies are, and that a history alone can confirm.
 const OF_EVERY_PLAN: [Guarantee; 6] = [
     Guarantee::RunEnds,
     Guarantee::ReturnsOnce,

@@ -1,4 +1,4 @@
-//! A plan's table while it can still change: after it was drawn, and while it is made smaller.
+//! A plan as a table of JSON values. The fuzzer works on this form while it draws a plan, and while it shrinks one.
 
 use super::allowed_words::AllowedWords;
 use super::random::RandomChoices;
@@ -8,73 +8,97 @@ use tidemark_plan::Plan;
 use tidemark_support::diagnostic::error::PlanError;
 use tidemark_support::diagnostic::path::{Path, PathSegment};
 
-/// The table of a plan, as a file has it.
+/// A plan that can still be edited, and that may be invalid.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct CandidatePlan(pub(super) Value);
+pub(super) struct CandidatePlan {
+    /// The keys and values of the plan, as in a plan file.
+    pub(super) table: Value,
+}
+
+/// A candidate that has passed validation, with the plan that it resolves to.
+pub(super) struct ValidPlan {
+    pub(super) candidate: CandidatePlan,
+    /// The plan, with every default filled in.
+    pub(super) plan: Plan,
+}
 
 impl CandidatePlan {
-    pub(super) fn plan(&self) -> Result<Plan, Vec<PlanError>> {
-        Plan::simulated(self.0.clone())
+    pub(super) fn new(table: Value) -> Self {
+        Self { table }
     }
 
-    /// Removes what the plan's checks refuse, or replaces it by one of the choices that they list. Returns why if nothing helps.
-    pub(super) fn accepted(mut self, dice: &mut RandomChoices) -> Result<(Self, Plan), String> {
-        let mut last = String::new();
-        for _ in 0..MOST_REFUSALS {
+    /// Validates the table, and fills in the defaults for a simulated run.
+    pub(super) fn plan(&self) -> Result<Plan, Vec<PlanError>> {
+        Plan::simulated(self.table.clone())
+    }
+
+    /// Edits the table until it is a valid plan. A refused word is replaced by one that the error allows, and any other refused value is
+    /// removed. Returns the last error if that does not help.
+    pub(super) fn make_valid(mut self, rng: &mut RandomChoices) -> Result<ValidPlan, String> {
+        let mut last_error = String::new();
+        for _ in 0..MAX_VALIDATIONS {
             let errors = match self.plan() {
-                Ok(plan) => return Ok((self, plan)),
+                Ok(plan) => {
+                    return Ok(ValidPlan {
+                        candidate: self,
+                        plan,
+                    });
+                }
                 Err(errors) => errors,
             };
-            let mut elements = Vec::new();
+            let mut refused_elements = Vec::new();
             for error in errors {
-                last = error.to_string();
+                last_error = error.to_string();
                 if let Some(words) = AllowedWords::of_plan_error(&error)
-                    && self.replace_word(dice, &error.path, &words)
+                    && self.replace_word(rng, &error.path, &words)
                 {
                     continue;
                 }
                 match error.path.steps() {
-                    [] | [_] => return Err(last),
-                    // If part of a fault or rule is refused, all of it goes.
+                    // The error is about the whole plan or a top-level key, which is never removed.
+                    [] | [_] => return Err(last_error),
+                    // If a part of a fault or a rule is refused, the whole element of the list is removed.
                     [_, PathSegment::Index(index), ..] => {
-                        let element = (Reverse(*index), error.path.first(2));
-                        if !elements.contains(&element) {
-                            elements.push(element);
+                        let element = (*index, error.path.first(2));
+                        if !refused_elements.contains(&element) {
+                            refused_elements.push(element);
                         }
                     }
-                    _ => self.take_out(&error.path),
+                    _ => self.remove_at(&error.path),
                 }
             }
-            // Last first, so that the indexes of the others stay valid.
-            elements.sort_by_key(|(index, _)| *index);
-            for (_, path) in elements {
-                self.take_out(&path);
+            // Remove the last element first, so that the indexes of the others stay valid.
+            refused_elements.sort_by_key(|(index, _)| Reverse(*index));
+            for (_, path) in refused_elements {
+                self.remove_at(&path);
             }
         }
-        Err(last)
+        Err(last_error)
     }
 
     /// Replaces the word at a path by a random one of the allowed words. Returns false if the value at the path is not a string.
     pub(super) fn replace_word(
         &mut self,
-        dice: &mut RandomChoices,
+        rng: &mut RandomChoices,
         path: &Path,
         allowed: &AllowedWords,
     ) -> bool {
         let Some(Value::String(word)) = self.at(path.steps()) else {
             return false;
         };
-        *word = allowed.draw(dice);
+        *word = allowed.draw(rng);
         true
     }
 
-    /// Removes a key, or an element of a list.
-    pub(super) fn take_out(&mut self, path: &Path) {
-        let Some((last, above)) = path.steps().split_last() else {
+    /// Removes the key or the list element at a path. Does nothing if there is none.
+    pub(super) fn remove_at(&mut self, path: &Path) {
+        let Some((last, parent)) = path.steps().split_last() else {
             return;
         };
-        match (self.at(above), last) {
-            (Some(Value::Object(table)), PathSegment::Key(key)) => drop(table.shift_remove(key)),
+        match (self.at(parent), last) {
+            (Some(Value::Object(table)), PathSegment::Key(key)) => {
+                table.shift_remove(key);
+            }
             (Some(Value::Array(list)), PathSegment::Index(index)) if *index < list.len() => {
                 list.remove(*index);
             }
@@ -82,26 +106,27 @@ impl CandidatePlan {
         }
     }
 
-    /// The value at a path.
+    /// The value at a path in the table; `None` if there is none.
     pub(super) fn at(&mut self, steps: &[PathSegment]) -> Option<&mut Value> {
-        let mut place = &mut self.0;
+        let mut value = &mut self.table;
         for step in steps {
-            place = match step {
-                PathSegment::Key(key) => place.get_mut(key)?,
-                PathSegment::Index(index) => place.get_mut(*index)?,
+            value = match step {
+                PathSegment::Key(key) => value.get_mut(key)?,
+                PathSegment::Index(index) => value.get_mut(*index)?,
             };
         }
-        Some(place)
+        Some(value)
     }
 
-    /// The plan as a file. `tidemark run` simulates it, and checks its promises.
+    /// The plan as the text of a TOML file. If `tidemark run` gets that file, it simulates the plan and checks its promises.
     pub(super) fn text(&self) -> String {
-        let table = toml::to_string(&self.0).expect("a plan is a table without nulls");
+        let table = toml::to_string(&self.table).expect("a plan is a table without nulls");
         format!("backend = \"sim\"\ncheck_promises = true\n{table}")
     }
 }
 
-const MOST_REFUSALS: usize = 30;
+/// How often a candidate is validated and edited before its seed is given up.
+const MAX_VALIDATIONS: usize = 30;
 
 #[cfg(test)]
 mod tests {
@@ -111,7 +136,8 @@ mod tests {
     /// If this fails, options whose choices no schema lists are never drawn.
     #[test]
     fn a_refused_word_is_replaced_by_one_of_the_choices() {
-        let mut candidate = CandidatePlan(json!({ "fault": [{ "loss": 1, "methods": ["?"] }] }));
+        let mut candidate =
+            CandidatePlan::new(json!({ "fault": [{ "loss": 1, "methods": ["?"] }] }));
         let path: Path = "fault[0].methods[0]".parse().unwrap();
         let refusal = "there is no method \"?\"; choose one of: Get, Put";
         let allowed =

@@ -13,201 +13,320 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
 use tidemark_verdict::{NotJudgedReason, ReasonKind};
 
-/// Which dependencies count.
+/// Which dependencies between operations the check considers.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum DependencyScope {
+    /// Only dependencies between operations on the same key, as for session guarantees.
     EachKey,
+    /// Dependencies across keys too, as for causal consistency.
     AllKeys,
 }
 
-pub(super) fn causality(events: &[Event], scope: DependencyScope) -> CheckResult {
+/// Checks that one order of all writes explains every read, and respects the causal dependencies in `scope`. Each read counts as a chance.
+pub(super) fn check_causality(events: &[Event], scope: DependencyScope) -> CheckResult {
+    // There is one history for each key, or a single one under the empty key.
     let mut histories: BTreeMap<&[u8], Vec<&Operation>> = BTreeMap::new();
     for event in events {
-        if let Event::Returned(it) = event
-            && (it.outcome == Outcome::Ok
-                || it.kind != OperationKind::Get && it.outcome == Outcome::Unknown)
-        {
-            let key = if scope == DependencyScope::EachKey {
-                &it.key[..]
-            } else {
-                &[]
+        let Event::Returned(operation) = event else {
+            continue;
+        };
+        // A write with an unknown outcome may have taken effect, so a read may return it.
+        let is_uncertain_write =
+            operation.kind != OperationKind::Get && operation.outcome == Outcome::Unknown;
+        if operation.outcome == Outcome::Ok || is_uncertain_write {
+            let key = match scope {
+                DependencyScope::EachKey => &operation.key[..],
+                DependencyScope::AllKeys => &[],
             };
-            histories.entry(key).or_default().push(it);
+            histories.entry(key).or_default().push(operation);
         }
     }
-    let mut unlisted = BTreeMap::new();
-    for event in events {
-        match event {
-            Event::Invoked(it) if it.kind == OperationKind::Delete => {
-                _ = unlisted.insert(it.id, &it.key[..])
-            }
-            Event::Returned(it) => _ = unlisted.remove(&it.id),
-            _ => {}
-        }
-    }
-    let open_deletes = unlisted.into_values().collect();
-    let mut record = CheckResult::default();
+
+    let open_deletes = keys_with_open_deletes(events);
+    let mut result = CheckResult::default();
     for history in histories.values() {
-        if history.len() > MOST_OPERATIONS {
-            record.obstacle = Some(NotJudgedReason::new(
+        if history.len() > MAX_OPERATIONS {
+            result.obstacle = Some(NotJudgedReason::new(
                 ReasonKind::SearchLimit,
                 TOO_LONG,
                 "shorten the run",
             ));
             continue;
         }
-        record.broken = record
-            .broken
-            .or_else(|| violation(history, &open_deletes).err());
-        record.chances += history
+        if result.broken.is_none() {
+            result.broken = CausalGraph::new(history, &open_deletes).check().err();
+        }
+        let reads = history
             .iter()
-            .filter(|it| it.kind == OperationKind::Get)
-            .count() as u64;
+            .filter(|operation| operation.kind == OperationKind::Get);
+        result.chances += reads.count() as u64;
     }
-    record
+    result
 }
 
-/// `history` is in the order in which operations returned. It lacks a delete of each key in `open_deletes`.
-fn violation(history: &[&Operation], open_deletes: &BTreeSet<&[u8]>) -> Result<(), String> {
-    let places: BTreeMap<_, _> = (0..history.len()).map(|it| (history[it].id, it)).collect();
-    let sources = |it: &Operation| {
-        it.versions
+/// The keys with a delete that began and never returned. Such a delete is in no history, but it can explain a read that finds nothing.
+fn keys_with_open_deletes(events: &[Event]) -> BTreeSet<&[u8]> {
+    let mut open_deletes = BTreeMap::new();
+    for event in events {
+        match event {
+            Event::Invoked(write) if write.kind == OperationKind::Delete => {
+                open_deletes.insert(write.id, &write.key[..]);
+            }
+            Event::Returned(operation) => {
+                open_deletes.remove(&operation.id);
+            }
+            _ => {}
+        }
+    }
+    open_deletes.into_values().collect()
+}
+
+/// The operations of a history, with the order that causality and the reads impose on them. An operation is named by its index in `history`.
+struct CausalGraph<'a> {
+    /// The operations, in the order in which they returned.
+    history: &'a [&'a Operation],
+    /// The keys with a delete that never returned, and so is not in `history`.
+    open_deletes: &'a BTreeSet<&'a [u8]>,
+    /// For each operation, the operations that must come directly before it. Placeholders follow after the last operation.
+    causes: Vec<Vec<usize>>,
+    /// For each read, the write that it returned, if that is known.
+    sources: Vec<Option<usize>>,
+    reads: Vec<usize>,
+    writes_by_key: BTreeMap<&'a [u8], Vec<usize>>,
+    /// For each key, the reads that found nothing and that several deletes can explain. Each has a [placeholder](Self::placeholder).
+    ambiguous_reads: BTreeMap<&'a [u8], Vec<usize>>,
+}
+
+impl<'a> CausalGraph<'a> {
+    /// Builds the graph in which each operation follows the writes that it returned and the earlier operations of its client.
+    fn new(history: &'a [&'a Operation], open_deletes: &'a BTreeSet<&'a [u8]>) -> Self {
+        let index_of: BTreeMap<_, _> = history
             .iter()
-            .filter_map(|id| places.get(id).copied())
-            .collect::<Vec<_>>()
-    };
-    let mut causes: Vec<Vec<usize>> = history.iter().map(|it| sources(it)).collect();
-    for (index, it) in history.iter().enumerate() {
-        causes[index].retain(|source| *source != index);
-        let mut latest_begun = None;
-        for (before, earlier) in history[..index].iter().enumerate().rev() {
-            if earlier.id.issuer() != it.id.issuer() || earlier.outcome != Outcome::Ok {
+            .enumerate()
+            .map(|(index, operation)| (operation.id, index))
+            .collect();
+        let mut graph = Self {
+            history,
+            open_deletes,
+            causes: Vec::new(),
+            sources: Vec::new(),
+            reads: Vec::new(),
+            writes_by_key: BTreeMap::new(),
+            ambiguous_reads: BTreeMap::new(),
+        };
+        for (index, operation) in history.iter().enumerate() {
+            let mut causes: Vec<usize> = operation
+                .versions
+                .iter()
+                .filter_map(|version| index_of.get(version).copied())
+                .collect();
+            graph.sources.push(causes.first().copied());
+            causes.retain(|cause| *cause != index);
+            add_session_causes(history, index, &mut causes);
+            graph.causes.push(causes);
+            if operation.kind == OperationKind::Get {
+                graph.reads.push(index);
+            } else {
+                graph
+                    .writes_by_key
+                    .entry(&operation.key)
+                    .or_default()
+                    .push(index);
+            }
+        }
+        graph
+    }
+
+    /// Checks that the history is causally convergent. The error describes the first violation.
+    fn check(mut self) -> Result<(), String> {
+        self.explain_empty_reads()?;
+        // The deletes that were just matched with reads have added to the pasts.
+        let pasts = self.pasts()?;
+        self.add_placeholders(&pasts);
+        for read in std::mem::take(&mut self.reads) {
+            match self.sources[read] {
+                Some(source) => self.order_writes_before(source, read, &pasts)?,
+                None => self.check_initial_read(read, &pasts)?,
+            }
+        }
+        topological_order(&self.causes).map_err(|index| self.cycle_example(index))?;
+        Ok(())
+    }
+
+    /// For each read that found nothing although a write of its key is in its past, looks for the delete that the read met.
+    fn explain_empty_reads(&mut self) -> Result<(), String> {
+        let pasts = self.pasts()?;
+        let history = self.history;
+        for &index in &self.reads {
+            let read = history[index];
+            if !read.versions.is_empty() {
                 continue;
             }
-            // Whatever had returned when a cause began is in the past of that cause.
-            if latest_begun > Some(earlier.returned) {
-                break;
-            }
-            if (earlier.returned, earlier.id) < (it.invoked, it.id) {
-                causes[index].push(before);
-                latest_begun = latest_begun.max(Some(earlier.invoked));
+            let newest_first = self.writes_of_key(index).iter().copied().rev();
+            let past_writes: Vec<_> = newest_first
+                .clone()
+                .filter(|write| pasts.is_before(*write, index))
+                .collect();
+            let Some(&latest) = past_writes.first() else {
+                continue;
+            };
+            // A delete can explain the read unless it comes after the read, or a write in the read's past has superseded it.
+            let mut deletes = newest_first.filter(|&write| {
+                history[write].kind == OperationKind::Delete
+                    && history[write].invoked <= read.returned
+                    && !pasts.is_before(index, write)
+                    && !past_writes
+                        .iter()
+                        .any(|later| pasts.is_before(write, *later))
+            });
+            let has_open_delete = self.open_deletes.contains(&read.key[..]);
+            match (deletes.next(), deletes.next()) {
+                (None, _) if !has_open_delete => return Err(self.missed_example(index, latest)),
+                (Some(only_delete), None) if !has_open_delete => {
+                    self.sources[index] = Some(only_delete);
+                    self.causes[index].push(only_delete);
+                }
+                _ => self
+                    .ambiguous_reads
+                    .entry(&read.key)
+                    .or_default()
+                    .push(index),
             }
         }
+        Ok(())
     }
-    let in_cycle = |index: usize| {
+
+    /// Gives each ambiguous read a placeholder for its delete, which follows the writes in the read's past and precedes the read.
+    fn add_placeholders(&mut self, pasts: &CausalPasts) {
+        self.causes.resize(2 * self.history.len(), Vec::new());
+        for &read in self.ambiguous_reads.values().flatten() {
+            let placeholder = self.placeholder(read);
+            let writes = self.writes_of_key(read).iter().copied();
+            let past_writes = writes
+                .filter(|write| pasts.is_before(*write, read))
+                .collect();
+            self.causes[placeholder] = past_writes;
+            self.causes[read].push(placeholder);
+        }
+    }
+
+    /// Checks a read without a known source. If it found nothing, and its key was never deleted, no write of the key may be in its past.
+    fn check_initial_read(&self, read: usize, pasts: &CausalPasts) -> Result<(), String> {
+        let Operation { key, versions, .. } = self.history[read];
+        let writes = self.writes_of_key(read);
+        let is_never_deleted = !self.open_deletes.contains(&key[..])
+            && writes
+                .iter()
+                .all(|write| self.history[*write].kind == OperationKind::Put);
+        if versions.is_empty()
+            && is_never_deleted
+            && let Some(write) = writes.iter().find(|write| pasts.is_before(**write, read))
+        {
+            return Err(self.missed_example(read, *write));
+        }
+        Ok(())
+    }
+
+    /// Orders the other writes of the key that are in the past of `read` before `source`, the write that the read returned.
+    /// Fails if one of them depends on `source`, because the read should have returned that one.
+    fn order_writes_before(
+        &mut self,
+        source: usize,
+        read: usize,
+        pasts: &CausalPasts,
+    ) -> Result<(), String> {
+        let key = &self.history[read].key[..];
+        let needs_ordering = |operation: usize| {
+            operation != source
+                && pasts.is_before(operation, read)
+                && !pasts.is_before(operation, source)
+        };
+        for &write in self.writes_by_key.get(key).into_iter().flatten() {
+            if !needs_ordering(write) {
+                continue;
+            }
+            if pasts.is_before(source, write) {
+                return Err(self.missed_example(read, write));
+            }
+            self.causes[source].push(write);
+        }
+        // A put must also follow the unknown deletes that earlier reads met. A delete need not, because it may be one of them.
+        if self.history[source].kind == OperationKind::Put {
+            for &empty_read in self.ambiguous_reads.get(key).into_iter().flatten() {
+                if needs_ordering(empty_read) {
+                    let placeholder = self.placeholder(empty_read);
+                    self.causes[source].push(placeholder);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The index in `causes` that stands for the unknown delete which an ambiguous read met.
+    fn placeholder(&self, read: usize) -> usize {
+        self.history.len() + read
+    }
+
+    /// All writes of the key that a read reads.
+    fn writes_of_key(&self, read: usize) -> &[usize] {
+        let writes = self.writes_by_key.get(&self.history[read].key[..]);
+        writes.map_or(&[], Vec::as_slice)
+    }
+
+    /// Computes the causal past of every operation. Fails if the dependencies have a cycle.
+    fn pasts(&self) -> Result<CausalPasts, String> {
+        CausalPasts::of(&self.causes).map_err(|index| self.cycle_example(index))
+    }
+
+    /// Describes a cycle through the operation or placeholder with this index. A placeholder is named after its read.
+    fn cycle_example(&self, index: usize) -> String {
+        let operation = self.history[index % self.history.len()];
         format!(
             "no order of the writes explains the reads around {}",
-            history[index % history.len()].id
+            operation.id
         )
-    };
-    let missed = |read: usize, write: usize| {
+    }
+
+    fn missed_example(&self, read: usize, write: usize) -> String {
         format!(
             "{} missed {}, on which it depends",
-            history[read].id, history[write].id
+            self.history[read].id, self.history[write].id
         )
-    };
-    let (reads, changes): (Vec<_>, Vec<_>) =
-        (0..history.len()).partition(|it| history[*it].kind == OperationKind::Get);
-    let mut writes: BTreeMap<&[u8], Vec<usize>> = BTreeMap::new();
-    for index in changes {
-        writes.entry(&history[index].key).or_default().push(index);
     }
-    let writes_of = |read: usize| {
-        writes
-            .get(&history[read].key[..])
-            .into_iter()
-            .flatten()
-            .copied()
-    };
-    let mut returned: Vec<_> = history
-        .iter()
-        .map(|it| sources(it).first().copied())
-        .collect();
-    let pasts = CausalPasts::of(&causes).map_err(in_cycle)?;
-    // For each key, the reads with a placeholder. Its index is that of the read, plus the length of the history.
-    let mut unclear: BTreeMap<&[u8], Vec<usize>> = BTreeMap::new();
-    for &index in reads.iter().filter(|it| history[**it].versions.is_empty()) {
-        let read = history[index];
-        let known: Vec<_> = writes_of(index)
-            .rev()
-            .filter(|it| pasts.is_before(*it, index))
-            .collect();
-        let Some(&latest) = known.first() else {
-            continue;
-        };
-        let mut deletes = writes_of(index).rev().filter(|it| {
-            history[*it].kind == OperationKind::Delete
-                && history[*it].invoked <= read.returned
-                && !pasts.is_before(index, *it)
-                && !known.iter().any(|later| pasts.is_before(*it, *later))
-        });
-        match (
-            deletes.next(),
-            deletes.next(),
-            open_deletes.contains(&read.key[..]),
-        ) {
-            (None, _, false) => return Err(missed(index, latest)),
-            (Some(only), None, false) => {
-                returned[index] = Some(only);
-                causes[index].push(only);
-            }
-            _ => unclear.entry(&read.key).or_default().push(index),
-        }
-    }
-    drop(pasts);
-    let pasts = CausalPasts::of(&causes).map_err(in_cycle)?;
-    causes.resize(2 * history.len(), Vec::new());
-    for &read in unclear.values().flatten() {
-        causes[read].push(history.len() + read);
-        causes[history.len() + read]
-            .extend(writes_of(read).filter(|it| pasts.is_before(*it, read)));
-    }
-    for read in reads {
-        let Some(source) = returned[read] else {
-            // The deletes that other reads returned may have added to this read's past.
-            let Operation { key, versions, .. } = history[read];
-            let is_initial = versions.is_empty()
-                && !open_deletes.contains(&key[..])
-                && writes_of(read).all(|it| history[it].kind == OperationKind::Put);
-            match writes_of(read).find(|it| is_initial && pasts.is_before(*it, read)) {
-                Some(write) => return Err(missed(read, write)),
-                None => continue,
-            }
-        };
-        let is_news = |it: &usize| {
-            *it != source && pasts.is_before(*it, read) && !pasts.is_before(*it, source)
-        };
-        for write in writes_of(read).filter(is_news) {
-            if pasts.is_before(source, write) {
-                return Err(missed(read, write));
-            }
-            causes[source].push(write);
-        }
-        if history[source].kind == OperationKind::Put {
-            let empty = unclear
-                .get(&history[read].key[..])
-                .into_iter()
-                .flatten()
-                .copied();
-            causes[source].extend(empty.filter(is_news).map(|it| history.len() + it));
-        }
-    }
-    sorted(&causes).map(drop).map_err(in_cycle)
 }
 
-/// For each operation, a bit for each one that it depends on.
+/// Adds to `causes` the latest operations of the same client that had succeeded when `history[index]` began.
+fn add_session_causes(history: &[&Operation], index: usize, causes: &mut Vec<usize>) {
+    let operation = history[index];
+    let mut latest_start_of_cause = None;
+    for (earlier_index, earlier) in history[..index].iter().enumerate().rev() {
+        if earlier.id.issuer() != operation.id.issuer() || earlier.outcome != Outcome::Ok {
+            continue;
+        }
+        // Whatever had returned when a cause began is in the past of that cause, so it needs no edge of its own.
+        if latest_start_of_cause > Some(earlier.returned) {
+            break;
+        }
+        if (earlier.returned, earlier.id) < (operation.invoked, operation.id) {
+            causes.push(earlier_index);
+            latest_start_of_cause = latest_start_of_cause.max(Some(earlier.invoked));
+        }
+    }
+}
+
+/// For each operation, a bit set of all operations that it depends on, directly or indirectly.
 struct CausalPasts(Vec<Vec<u64>>);
 
 impl CausalPasts {
-    /// Fails with an operation that is in a cycle.
+    /// Computes the transitive closure of `causes`. If there is a cycle, the error is the index of an operation in it.
     fn of(causes: &[Vec<usize>]) -> Result<Self, usize> {
         let mut pasts = vec![vec![0_u64; causes.len().div_ceil(64)]; causes.len()];
-        for index in sorted(causes)? {
+        for index in topological_order(causes)? {
             let mut past = std::mem::take(&mut pasts[index]);
             for cause in &causes[index] {
-                past.iter_mut()
-                    .zip(&pasts[*cause])
-                    .for_each(|(own, its)| *own |= its);
+                for (word, word_of_cause) in past.iter_mut().zip(&pasts[*cause]) {
+                    *word |= word_of_cause;
+                }
                 past[cause / 64] |= 1 << (cause % 64);
             }
             pasts[index] = past;
@@ -215,28 +334,33 @@ impl CausalPasts {
         Ok(Self(pasts))
     }
 
-    fn is_before(&self, one: usize, other: usize) -> bool {
-        self.0[other][one / 64] >> (one % 64) & 1 == 1
+    /// True if the operation `earlier` is in the causal past of the operation `later`.
+    fn is_before(&self, earlier: usize, later: usize) -> bool {
+        let word = self.0[later][earlier / 64];
+        (word >> (earlier % 64)) & 1 == 1
     }
 }
 
-/// An order in which causes come first. Fails with an operation that is in a cycle.
-fn sorted(causes: &[Vec<usize>]) -> Result<Vec<usize>, usize> {
-    let (mut order, mut is_begun, mut is_done) = (
-        Vec::new(),
-        vec![false; causes.len()],
-        vec![false; causes.len()],
-    );
-    let mut path: Vec<(usize, usize)> = (0..causes.len()).rev().map(|index| (index, 0)).collect();
-    while let Some((index, next)) = path.pop() {
+/// Orders the operations so that each follows its causes. If there is a cycle, the error is the index of an operation in it.
+fn topological_order(causes: &[Vec<usize>]) -> Result<Vec<usize>, usize> {
+    let mut order = Vec::new();
+    let mut is_entered = vec![false; causes.len()];
+    let mut is_done = vec![false; causes.len()];
+    // A depth-first search. Each entry of the stack is an operation, with the position of the next cause to visit.
+    let mut stack: Vec<(usize, usize)> = (0..causes.len()).rev().map(|index| (index, 0)).collect();
+    while let Some((index, next_cause)) = stack.pop() {
         if is_done[index] {
             continue;
         }
-        if next == 0 && std::mem::replace(&mut is_begun[index], true) {
-            return Err(index);
+        if next_cause == 0 {
+            // An operation that is entered again before it is done is among its own causes.
+            if is_entered[index] {
+                return Err(index);
+            }
+            is_entered[index] = true;
         }
-        match causes[index].get(next) {
-            Some(cause) => path.extend([(index, next + 1), (*cause, 0)]),
+        match causes[index].get(next_cause) {
+            Some(cause) => stack.extend([(index, next_cause + 1), (*cause, 0)]),
             None => {
                 is_done[index] = true;
                 order.push(index);
@@ -246,6 +370,6 @@ fn sorted(causes: &[Vec<usize>]) -> Result<Vec<usize>, usize> {
     Ok(order)
 }
 
-/// The check needs a bit for each pair of operations: 200 MB for this many.
-const MOST_OPERATIONS: usize = 40_000;
+/// The length of the longest history that is checked. The check needs a bit for each pair of operations, which is 200 MB at this length.
+const MAX_OPERATIONS: usize = 40_000;
 const TOO_LONG: &str = "the history has more than 40,000 operations";

@@ -10,22 +10,33 @@ use tidemark_verdict::{Chance, Chances, NotJudgedReason, ReasonKind, Status};
 /// The result of every promise that applies to a run.
 pub(super) type CheckResults = BTreeMap<Guarantee, CheckResult>;
 
-/// How often a promise could have been broken, and how it was broken first.
+/// The result of checking one promise in one run.
 #[derive(Clone, Default)]
 pub(super) struct CheckResult {
+    /// The number of opportunities that the promise had to break, and that were checked.
     pub(super) chances: u64,
-    /// What the run must have had for these to count.
+    /// The kind of opportunity that the run must have had for a promise that was not broken to count as held.
     pub(super) kind: Chance,
+    /// A description of the first violation; `None` if there was no violation.
     pub(super) broken: Option<String>,
-    /// The key whose replicas show the violation at the end, and the write that they lack if that is known.
-    pub(super) subject: Option<(Bytes, Option<OperationId>)>,
-    /// Why the promise is not judged, unless it is broken.
+    /// The key whose replicas show the violation at the end of the run, if the violation is of that kind.
+    pub(super) subject: Option<ViolatedKey>,
+    /// The reason why the promise is not judged. It is ignored if the promise is broken.
     pub(super) obstacle: Option<NotJudgedReason>,
-    /// How the check differs from one of the whole run as it was planned.
+    /// A note for the evidence, if the check did not cover exactly the planned run. An example is `with settle = "60s"`.
     pub(super) caveat: Option<String>,
 }
 
+/// A key whose replicas are in a wrong state at the end of a run.
+#[derive(Clone)]
+pub(super) struct ViolatedKey {
+    pub(super) key: Bytes,
+    /// The write that the replicas lack, if it is known.
+    pub(super) missing_write: Option<OperationId>,
+}
+
 impl CheckResult {
+    /// The result for a promise that had one chance to break, and broke as `example` describes.
     pub(super) fn broken(example: String) -> Self {
         Self {
             broken: Some(example),
@@ -33,7 +44,7 @@ impl CheckResult {
         }
     }
 
-    /// A promise that could have been broken once, and was not.
+    /// The result for a promise that had one chance to break, and held.
     pub(super) fn held() -> Self {
         Self {
             chances: 1,
@@ -48,25 +59,32 @@ impl CheckResult {
         }
     }
 
-    pub(super) fn add(&mut self, broken: impl FnOnce() -> Option<String>) {
+    /// Counts one chance for the promise to break. `find_violation` describes the violation, if there is one. It is not called once the
+    /// promise is broken, because only the first violation is kept.
+    pub(super) fn add_check(&mut self, find_violation: impl FnOnce() -> Option<String>) {
         self.chances += 1;
         if self.broken.is_none() {
-            self.broken = broken();
+            self.broken = find_violation();
         }
     }
 
-    /// Withdraws a violation if `explanation` finds an obstacle. Without a violation, the promise has held in spite of any obstacle.
-    pub(super) fn unless(mut self, explanation: impl FnOnce() -> Option<NotJudgedReason>) -> Self {
+    /// Turns a violation into "not judged" if `find_obstacle` finds an explanation for it. A result without a violation stays as it is,
+    /// because the promise has then held in spite of any obstacle.
+    pub(super) fn excused_by(
+        mut self,
+        find_obstacle: impl FnOnce() -> Option<NotJudgedReason>,
+    ) -> Self {
         if self.broken.is_some()
-            && let Some(obstacle) = explanation()
+            && let Some(obstacle) = find_obstacle()
         {
-            (self.broken, self.obstacle) = (None, Some(obstacle));
+            self.broken = None;
+            self.obstacle = Some(obstacle);
         }
         self
     }
 
-    /// Says why the run had no chance to break the promise, if it had none.
-    pub(super) fn needing(mut self, cause: &str, remedy: &str) -> Self {
+    /// If the promise had no chance to break and there is no obstacle yet, records `cause` and `remedy` as the reason for not judging it.
+    pub(super) fn explain_if_no_chances(mut self, cause: &str, remedy: &str) -> Self {
         if self.chances == 0 && self.obstacle.is_none() {
             self.obstacle = Some(NotJudgedReason::new(
                 ReasonKind::NoOpportunity,
@@ -77,6 +95,7 @@ impl CheckResult {
         self
     }
 
+    /// Converts the result to the status of a claim. `chances` is the evidence that the status carries if the promise held.
     pub(super) fn status(&self, chances: Chances) -> Status {
         if let Some(example) = &self.broken {
             return Status::broken(example);
@@ -97,12 +116,15 @@ impl CheckResult {
     }
 }
 
-/// An obstacle that a longer run would not remove.
-pub(super) fn outside(cause: impl Into<String>, remedy: impl Into<String>) -> NotJudgedReason {
+/// A reason not to judge a promise because the run is outside the promise's conditions. A longer run would not help.
+pub(super) fn outside_conditions(
+    cause: impl Into<String>,
+    remedy: impl Into<String>,
+) -> NotJudgedReason {
     NotJudgedReason::new(ReasonKind::OutsideConditions, cause, remedy)
 }
 
-/// An obstacle that a longer quiet phase may remove.
-pub(super) fn unsettled(cause: impl Into<String>) -> NotJudgedReason {
+/// A reason not to judge a promise because the cluster had not settled by the end of the run. A longer quiet phase may help.
+pub(super) fn not_settled(cause: impl Into<String>) -> NotJudgedReason {
     NotJudgedReason::new(ReasonKind::NotSettled, cause, "raise `settle`")
 }

@@ -1,8 +1,8 @@
-//! Checks what clients saw, with the judge that also computes the figures of reports.
+//! Checks the promises about what clients see. It uses the same [`StalenessJudge`] that computes the figures of reports.
 
-use super::check_result::CheckResult;
-use super::exclusions::reaches_two_lives;
+use super::check_result::{CheckResult, ViolatedKey};
 use super::history::Ancestry;
+use super::message_faults::reaches_coordinator_across_restart;
 use super::replica_checks::ReplicaContents;
 use super::trial_run::TrialRun;
 use super::write_order::is_replaced;
@@ -11,14 +11,15 @@ use tidemark_core::event::{Event, Operation};
 use tidemark_core::id::OperationId;
 use tidemark_metrics::judge::{Lookahead, StalenessJudge, Verdict, WriteStatus};
 
-/// Shows the judge a run, and calls `on_read` with each read that it has a verdict on.
-pub(super) fn observe(
+/// Feeds the events of a run to a new staleness judge, and returns that judge. Calls `on_read` for each read that gets a verdict.
+pub(super) fn run_judge(
     trial: &TrialRun<'_>,
     mut on_read: impl FnMut(&StalenessJudge, &Operation, Verdict),
 ) -> StalenessJudge {
     let mut judge = StalenessJudge::new(trial.plan.view());
-    let (mut events, mut ahead) = (trial.events.iter(), Lookahead::default());
-    while let Some(event) = ahead.next(&mut judge, &mut events) {
+    let mut events = trial.events.iter();
+    let mut lookahead = Lookahead::default();
+    while let Some(event) = lookahead.next(&mut judge, &mut events) {
         if let (Some(verdict), Event::Returned(read)) = (judge.observe(event), event) {
             on_read(&judge, read, verdict);
         }
@@ -26,12 +27,12 @@ pub(super) fn observe(
     judge
 }
 
-/// Checks that no read missed a complete write.
-pub(super) fn stale(trial: &TrialRun<'_>) -> CheckResult {
-    let mut record = CheckResult::default();
-    observe(trial, |judge, read, verdict| {
+/// Checks that no read missed a write that had completed before the read began.
+pub(super) fn check_no_stale_reads(trial: &TrialRun<'_>) -> CheckResult {
+    let mut result = CheckResult::default();
+    run_judge(trial, |judge, read, verdict| {
         if let Verdict::Judged(judgement) = verdict {
-            record.add(|| {
+            result.add_check(|| {
                 let missed = judge.missed().first().map(|(missed, _)| *missed);
                 let missed = missed.unwrap_or(judgement.newest);
                 let evidence = || format!("{} missed the completed write {missed}", read.id);
@@ -39,97 +40,106 @@ pub(super) fn stale(trial: &TrialRun<'_>) -> CheckResult {
             });
         }
     });
-    record
+    result
 }
 
-/// Checks that some node holds every acknowledged write at the end, or one that supersedes it.
-pub(super) fn lost(trial: &TrialRun<'_>, replicas: &ReplicaContents<'_>) -> CheckResult {
-    let judge = observe(trial, |_, _, _| {});
-    let (mut obstacle, mut subject) = (None, None);
-    let broken = judge.keys().find_map(|key| {
-        let held = replicas.versions(key);
-        let mut gone = judge.lost(key, &held).0.into_iter();
-        let lost = gone.find(|it| match is_replaced(trial, it.write, &held) {
-            Ok(is_replaced) => !is_replaced,
-            Err(doubt) => {
-                obstacle = Some(doubt);
-                false
-            }
-        });
-        let write = lost?.write;
-        subject = Some((key.clone(), Some(write)));
-        let key = String::from_utf8_lossy(key);
-        Some(format!(
-            "no node holds {write} of {key}, which was acknowledged"
-        ))
-    });
-    CheckResult {
+/// Checks that at the end of the run, some node holds each acknowledged write or a write that supersedes it.
+pub(super) fn check_no_lost_writes(
+    trial: &TrialRun<'_>,
+    replicas: &ReplicaContents<'_>,
+) -> CheckResult {
+    let judge = run_judge(trial, |_, _, _| {});
+    let mut result = CheckResult {
         chances: judge.acknowledged(),
-        broken,
-        obstacle,
-        subject,
         ..CheckResult::default()
+    };
+    for key in judge.keys() {
+        let stored_versions = replicas.versions(key);
+        let (missing_writes, _) = judge.lost(key, &stored_versions);
+        for write in missing_writes.into_iter().map(|missing| missing.write) {
+            // The judge orders writes by real time. A plugin with another order may have been right to drop the write.
+            match is_replaced(trial, write, &stored_versions) {
+                Ok(true) => {}
+                Err(obstacle) => result.obstacle = Some(obstacle),
+                Ok(false) => {
+                    result.subject = Some(ViolatedKey {
+                        key: key.clone(),
+                        missing_write: Some(write),
+                    });
+                    let key = String::from_utf8_lossy(key);
+                    result.broken = Some(format!(
+                        "no node holds {write} of {key}, which was acknowledged"
+                    ));
+                    return result;
+                }
+            }
+        }
     }
+    result
 }
 
 /// Checks that no read returned a value that was never written.
-pub(super) fn invented(trial: &TrialRun<'_>) -> CheckResult {
-    let judge = observe(trial, |_, _, _| {});
-    never_returned(trial, |read, version| {
+pub(super) fn check_no_invented_values(trial: &TrialRun<'_>) -> CheckResult {
+    let judge = run_judge(trial, |_, _, _| {});
+    check_reads_never_return(trial, |read, version| {
         judge.known(&read.key, version) == WriteStatus::Nothing
     })
 }
 
-/// Checks that no read returned a write that began after it.
-pub(super) fn from_future(trial: &TrialRun<'_>, ancestry: &Ancestry) -> CheckResult {
-    never_returned(trial, |read, version| {
+/// Checks that no read returned a write that began only after the read had returned.
+pub(super) fn check_no_future_values(trial: &TrialRun<'_>, ancestry: &Ancestry) -> CheckResult {
+    check_reads_never_return(trial, |read, version| {
         ancestry
             .begun(version)
             .is_some_and(|begun| begun > read.returned)
     })
 }
 
-/// Checks that no read returned a write that failed.
-pub(super) fn failed(trial: &TrialRun<'_>) -> CheckResult {
-    let judge = observe(trial, |_, _, _| {});
-    never_returned(trial, |read, version| {
+/// Checks that no read returned a write that failed. A write is exempt if copies of it reached a coordinator before and after a restart.
+pub(super) fn check_no_failed_values(trial: &TrialRun<'_>) -> CheckResult {
+    let judge = run_judge(trial, |_, _, _| {});
+    check_reads_never_return(trial, |read, version| {
         judge.known(&read.key, version) == WriteStatus::Failed
-            && !reaches_two_lives(&trial.events, version)
+            && !reaches_coordinator_across_restart(&trial.events, version)
     })
 }
 
 /// Checks that each operation returns, and no more than once.
-pub(super) fn returns(events: &[Event]) -> CheckResult {
-    let mut record = CheckResult::default();
+pub(super) fn check_returns_once(events: &[Event]) -> CheckResult {
+    let mut result = CheckResult::default();
     let mut begun = BTreeSet::new();
     let mut ended: BTreeSet<OperationId> = BTreeSet::new();
     for event in events {
         match event {
             Event::Invoked(write) => {
                 let is_new = begun.insert(write.id);
-                record.add(|| (!is_new).then(|| format!("{} began twice", write.id)));
+                result.add_check(|| (!is_new).then(|| format!("{} began twice", write.id)));
             }
             Event::Returned(operation) => {
                 let is_first = ended.insert(operation.id);
-                record.add(|| (!is_first).then(|| format!("{} returned twice", operation.id)));
+                result
+                    .add_check(|| (!is_first).then(|| format!("{} returned twice", operation.id)));
             }
             _ => {}
         }
     }
-    let open = begun.difference(&ended).next();
-    let evidence = open.map(|open| format!("{open} never returned"));
-    record.broken = record.broken.or(evidence);
-    record
+    let unanswered = begun.difference(&ended).next();
+    let evidence = unanswered.map(|unanswered| format!("{unanswered} never returned"));
+    result.broken = result.broken.or(evidence);
+    result
 }
 
-fn never_returned(
+/// Checks that no successful read returned a version for which `is_wrong` is true.
+fn check_reads_never_return(
     trial: &TrialRun<'_>,
     is_wrong: impl Fn(&Operation, OperationId) -> bool,
 ) -> CheckResult {
-    let mut record = CheckResult::default();
-    let is_answer = |it: &&Operation| it.is_replica_read();
-    for read in trial.operations().filter(is_answer) {
-        record.add(|| {
+    let mut result = CheckResult::default();
+    for read in trial
+        .operations()
+        .filter(|operation| operation.is_replica_read())
+    {
+        result.add_check(|| {
             let version = read
                 .versions
                 .iter()
@@ -137,7 +147,7 @@ fn never_returned(
             Some(format!("{} returned {version}", read.id))
         });
     }
-    record.needing(
+    result.explain_if_no_chances(
         "no read succeeded",
         "end the faults earlier, or raise the timeouts",
     )

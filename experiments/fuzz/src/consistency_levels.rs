@@ -1,15 +1,16 @@
 //! Checks the promises of the consistency levels, in the part of a run that meets their conditions.
 
-use super::causality::{DependencyScope, causality};
+use super::causality::{DependencyScope, check_causality};
 use super::check_result::CheckResult;
-use super::client_checks::observe;
+use super::client_checks::run_judge;
 use super::exclusions::{
-    bit_rot, collected_tombstones, corrupt_calls, forgotten_writes, full_token, judge_outside,
-    lost_storage, lost_writes, own_quorums, repeated_writes, restamped_writes, wrong_clock,
+    bit_rot, collected_tombstones, corrupt_calls, forgotten_writes, full_token,
+    judge_with_exclusions, lost_storage, lost_writes, own_quorums, restamped_writes, wrong_clock,
     wrong_timestamps,
 };
-use super::features::time;
+use super::features::duration_option;
 use super::healing::broken_quorums;
+use super::message_faults::repeated_writes;
 use super::replica_checks::ReplicaContents;
 use super::trial_run::TrialRun;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,7 +24,8 @@ use tidemark_replica::refusals::is_site_behind_session;
 use tidemark_replica::sites::Sites;
 use tidemark_verdict::{NotJudgedReason, ReasonKind};
 
-pub(super) fn check(
+/// Checks a promise of a consistency level, leaving out the parts of the run that are outside the promise's conditions.
+pub(super) fn check_level(
     trial: &TrialRun<'_>,
     promise: LevelPromise,
     replicas: &ReplicaContents<'_>,
@@ -50,63 +52,44 @@ pub(super) fn check(
         _ if plan.log().is_some() => exclusions.push(lost_writes(trial)),
         _ => exclusions.extend(lost_storage(trial)),
     }
-    let is_fresh_by_time =
-        has_quorums && plan.view() == ConflictModel::OneValue && promise != LevelPromise::Session;
-    let may_use_time = promise == LevelPromise::Fresh && plan.view() == ConflictModel::OneValue;
+    // Without siblings, timestamps may decide which write wins. A wrong clock can then make a read stale.
+    let is_ordered_by_timestamps = plan.view() == ConflictModel::OneValue
+        && (promise == LevelPromise::Fresh || (has_quorums && promise != LevelPromise::Session));
     if promise == LevelPromise::Bounded {
         exclusions.push(wrong_clock(trial));
-    } else if is_fresh_by_time || may_use_time {
+    } else if is_ordered_by_timestamps {
         exclusions.push(wrong_timestamps(trial));
     }
-    judge_outside(trial, exclusions, |part| record(part, promise))
+    judge_with_exclusions(trial, exclusions, |part| {
+        check_without_exclusions(part, promise)
+    })
 }
 
-fn record(trial: &TrialRun<'_>, promise: LevelPromise) -> CheckResult {
+/// Checks a promise of a consistency level on all events of `trial`.
+fn check_without_exclusions(trial: &TrialRun<'_>, promise: LevelPromise) -> CheckResult {
     let plan = trial.plan;
     match promise {
-        LevelPromise::Causal => causality(&trial.events, DependencyScope::AllKeys),
-        LevelPromise::StaysAvailable => stays_available(trial),
-        // The judge orders the writes of such a store by real time, which a session does not promise.
+        LevelPromise::Causal => check_causality(&trial.events, DependencyScope::AllKeys),
+        LevelPromise::StaysAvailable => check_availability(trial),
+        // The judge orders the writes of a store without siblings by real time, which a session does not promise.
         LevelPromise::Session if plan.view() == ConflictModel::OneValue => {
-            causality(&trial.events, DependencyScope::EachKey)
+            check_causality(&trial.events, DependencyScope::EachKey)
         }
-        LevelPromise::Session => session(trial),
-        LevelPromise::Bounded => {
-            let bound = time(&plan.replication, "max_staleness").expect("the promise has a bound");
-            let all: BTreeMap<_, _> = trial.operations().map(|it| (it.id, it)).collect();
-            judged(trial, |judge, read| {
-                let ends = read
-                    .versions
-                    .iter()
-                    .filter_map(|it| Some(all.get(it)?.returned));
-                let tied_until = ends
-                    .max()
-                    .filter(|_| plan.log().is_none())
-                    .map(|end| end + TIE);
-                let is_tied = |write| {
-                    all.get(write)
-                        .is_some_and(|it| Some(it.invoked) < tied_until)
-                };
-                let (write, at) = judge
-                    .missed()
-                    .iter()
-                    .find(|(write, at)| *at + bound < read.invoked && !is_tied(write))?;
-                Some(format!(
-                    "{} missed {write}, which had completed {} before",
-                    read.id,
-                    Span(read.invoked - *at)
-                ))
-            })
-        }
+        LevelPromise::Session => check_session(trial),
+        LevelPromise::Bounded => check_bounded_staleness(trial),
         LevelPromise::Fresh | LevelPromise::FreshInEverySite | LevelPromise::FreshByTimestamps => {
-            fresh(trial, |_, _| true)
+            check_freshness(trial, |_, _| true)
         }
         LevelPromise::FreshWithinSite => {
             let sites = Sites::new(plan.cluster.sites.clone());
-            let site = |it: &Operation| it.coordinator.map(|node| sites.name(node));
-            let written: BTreeMap<_, _> = trial.operations().map(|it| (it.id, site(it))).collect();
-            fresh(trial, |read, write| {
-                written.get(&write) == Some(&site(read))
+            let site_of =
+                |operation: &Operation| operation.coordinator.map(|node| sites.name(node));
+            let site_by_id: BTreeMap<_, _> = trial
+                .operations()
+                .map(|operation| (operation.id, site_of(operation)))
+                .collect();
+            check_freshness(trial, |read, write| {
+                site_by_id.get(&write) == Some(&site_of(read))
             })
         }
         _ => CheckResult::not_judged(NotJudgedReason::new(
@@ -117,85 +100,145 @@ fn record(trial: &TrialRun<'_>, promise: LevelPromise) -> CheckResult {
     }
 }
 
+/// Checks that no read missed a write that had completed more than `max_staleness` before the read began.
+fn check_bounded_staleness(trial: &TrialRun<'_>) -> CheckResult {
+    let plan = trial.plan;
+    let bound =
+        duration_option(&plan.replication, "max_staleness").expect("the promise has a bound");
+    let operations: BTreeMap<_, _> = trial
+        .operations()
+        .map(|operation| (operation.id, operation))
+        .collect();
+    check_judged_reads(trial, |judge, read| {
+        // Without a log, timestamps order the writes. A write that began just after the returned version ended may rightly lose to it.
+        let version_ends = read
+            .versions
+            .iter()
+            .filter_map(|version| Some(operations.get(version)?.returned));
+        let tied_until = if plan.log().is_none() {
+            version_ends.max().map(|end| end + TIE)
+        } else {
+            None
+        };
+        let is_tied = |write| {
+            operations
+                .get(write)
+                .is_some_and(|write| Some(write.invoked) < tied_until)
+        };
+        let (write, completed) = judge
+            .missed()
+            .iter()
+            .find(|(write, completed)| *completed + bound < read.invoked && !is_tied(write))?;
+        Some(format!(
+            "{} missed {write}, which had completed {} before",
+            read.id,
+            Span(read.invoked - *completed)
+        ))
+    })
+}
+
 /// Checks the four session guarantees on a store with siblings.
-fn session(trial: &TrialRun<'_>) -> CheckResult {
-    let mut record = CheckResult::default();
-    observe(trial, |judge, read, _| {
-        let it = judge.guarantees();
-        let all = [
-            (it.read_your_writes, "read your writes"),
-            (it.monotonic_reads, "monotonic reads"),
-            (it.monotonic_writes, "monotonic writes"),
-            (it.writes_follow_reads, "writes follow reads"),
+fn check_session(trial: &TrialRun<'_>) -> CheckResult {
+    let mut result = CheckResult::default();
+    run_judge(trial, |judge, read, _| {
+        let guarantees = judge.guarantees();
+        let outcomes = [
+            (guarantees.read_your_writes, "read your writes"),
+            (guarantees.monotonic_reads, "monotonic reads"),
+            (guarantees.monotonic_writes, "monotonic writes"),
+            (guarantees.writes_follow_reads, "writes follow reads"),
         ];
-        if all.iter().any(|(it, _)| it.is_some()) {
-            let broken = all
+        let could_break_any = outcomes.iter().any(|(outcome, _)| outcome.is_some());
+        if could_break_any {
+            let broken = outcomes
                 .iter()
-                .find(|(it, _)| matches!(it, Some(GuaranteeResult::Broken(_))));
-            record.add(|| broken.map(|(_, name)| format!("{} broke {name}", read.id)));
+                .find(|(outcome, _)| matches!(outcome, Some(GuaranteeResult::Broken(_))));
+            result.add_check(|| broken.map(|(_, name)| format!("{} broke {name}", read.id)));
         }
     });
-    record.broken = record.broken.or_else(|| revived(trial));
-    record
+    result.broken = result.broken.or_else(|| revived_value(trial));
+    result
 }
 
-/// Finds a client that knew a value, then read nothing, and then that value again. The judge cannot tell which delete an empty read met.
-fn revived(trial: &TrialRun<'_>) -> Option<String> {
-    let repeated: BTreeSet<_> = repeated_writes(trial).map(|it| it.id).collect();
-    let (mut first_seen, mut empty_reads) =
-        (BTreeMap::new(), BTreeMap::<_, Vec<&Operation>>::new());
-    trial
+/// Describes the first case in which a client knew a value, then found its key deleted, and then read that value again.
+///
+/// The judge misses this violation, because it cannot tell which delete an empty read met.
+fn revived_value(trial: &TrialRun<'_>) -> Option<String> {
+    // A write that was sent twice may have been applied again after the delete.
+    let repeated: BTreeSet<_> = repeated_writes(trial).map(|write| write.id).collect();
+    // When each client first knew of each write, by making it or by reading it.
+    let mut first_seen = BTreeMap::new();
+    let mut empty_reads = BTreeMap::<_, Vec<&Operation>>::new();
+    for operation in trial
         .operations()
-        .filter(|it| it.outcome == Outcome::Ok)
-        .find_map(|read| {
-            let client = read.id.issuer();
-            if !read.is_replica_read() {
-                first_seen.entry((client, read.id)).or_insert(read.returned);
-                return None;
+        .filter(|operation| operation.outcome == Outcome::Ok)
+    {
+        let client = operation.id.issuer();
+        if !operation.is_replica_read() {
+            first_seen
+                .entry((client, operation.id))
+                .or_insert(operation.returned);
+            continue;
+        }
+        let read = operation;
+        let empty_reads = empty_reads.entry((client, &read.key)).or_default();
+        if read.versions.is_empty() {
+            empty_reads.push(read);
+        }
+        let last_empty_read = empty_reads
+            .iter()
+            .rfind(|empty_read| empty_read.returned < read.invoked);
+        for write in read
+            .versions
+            .iter()
+            .filter(|write| !repeated.contains(write))
+        {
+            let seen_at = *first_seen.entry((client, *write)).or_insert(read.returned);
+            if let Some(empty_read) = last_empty_read
+                && seen_at < empty_read.invoked
+            {
+                return Some(format!(
+                    "{} returned {write}, which {} had found deleted",
+                    read.id, empty_read.id
+                ));
             }
-            let empty = empty_reads.entry((client, &read.key)).or_default();
-            empty.extend(read.versions.is_empty().then_some(read));
-            let gap = empty.iter().rfind(|it| it.returned < read.invoked);
-            read.versions
-                .iter()
-                .filter(|it| !repeated.contains(it))
-                .find_map(|write| {
-                    let seen = *first_seen.entry((client, *write)).or_insert(read.returned);
-                    let gap = gap.filter(|it| seen < it.invoked)?;
-                    Some(format!(
-                        "{} returned {write}, which {} had found deleted",
-                        read.id, gap.id
-                    ))
-                })
-        })
+        }
+    }
+    None
 }
 
-/// Checks that no read missed a complete write for which `counts` is true.
-fn fresh(trial: &TrialRun<'_>, counts: impl Fn(&Operation, OperationId) -> bool) -> CheckResult {
+/// Checks that no read missed a completed write. `must_see(read, write)` says whether the promise covers that pair.
+fn check_freshness(
+    trial: &TrialRun<'_>,
+    must_see: impl Fn(&Operation, OperationId) -> bool,
+) -> CheckResult {
     let by_timestamps = trial.plan.view() == ConflictModel::OneValue;
-    judged(trial, |judge, read| {
+    check_judged_reads(trial, |judge, read| {
         let mut missed = judge.missed().iter().map(|(write, _)| *write);
-        let write =
-            missed.find(|it| counts(read, *it) && !(by_timestamps && is_tied(trial, *it)))?;
+        let write = missed
+            .find(|write| must_see(read, *write) && !(by_timestamps && is_tied(trial, *write)))?;
         Some(format!("{} missed the completed write {write}", read.id))
     })
 }
 
-/// Whether a write began so soon after another of its key that their timestamps may not order them.
+/// True if a write began so soon after another write of its key had ended that their timestamps may not order them.
 fn is_tied(trial: &TrialRun<'_>, write: OperationId) -> bool {
     let writes = || {
         trial
             .operations()
-            .filter(|it| it.kind != OperationKind::Get)
+            .filter(|operation| operation.kind != OperationKind::Get)
     };
-    writes().find(|it| it.id == write).is_some_and(|write| {
-        let mut others = writes().filter(|it| it.key == write.key && it.id != write.id);
-        others.any(|other| (other.returned..other.returned + TIE).contains(&write.invoked))
-    })
+    writes()
+        .find(|candidate| candidate.id == write)
+        .is_some_and(|write| {
+            let mut others =
+                writes().filter(|other| other.key == write.key && other.id != write.id);
+            others.any(|other| (other.returned..other.returned + TIE).contains(&write.invoked))
+        })
 }
 
 /// Checks that no request runs out of time while it waits for its session.
-fn stays_available(trial: &TrialRun<'_>) -> CheckResult {
+fn check_availability(trial: &TrialRun<'_>) -> CheckResult {
     let broken = trial.events.iter().find_map(|event| match event {
         Event::Refused {
             operation, reason, ..
@@ -209,18 +252,18 @@ fn stays_available(trial: &TrialRun<'_>) -> CheckResult {
     }
 }
 
-/// Checks every read that could have been stale.
-fn judged(
+/// Checks every read that could have been stale. `find_violation` describes what is wrong with a read, if anything is.
+fn check_judged_reads(
     trial: &TrialRun<'_>,
-    broken: impl Fn(&StalenessJudge, &Operation) -> Option<String>,
+    find_violation: impl Fn(&StalenessJudge, &Operation) -> Option<String>,
 ) -> CheckResult {
-    let mut record = CheckResult::default();
-    observe(trial, |judge, read, verdict| {
+    let mut result = CheckResult::default();
+    run_judge(trial, |judge, read, verdict| {
         if let Verdict::Judged(_) = verdict {
-            record.add(|| broken(judge, read));
+            result.add_check(|| find_violation(judge, read));
         }
     });
-    record
+    result
 }
 
 /// Timestamps do not order writes that are closer than this: several writes in one instant are stamped a nanosecond apart.

@@ -1,153 +1,247 @@
-//! Checks what must hold once all nodes have been up for a while without load: repairs and beliefs.
+//! Checks what must hold once all nodes have been up for a while without load: the replicas are equal, and no node is believed to be down.
 
-use super::check_result::{CheckResult, outside, unsettled};
+use super::check_result::{CheckResult, ViolatedKey, not_settled, outside_conditions};
 use super::damage::{DamagedCopies, undetected_damage};
-use super::features::{says, time};
+use super::features::duration_option;
 use super::hints::slow_hints;
 use super::network::{loses_messages, round_trip};
-use super::placement::{last_members, placements};
+use super::placement::{final_placements, last_members};
 use super::replica_checks::ReplicaContents;
 use super::tombstones;
 use super::trial_run::TrialRun;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{
-    DeliveryOutcome, Event, MachineChange, Operation, OperationKind, Outcome, StoreEvent,
-};
+use tidemark_core::event::{Event, MachineChange, StoreEvent};
 use tidemark_core::id::{NodeId, OperationId};
-use tidemark_core::maintenance::MaintenanceKind;
+use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_core::message::Method;
 use tidemark_core::span::Span;
 use tidemark_plan::Plan;
 use tidemark_stats::words::counted;
 use tidemark_verdict::NotJudgedReason;
 
-/// Checks that all replicas are equal, and that repairs no longer send keys.
-pub(super) fn convergence(trial: &TrialRun<'_>, replicas: &ReplicaContents<'_>) -> CheckResult {
-    let mut record = CheckResult::default();
-    let (mut quiet, end) = (
-        quiet(trial.plan),
-        trial.plan.duration.0 + trial.plan.settle.0,
-    );
-    let mut hinted: BTreeMap<OperationId, &Bytes> = BTreeMap::new();
-    // Who was sent a key, and which one if it was a hint.
-    let mut repairs: Vec<(NodeId, Option<&Bytes>)> = Vec::new();
-    let mut swept = 0;
-    // Each state that a replica has had. While repairs lead to new ones, they are slow but not in vain.
-    let mut states: BTreeSet<(NodeId, &Bytes, u64)> = BTreeSet::new();
-    let state = |it: &StoreEvent| match it.method {
-        Method::Collect => it.operation.bits(),
-        _ => it.digest,
-    };
-    for event in &trial.events {
-        match event {
-            // A write that was under way for so long makes replicas differ once more.
-            Event::Received {
-                at,
-                method: Method::Store,
-                ..
-            } if *at > self::quiet(trial.plan) => {
-                return CheckResult::not_judged(unsettled(LATE_WRITE));
-            }
-            Event::Stored(it) if states.insert((it.node, &it.key, state(it))) => {
-                let settled = it.at + end.saturating_sub(it.at) / 2;
-                if it.at > trial.plan.duration.0 && settled > quiet {
-                    quiet = settled;
-                    repairs.clear();
-                    swept = 0;
-                }
-            }
-            Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::HintKept => {
-                hinted.insert(upkeep.operation, &upkeep.key);
-            }
-            // The node that answers a sweep sends its keys inside the sweep's messages.
-            Event::Upkeep(it) if it.kind == MaintenanceKind::SweepSent && it.at > quiet => {
-                swept += it.count;
-            }
-            Event::Sent {
-                at,
-                operation,
-                to,
-                method: Method::Repair | Method::Handoff,
-                ..
-            } if *at > quiet => repairs.push((*to, hinted.get(operation).copied())),
-            _ => {}
-        }
+/// Checks that all replicas are equal at the end of the run, and that repairs have stopped sending keys.
+pub(super) fn check_convergence(
+    trial: &TrialRun<'_>,
+    replicas: &ReplicaContents<'_>,
+) -> CheckResult {
+    if has_late_write(trial) {
+        return CheckResult::not_judged(not_settled(LATE_WRITE));
     }
-    // A damaged copy counts as missing: repairs must replace it, unless no replica has a whole one.
     let damaged = DamagedCopies::at_end(trial);
-    for (key, nodes) in placements(trial, replicas) {
-        let digests = nodes.iter().map(|node| {
-            let digest = replicas.digest(*node, key);
-            digest.filter(|_| !damaged.contains(*node, key))
-        });
-        let digests: BTreeSet<_> = digests.collect();
-        if digests.iter().all(Option::is_none) && nodes.iter().any(|it| damaged.contains(*it, key))
-        {
+    let mut result = check_replicas_are_equal(trial, replicas, &damaged);
+
+    let late_repairs = LateRepairs::of(trial);
+    let since = late_repairs.since;
+    let keys_sent = late_repairs.needless_keys(trial, &damaged);
+    if keys_sent > 0 && result.broken.is_none() {
+        let keys = counted(keys_sent, "keys");
+        result.broken = Some(format!(
+            "all replicas are equal, but repairs sent {keys} after {since:?}"
+        ));
+    }
+
+    result.obstacle = result.obstacle.or_else(|| undetected_damage(trial));
+    let end = trial.plan.duration.0 + trial.plan.settle.0;
+    tombstones::qualify(&mut result, trial, end.saturating_sub(since));
+    result
+}
+
+/// True if a client's write reached a replica in the second half of the quiet phase. Such a write makes the replicas differ once more.
+fn has_late_write(trial: &TrialRun<'_>) -> bool {
+    let middle = mid_quiet_phase(trial.plan);
+    trial.events.iter().any(
+        |event| matches!(event, Event::Received { at, method: Method::Store, .. } if *at > middle),
+    )
+}
+
+/// Checks that all replicas of each key hold the same versions at the end of the run.
+fn check_replicas_are_equal(
+    trial: &TrialRun<'_>,
+    replicas: &ReplicaContents<'_>,
+    damaged: &DamagedCopies,
+) -> CheckResult {
+    let mut result = CheckResult::default();
+    for (key, nodes) in final_placements(trial, replicas) {
+        // A damaged copy counts as missing: repairs must replace it, unless no replica has an intact one.
+        let intact_digest = |node: &NodeId| {
+            if damaged.contains(*node, key) {
+                None
+            } else {
+                replicas.digest(*node, key)
+            }
+        };
+        let digests: BTreeSet<_> = nodes.iter().map(intact_digest).collect();
+        let has_no_intact_copy = digests.iter().all(Option::is_none);
+        if has_no_intact_copy && nodes.iter().any(|node| damaged.contains(*node, key)) {
             let cause = format!(
                 "no replica has an intact copy of {}",
                 String::from_utf8_lossy(key)
             );
-            record.obstacle = Some(outside(
+            result.obstacle = Some(outside_conditions(
                 cause,
                 "spare one replica of each key from `bit_rot`",
             ));
             continue;
         }
-        if digests.len() > 1 {
-            record.subject.get_or_insert((key.clone(), None));
+        let differ = digests.len() > 1;
+        if differ {
+            result.subject.get_or_insert(ViolatedKey {
+                key: key.clone(),
+                missing_write: None,
+            });
         }
-        record.add(|| {
+        result.add_check(|| {
             let key = String::from_utf8_lossy(key);
-            (digests.len() > 1).then(|| format!("the replicas of {key} still differ at the end"))
+            differ.then(|| format!("the replicas of {key} still differ at the end"))
         });
     }
-    // A replica whose copy is damaged refuses hints, so they are sent again and again.
-    repairs.retain(|(to, hinted)| !hinted.is_some_and(|key| damaged.contains(*to, key)));
-    // Hints that are delivered slowly may still be on their way after a sweep has made the replicas equal.
-    if !repairs.is_empty() && slow_hints(trial).is_some() {
-        repairs.retain(|(_, hinted)| hinted.is_none());
-    }
-    let sent = swept.max(repairs.len() as u64);
-    if sent > 0 && record.broken.is_none() {
-        let keys = counted(sent, "keys");
-        let evidence = format!("all replicas are equal, but repairs sent {keys} after {quiet:?}");
-        record.broken = Some(evidence);
-    }
-    record.obstacle = record.obstacle.or_else(|| undetected_damage(trial));
-    tombstones::qualify(&mut record, trial, end.saturating_sub(quiet));
-    record
+    result
 }
 
-/// Checks that every member believes every other to be up. Two detectors may err for a short time. φ expects heartbeats to be more
-/// regular than gossip makes them. And gossip to some random peers can leave a node without news for longer than any timeout.
-pub(super) fn beliefs(trial: &TrialRun<'_>) -> CheckResult {
-    let detector = trial.plan.membership.options.get("detector");
+/// The keys that repairs still sent after the cluster should have settled.
+struct LateRepairs<'a> {
+    /// The time from which no repair should send a key.
+    since: Duration,
+    /// The repair and handoff messages since then.
+    messages: Vec<RepairMessage<'a>>,
+    /// The number of keys that anti-entropy reports to have sent since then.
+    anti_entropy_keys: u64,
+}
+
+/// A message that sends a key to a replica, as a repair or as a hint.
+struct RepairMessage<'a> {
+    to: NodeId,
+    /// The key of the hint; `None` if the message delivers no hint.
+    hinted_key: Option<&'a Bytes>,
+}
+
+impl<'a> LateRepairs<'a> {
+    /// Collects the repairs of a run from the middle of its quiet phase on, or from a later time if replicas were still catching up.
+    fn of(trial: &'a TrialRun<'_>) -> Self {
+        let plan = trial.plan;
+        let end = plan.duration.0 + plan.settle.0;
+        let mut late = Self {
+            since: mid_quiet_phase(plan),
+            messages: Vec::new(),
+            anti_entropy_keys: 0,
+        };
+        let mut hinted_keys: BTreeMap<OperationId, &Bytes> = BTreeMap::new();
+        let mut seen_states: BTreeSet<(NodeId, &Bytes, u64)> = BTreeSet::new();
+        for event in &trial.events {
+            match event {
+                Event::Stored(stored) => {
+                    // While repairs lead replicas to states that they never had, the repairs are slow but not in vain. They get half of the
+                    // remaining time to finish.
+                    let is_new_state =
+                        seen_states.insert((stored.node, &stored.key, state_id(stored)));
+                    let settled = stored.at + end.saturating_sub(stored.at) / 2;
+                    if is_new_state && stored.at > plan.duration.0 && settled > late.since {
+                        late.since = settled;
+                        late.messages.clear();
+                        late.anti_entropy_keys = 0;
+                    }
+                }
+                Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::HintKept => {
+                    hinted_keys.insert(upkeep.operation, &upkeep.key);
+                }
+                // The node that answers an anti-entropy exchange sends its keys inside that exchange, not as repair messages.
+                Event::Upkeep(upkeep)
+                    if upkeep.kind == MaintenanceKind::SweepSent && upkeep.at > late.since =>
+                {
+                    late.anti_entropy_keys += upkeep.count;
+                }
+                Event::Sent {
+                    at,
+                    operation,
+                    to,
+                    method: Method::Repair | Method::Handoff,
+                    ..
+                } if *at > late.since => {
+                    late.messages.push(RepairMessage {
+                        to: *to,
+                        hinted_key: hinted_keys.get(operation).copied(),
+                    });
+                }
+                _ => {}
+            }
+        }
+        late
+    }
+
+    /// Counts the keys that were sent late, without the hints that have a good reason to be late.
+    fn needless_keys(mut self, trial: &TrialRun<'_>, damaged: &DamagedCopies) -> u64 {
+        // A replica whose copy is damaged refuses hints, so they are sent again and again.
+        self.messages.retain(|message| {
+            !message
+                .hinted_key
+                .is_some_and(|key| damaged.contains(message.to, key))
+        });
+        // Hints that are delivered slowly may still be on their way after anti-entropy has made the replicas equal.
+        if !self.messages.is_empty() && slow_hints(trial).is_some() {
+            self.messages.retain(|message| message.hinted_key.is_none());
+        }
+        self.anti_entropy_keys.max(self.messages.len() as u64)
+    }
+}
+
+/// Identifies the state in which a store event leaves a copy: by its digest or, if a tombstone was collected, by the event's operation.
+fn state_id(stored: &StoreEvent) -> u64 {
+    match stored.method {
+        Method::Collect => stored.operation.bits(),
+        _ => stored.digest,
+    }
+}
+
+/// Checks that at the end of the run, every member believes every other member to be up.
+pub(super) fn check_beliefs(trial: &TrialRun<'_>) -> CheckResult {
+    let plan = trial.plan;
+    // Two detectors may err for a short time, so a suspicion that they raise late is excused. φ expects heartbeats to be more regular than
+    // gossip makes them. Gossip to a few random peers can leave a node without news for longer than any timeout.
+    let detector = plan.membership.options.get("detector");
     let is_phi = detector.is_some_and(|detector| detector.get("phi").is_some());
-    let fanout = trial
-        .plan
+    let fanout = plan
         .membership
         .options
         .get("fanout")
-        .and_then(|it| it.as_u64());
-    let is_random = fanout.is_some_and(|fanout| fanout + 1 < trial.plan.members().len() as u64);
-    let latest = if is_phi || is_random {
-        quiet(trial.plan)
+        .and_then(|fanout| fanout.as_u64());
+    let gossips_at_random = fanout.is_some_and(|fanout| fanout + 1 < plan.members().len() as u64);
+    let excused_after = if is_phi || gossips_at_random {
+        mid_quiet_phase(plan)
     } else {
         Duration::MAX
     };
-    let mut beliefs: BTreeMap<(NodeId, NodeId), (MaintenanceKind, Duration)> = BTreeMap::new();
-    for event in &trial.events {
+
+    let members = last_members(plan);
+    let mut result = CheckResult::default();
+    for ((watcher, peer), belief) in final_beliefs(&trial.events) {
+        if !members.nodes().contains(&watcher) || !members.nodes().contains(&peer) {
+            continue;
+        }
+        let is_wrong = belief.kind != MaintenanceKind::BelievesUp && belief.at <= excused_after;
+        let evidence =
+            || format!("{peer} is up, but {watcher} still suspects it or considers it down");
+        result.add_check(|| is_wrong.then(evidence));
+    }
+    result
+}
+
+/// For each pair of a watching node and its peer, the last event in which the watcher changed its belief about the peer.
+/// A node that restarts forgets its beliefs.
+fn final_beliefs(events: &[Event]) -> BTreeMap<(NodeId, NodeId), &MaintenanceEvent> {
+    let mut beliefs = BTreeMap::new();
+    for event in events {
         match event {
             Event::Upkeep(upkeep) => {
-                let is_belief = [
-                    MaintenanceKind::BelievesUp,
-                    MaintenanceKind::Suspects,
-                    MaintenanceKind::BelievesDown,
-                ];
-                if let Some(peer) = upkeep.peer.filter(|_| is_belief.contains(&upkeep.kind)) {
-                    beliefs.insert((upkeep.node, peer), (upkeep.kind, upkeep.at));
+                let is_belief = matches!(
+                    upkeep.kind,
+                    MaintenanceKind::BelievesUp
+                        | MaintenanceKind::Suspects
+                        | MaintenanceKind::BelievesDown
+                );
+                if is_belief && let Some(peer) = upkeep.peer {
+                    beliefs.insert((upkeep.node, peer), &**upkeep);
                 }
             }
             Event::Machine {
@@ -160,192 +254,39 @@ pub(super) fn beliefs(trial: &TrialRun<'_>) -> CheckResult {
             _ => {}
         }
     }
-    let members = last_members(trial.plan);
-    let is_member = |node: &NodeId| members.nodes().contains(node);
-    beliefs.retain(|(watcher, peer), _| is_member(watcher) && is_member(peer));
-    let mut record = CheckResult::default();
-    for ((watcher, peer), (belief, since)) in beliefs {
-        let is_wrong = belief != MaintenanceKind::BelievesUp && since <= latest;
-        let evidence =
-            || format!("{peer} is up, but {watcher} still suspects it or considers it down");
-        record.add(|| is_wrong.then(evidence));
-    }
-    record
+    beliefs
 }
 
-/// Why a failure detector may take a node for down although no fault is left.
+/// Finds a reason why the failure detector may believe a node to be down even after all faults have ended.
 pub(super) fn misleads_detector(plan: &Plan) -> Option<NotJudgedReason> {
     let options = &plan.membership.options;
     if options
         .get("forget_when_isolated")
-        .is_some_and(|it| *it == true)
+        .is_some_and(|value| *value == true)
     {
         let cause = "a node that was cut off may have forgotten the others";
-        return Some(outside(
+        return Some(outside_conditions(
             cause,
             "set membership.forget_when_isolated = false",
         ));
     }
-    let (period, delay) = (time(&plan.membership, "period")?, round_trip(plan, 0.99));
-    let timeout = options
+    let period = duration_option(&plan.membership, "period")?;
+    let delay = round_trip(plan, 0.99);
+    let dead_after = options
         .get("detector")
-        .and_then(|it| it.get("dead_after")?.as_str()?.parse().ok());
-    // An indirect probe takes two round trips, and must end within a period.
-    let is_hasty = timeout.map_or(delay.saturating_mul(4) > period, |Span(timeout)| {
-        timeout <= period.saturating_add(delay)
-    });
-    let cause = "signs of life can take longer than the failure detector waits";
-    loses_messages(plan).or_else(|| is_hasty.then(|| outside(cause, "give the detector more time")))
-}
-
-/// A key's last read, and what happened since it began.
-struct LastRead<'a> {
-    read: &'a Operation,
-    answered: BTreeSet<NodeId>,
-    /// Whether only this read's repairs changed the key.
-    is_alone: bool,
-    /// Whether a replica has removed the key.
-    was_removed: bool,
-    /// The repairs that were sent and have not arrived.
-    under_way: i64,
-}
-
-/// Checks that a key is equal on all its replicas after a read that all of them answered, if nothing happened to it afterwards.
-pub(super) fn reads(trial: &TrialRun<'_>, replicas: &ReplicaContents<'_>) -> CheckResult {
-    let timeout = time(&trial.plan.replication, "timeout").unwrap_or(Duration::MAX);
-    let mut last: BTreeMap<&Bytes, LastRead<'_>> = BTreeMap::new();
-    let mut keys: BTreeMap<OperationId, &Bytes> = BTreeMap::new();
-    let placed = placements(trial, replicas);
-    // When each node last died, had its disk damaged, refused a message, or missed a repair.
-    let mut disturbances: BTreeMap<NodeId, Duration> = BTreeMap::new();
-    let mut disturb = |node, at: Duration| {
-        let last = disturbances.entry(node).or_default();
-        *last = at.max(*last);
+        .and_then(|detector| detector.get("dead_after")?.as_str()?.parse().ok());
+    let is_hasty = match dead_after {
+        Some(Span(timeout)) => timeout <= period.saturating_add(delay),
+        // An indirect probe takes two round trips, and must end within a period.
+        None => delay.saturating_mul(4) > period,
     };
-    for event in &trial.events {
-        match event {
-            Event::Returned(read)
-                if read.kind == OperationKind::Get && read.outcome == Outcome::Ok =>
-            {
-                keys.insert(read.id, &read.key);
-                last.insert(
-                    &read.key,
-                    LastRead {
-                        read,
-                        answered: read.coordinator.into_iter().collect(),
-                        is_alone: read.attempts == 1,
-                        was_removed: false,
-                        under_way: 0,
-                    },
-                );
-            }
-            Event::Machine { at, node, change }
-                if change.is_death() || *change == MachineChange::BitsFlipped =>
-            {
-                disturb(*node, *at)
-            }
-            Event::Refused { at, node, .. } => disturb(*node, *at),
-            Event::Fate(message_record)
-                if message_record.method == Method::Repair.name()
-                    && message_record.verdict == DeliveryOutcome::Lost =>
-            {
-                disturb(message_record.to, message_record.at);
-            }
-            _ => {}
-        }
-    }
-    for event in &trial.events {
-        let of = |operation: &OperationId| keys.get(operation).copied();
-        match event {
-            Event::Stored(stored) => {
-                if let Some(last) = last.get_mut(&stored.key) {
-                    last.was_removed |= stored.versions.is_empty();
-                    // Without a tombstone, the late repair of an earlier read brings a deleted key back.
-                    let is_harmless = stored.method == Method::Repair
-                        && (stored.operation == last.read.id || !last.was_removed);
-                    last.is_alone &= is_harmless || stored.at < last.read.invoked;
-                }
-            }
-            Event::Invoked(write) => {
-                if let Some(last) = last.get_mut(&write.key) {
-                    last.is_alone &= write.invoked < last.read.invoked;
-                }
-            }
-            Event::Sent {
-                operation,
-                method: Method::Repair,
-                ..
-            } => {
-                if let Some(last) = of(operation).and_then(|key| last.get_mut(key)) {
-                    last.under_way += 1;
-                }
-            }
-            Event::Received {
-                operation,
-                method: Method::Repair,
-                ..
-            } => {
-                if let Some(last) = of(operation).and_then(|key| last.get_mut(key)) {
-                    last.under_way -= 1;
-                }
-            }
-            // A digest has no versions in it. If a replica is then asked for them, only that answer counts.
-            Event::Sent {
-                operation,
-                to,
-                method: Method::Fetch,
-                ..
-            } => {
-                if let Some(last) = of(operation).and_then(|key| last.get_mut(key))
-                    && last.read.id == *operation
-                    && last.read.coordinator != Some(*to)
-                {
-                    last.answered.remove(to);
-                }
-            }
-            Event::Received {
-                at,
-                operation,
-                from,
-                to,
-                method: Method::FetchReply,
-            } => {
-                if let Some(last) = of(operation).and_then(|key| last.get_mut(key))
-                    && last.read.id == *operation
-                    && last.read.coordinator == Some(*to)
-                    && *at < last.read.invoked.saturating_add(timeout)
-                    // As in Cassandra, a digest that comes after the reply starts no repair.
-                    && (last.read.answered.contains(from) || !says(&trial.plan.replication, "read_set", "digest"))
-                {
-                    last.answered.insert(*from);
-                }
-            }
-            _ => {}
-        }
-    }
-    let mut record = CheckResult::default();
-    for (key, last) in last {
-        let nodes = placed.get(key).map_or(&[][..], Vec::as_slice);
-        let involved = nodes.iter().chain(&last.read.coordinator);
-        let disturbed = involved.filter_map(|node| disturbances.get(node)).max();
-        let is_quiet = last.is_alone && last.under_way <= 0 && disturbed < Some(&last.read.invoked);
-        let has_all = nodes.iter().all(|node| last.answered.contains(node));
-        if nodes.is_empty() || !is_quiet || !has_all {
-            continue;
-        }
-        let digests = nodes.iter().map(|node| replicas.digest(*node, key));
-        let digests: BTreeSet<_> = digests.collect();
-        record.add(|| {
-            let (read, key) = (last.read.id, String::from_utf8_lossy(key));
-            let evidence = || format!("all replicas of {key} answered {read}, and still differ");
-            (digests.len() > 1).then(evidence)
-        });
-    }
-    record
+    let cause = "signs of life can take longer than the failure detector waits";
+    loses_messages(plan)
+        .or_else(|| is_hasty.then(|| outside_conditions(cause, "give the detector more time")))
 }
 
-/// The middle of the quiet phase. By then, nodes have had time to settle.
-pub(super) fn quiet(plan: &Plan) -> Duration {
+/// The time at the middle of the quiet phase, which follows the load. By then, the nodes should have settled.
+pub(super) fn mid_quiet_phase(plan: &Plan) -> Duration {
     plan.duration.0 + plan.settle.0 / 2
 }
 
@@ -354,31 +295,30 @@ const LATE_WRITE: &str = "a write was still under way in the second half of the 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hints::hints;
+    use crate::hints::check_hints;
     use crate::history::Ancestry;
     use crate::{PlanMutation, broken};
     use serde_json::{Value, json};
-    use tidemark_core::maintenance::MaintenanceEvent;
     use tidemark_core::registry::Promise;
     use tidemark_replica::refusals::damaged_copy;
 
     /// If this fails, the search reports keys of which no whole copy is left, or misses damage that a repair should have replaced.
     #[test]
     fn damage_must_be_repaired_while_a_copy_is_whole() {
-        let as_it_is: PlanMutation = &|_| {};
+        let unchanged: PlanMutation = &|_| {};
         let without_repairs: PlanMutation = &|plan: &mut Plan| plan.repair.clear();
-        for (struck, plant, is_broken) in [
-            (json!("all"), as_it_is, false),
-            (json!(["n1"]), as_it_is, false),
+        for (damaged_nodes, mutation, is_broken) in [
+            (json!("all"), unchanged, false),
+            (json!(["n1"]), unchanged, false),
             (json!(["n1"]), without_repairs, true),
         ] {
             for seed in 1..=4 {
                 let faults = json!([
-                    { "at": "500ms", "for": "10ms", "every": "20ms", "bit_rot": struck },
+                    { "at": "500ms", "for": "10ms", "every": "20ms", "bit_rot": damaged_nodes },
                 ]);
                 let plan = plan(seed, &json!({ "kind": "fixed" }), &faults);
-                let is_found = broken(&plan, plant).contains_key(Promise::Converges.text());
-                assert_eq!(is_found, is_broken, "{struck}, seed {seed}");
+                let is_found = broken(&plan, mutation).contains_key(Promise::Converges.text());
+                assert_eq!(is_found, is_broken, "{damaged_nodes}, seed {seed}");
             }
         }
     }
@@ -419,8 +359,8 @@ mod tests {
             let ancestry = Ancestry::of(&events);
             let replicas = ReplicaContents::follow(&events, &ancestry, None);
             let trial = TrialRun::of(&plan, events);
-            for record in [hints(&trial), convergence(&trial, &replicas)] {
-                assert_eq!(record.broken.is_some(), is_broken, "{:?}", record.broken);
+            for result in [check_hints(&trial), check_convergence(&trial, &replicas)] {
+                assert_eq!(result.broken.is_some(), is_broken, "{:?}", result.broken);
             }
         }
     }
@@ -437,14 +377,14 @@ mod tests {
                 node: NodeId::node(1),
                 change: MachineChange::LostPower,
             };
-            let record = hints(&TrialRun::of(
+            let result = check_hints(&TrialRun::of(
                 &plan,
                 vec![
                     upkeep(MaintenanceKind::HintKept, Duration::ZERO),
                     power_loss,
                 ],
             ));
-            assert_eq!(record.broken.is_some(), is_broken, "sync: {sync}");
+            assert_eq!(result.broken.is_some(), is_broken, "sync: {sync}");
         }
     }
 
@@ -459,12 +399,12 @@ mod tests {
             let membership = json!({ "kind": "heartbeat", "detector": detector });
             let plan = plan(1, &membership, &json!([]));
             let down = upkeep(MaintenanceKind::BelievesDown, Duration::from_secs(since));
-            let record = beliefs(&TrialRun::of(&plan, vec![down]));
-            assert_eq!(record.broken.is_some(), is_broken, "{detector}, {since} s");
+            let result = check_beliefs(&TrialRun::of(&plan, vec![down]));
+            assert_eq!(result.broken.is_some(), is_broken, "{detector}, {since} s");
         }
     }
 
-    /// Two nodes that hold three keys, with 2 s of load and 20 s of quiet.
+    /// A plan with two nodes and three keys, 2 s of load, and a quiet phase of 20 s.
     fn plan(seed: u64, membership: &Value, faults: &Value) -> Plan {
         let plan = Plan::simulated(json!({
             "question": "What is left at the end?",
@@ -483,7 +423,7 @@ mod tests {
         plan.unwrap()
     }
 
-    /// What n1 does for n2.
+    /// A maintenance event of n1 about its peer n2 and the key `k`.
     fn upkeep(kind: MaintenanceKind, at: Duration) -> Event {
         Event::Upkeep(Box::new(MaintenanceEvent {
             at,

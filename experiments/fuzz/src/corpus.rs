@@ -1,9 +1,9 @@
-//! What all calls of `tidemark fuzz` together have tried, and what the seeds reached.
+//! The corpus: the record of which seeds `tidemark fuzz` has tried over all its calls, and what their plans have covered.
 
 use super::candidate::CandidatePlan;
 use super::findings::Findings;
 use super::guarantee::{Guarantee, StoredPromise};
-use super::plan_schema::{FAULT, NETWORK, SchemaSection, WeightedKind, forms};
+use super::plan_schema::{FAULT, NETWORK, SchemaSection, WeightedKind, plan_schema};
 use super::promise_tallies::PromiseTallies;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -17,48 +17,52 @@ use tidemark_verdict::{
     Chances, Claim, ClaimKind, ClaimSource, Outcome, ReasonKind, Status, Verdict,
 };
 
-/// The seeds that were tried, and what they reached.
+/// The progress of a search: which seeds were tried, and which strategies, faults and promises their plans covered.
+/// It is kept between calls.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Corpus {
-    /// The version of the program, and the plan whose faults are drawn.
+    /// Identifies what is searched: the version of the program, and the base plan if there is one.
     subject: String,
     /// The first seed that is still to be tried.
     pub next: u64,
-    /// Seeds that reached something new in another version. They are tried before others.
+    /// Seeds that were the first to cover something in an earlier version of the program. They are tried again before any new seed.
     pub again: Vec<u64>,
     /// How many plans ran.
     pub plans: u64,
     /// How many seeds gave no valid plan.
     pub refused: u64,
-    /// What plans had: strategies, rules and faults, and pairs of a strategy and a fault. Also the states that nodes reached.
+    /// What the plans have covered, by label: strategies, rules, faults, pairs of a strategy and a fault, and states that nodes reached.
     reached: BTreeMap<String, CoverageCount>,
-    /// The promises that were judged.
+    /// How often each promise was judged.
     tested: BTreeMap<StoredPromise, CoverageCount>,
-    /// Empty if a release that did not count them wrote the corpus.
+    /// In how many plans each promise held, broke or was not judged. Empty if the corpus is from a release that did not count this.
     #[serde(default)]
     shares: PromiseTallies,
     /// The part of `shares` that was added since the corpus was read.
     #[serde(skip)]
     recent: PromiseTallies,
-    /// How many of those plans had each kind of fault that was asked for.
+    /// For each kind of fault that the user asked for, the number of plans in this call in which such a fault began.
     #[serde(skip)]
     pub(super) requested_faults: BTreeMap<String, u64>,
-    /// Whether the search is about one strategy or plan, so that it is not meant to reach the others.
+    /// True if the search is limited to one strategy or plan. The report then does not list what was never covered.
     #[serde(skip)]
     pub(super) is_narrow: bool,
 }
 
+/// How often one item was covered, such as a strategy, a fault or a promise.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 struct CoverageCount {
+    /// The number of plans that covered the item.
     plans: u64,
-    /// How often it occurred, or could have been broken.
+    /// How often the item occurred in those plans. For a promise, the number of chances that it had to break.
     times: u64,
-    /// The first seed that reached it.
+    /// The first seed that covered the item.
     first: u64,
 }
 
 impl Corpus {
-    /// Continues with what is left to try. Another version of the program begins anew, with the seeds that had reached something new.
+    /// Prepares a stored corpus for a search of `subject`. If the subject is the same, the search continues where it stopped. Otherwise it
+    /// starts again from seed 1, but first retries the seeds that were the first to cover something.
     pub(super) fn continued(self, subject: String) -> Self {
         if self.subject == subject {
             return self;
@@ -73,13 +77,13 @@ impl Corpus {
         }
     }
 
-    /// The seeds that a shard has tried, which have no gaps.
+    /// The range of seeds that were tried. It is exact for a shard, which tries consecutive seeds.
     #[must_use]
     pub fn seeds(&self) -> Range<u64> {
         self.next.saturating_sub(self.plans + self.refused)..self.next
     }
 
-    /// Adds what a shard has tried, as if this search had tried it next.
+    /// Adds the counts of a shard's corpus to this one, as if this search had tried the shard's seeds next.
     #[doc(hidden)]
     pub fn absorb(&mut self, shard: Self) {
         self.subject = shard.subject;
@@ -92,74 +96,60 @@ impl Corpus {
         merge_coverage(&mut self.tested, shard.tested);
     }
 
-    /// Whether this is the same search, and has come at least as far.
+    /// True if this corpus belongs to the same search as `other`, and has come at least as far.
     #[doc(hidden)]
     pub fn is_past(&self, other: &Self) -> bool {
         self.subject == other.subject && self.next >= other.next
     }
 
-    /// Adds a plan that ran.
+    /// Counts a plan that ran: what it consists of, and what its run showed.
     pub(super) fn add(&mut self, seed: u64, plan: &CandidatePlan, findings: &Findings) {
         self.plans += 1;
         for (kind, plans) in &mut self.requested_faults {
             *plans += u64::from(findings.fault_kinds.contains(kind));
         }
-        let mut times: BTreeMap<String, u64> = BTreeMap::new();
-        let faults = kinds_of(&plan.0, FAULT, forms().kinds(FAULT));
-        for part in &forms().parts {
-            for kind in kinds_of(&plan.0, part.name, &part.kinds) {
-                *times.entry(name(part, kind)).or_default() += 1;
-                for fault in faults.iter().filter(|_| is_strategy(part)) {
-                    *times.entry(pair(part, kind, fault)).or_default() += 1;
-                }
-            }
-        }
-        times.extend(
-            findings
-                .maintenance_kinds
-                .iter()
-                .map(|kind| (state(*kind), 1)),
-        );
-        let shares = PromiseTallies::of(seed, findings);
-        self.shares.add(&shares);
-        self.recent.add(&shares);
-        let tested = shares.iter().filter_map(|(promise, tally)| match promise {
+        count_plan(&mut self.reached, seed, covered_labels(plan, findings));
+
+        let tallies = PromiseTallies::of(seed, findings);
+        self.shares.add(&tallies);
+        self.recent.add(&tallies);
+        let judged = tallies.iter().filter_map(|(promise, tally)| match promise {
             StoredPromise::Known(known) if tally.judged() > 0 => {
                 Some((promise.clone(), findings.promises[known].chances))
             }
             _ => None,
         });
-        note(&mut self.reached, seed, times);
-        note(&mut self.tested, seed, tested);
+        count_plan(&mut self.tested, seed, judged);
     }
 
-    /// What no plan has had yet: strategies, rules and faults, then states of nodes and pairs of a strategy and a fault.
+    /// The labels of everything that no plan has covered yet, in two lists. The first has strategies, rules and faults. The second has
+    /// states of nodes, and pairs of a strategy and a fault.
     #[must_use]
     pub fn missing(&self) -> [Vec<String>; 2] {
-        let alone = forms().parts.iter().flat_map(|part| {
-            let kinds = part.kinds.iter();
-            kinds.map(move |kind| name(part, kind))
-        });
-        let is_missing = |name: &String| !self.reached.contains_key(name);
+        let kinds = plan_schema()
+            .parts
+            .iter()
+            .flat_map(|part| part.kinds.iter().map(move |kind| kind_label(part, kind)));
+        let states_and_pairs = MaintenanceKind::ALL
+            .map(state_label)
+            .into_iter()
+            .chain(all_pair_labels());
+        let is_missing = |label: &String| !self.reached.contains_key(label);
         [
-            alone.filter(is_missing).collect(),
-            MaintenanceKind::ALL
-                .map(state)
-                .into_iter()
-                .chain(pairs())
-                .filter(is_missing)
-                .collect(),
+            kinds.filter(is_missing).collect(),
+            states_and_pairs.filter(is_missing).collect(),
         ]
     }
 
-    /// How often each promise could have been broken.
+    /// The sentence of each promise that was judged, with the number of chances that the promise had to break.
     pub fn chances(&self) -> impl Iterator<Item = (&str, u64)> {
         let tested = self.tested.iter();
         tested.map(|(promise, reached)| (promise.text(), reached.times))
     }
 
-    /// The verdict on the plans of this call, or of the shards that were absorbed, of which `found` broke a promise. Not every search
-    /// reaches every promise, so one claim sums them up.
+    /// The verdict on the plans of this call, or on those of the absorbed shards. `found` is the number of plans that broke a promise.
+    ///
+    /// A search need not reach every promise, so a single claim, "no promise is broken", decides the outcome.
     #[doc(hidden)]
     #[must_use]
     pub fn verdict(&self, found: u64) -> Verdict {
@@ -175,40 +165,52 @@ impl Corpus {
                 open_law.get_or_insert(law);
             }
         }
-        let all = verdict.claims().len();
-        let judged = (verdict
-            .claims()
-            .iter()
-            .filter(|it| it.outcome() != Outcome::NotJudged))
-        .count();
-        let mut chances = self.recent.chances();
-        chances.faults.clone_from(&self.requested_faults);
-        let status = match (found, judged) {
-            (1.., _) => Status::broken(format!("broken promises in {}", counted(found, "plans"))),
-            (0, 0) => Status::not_judged(
-                ReasonKind::NoOpportunity,
-                "no promise was judged",
-                "try more seeds",
-            ),
-            (0, _) if let Some(law) = open_law => Status::not_judged(
-                ReasonKind::NoOpportunity,
-                format!("no plan had the concurrent states to judge whether {law}"),
-                "try more seeds, with commands that change the state on several replicas",
-            ),
-            (0, _) if self.lacks_shares() => Status::held("", Chances::new(self.plans, "plans")),
-            (0, _) => match chances.gap() {
-                Some(gap) => Status::NotJudged(gap),
-                None => Status::held(
-                    format!("{judged} of the {all} that applied were judged"),
-                    chances,
-                ),
-            },
-        };
+        let status = self.overall_status(&verdict, found, open_law);
         verdict.sum_up(
             ClaimSource::Check,
             Claim::new("no promise is broken", ClaimKind::Safety, status),
         );
         verdict
+    }
+
+    /// The status of the claim that no promise is broken. `verdict` has a claim for each promise, `found` is the number of plans that broke
+    /// one, and `open_law` is the first law of a CRDT's merge that no plan could judge.
+    fn overall_status(&self, verdict: &Verdict, found: u64, open_law: Option<Guarantee>) -> Status {
+        if found > 0 {
+            return Status::broken(format!("broken promises in {}", counted(found, "plans")));
+        }
+        let applied = verdict.claims().len();
+        let judged = verdict
+            .claims()
+            .iter()
+            .filter(|claim| claim.outcome() != Outcome::NotJudged)
+            .count();
+        if judged == 0 {
+            return Status::not_judged(
+                ReasonKind::NoOpportunity,
+                "no promise was judged",
+                "try more seeds",
+            );
+        }
+        if let Some(law) = open_law {
+            return Status::not_judged(
+                ReasonKind::NoOpportunity,
+                format!("no plan had the concurrent states to judge whether {law}"),
+                "try more seeds, with commands that change the state on several replicas",
+            );
+        }
+        if self.lacks_shares() {
+            return Status::held("", Chances::new(self.plans, "plans"));
+        }
+        let mut chances = self.recent.chances();
+        chances.faults.clone_from(&self.requested_faults);
+        match chances.gap() {
+            Some(gap) => Status::NotJudged(gap),
+            None => Status::held(
+                format!("{judged} of the {applied} that applied were judged"),
+                chances,
+            ),
+        }
     }
 
     /// The status of each promise. A promise has held if any plan judged it and none broke it.
@@ -223,19 +225,22 @@ impl Corpus {
         self.tested.iter().map(held).collect()
     }
 
-    /// Whether its plans were tried by a release that counted only those in which a promise was judged.
+    /// True if the corpus was written by an older release, which counted a plan for a promise only if that promise was judged.
     fn lacks_shares(&self) -> bool {
         self.shares.iter().next().is_none() && !self.tested.is_empty()
     }
 
-    /// A line for each promise: the share of plans in which it was judged, the plans to which it applies, and its checks.
-    fn promises(&self) -> String {
+    /// A table with a line for each promise: the share of plans in which it was judged, the plans to which it applies, and its checks.
+    fn promise_table(&self) -> String {
         let line = |share: &str, plans: &str, checks: &str, promise: &str| {
             format!("{share:>9} {plans:>9} {checks:>11}  {promise}\n")
         };
         let mut text = line("judged in", "of plans", "checks", "promise");
         for (promise, tally) in self.shares.iter() {
-            let checks = self.tested.get(promise).map_or(0, |it| it.times);
+            let checks = self
+                .tested
+                .get(promise)
+                .map_or(0, |coverage| coverage.times);
             text += &line(
                 &tally.share(),
                 &count(tally.plans()),
@@ -243,70 +248,90 @@ impl Corpus {
                 promise.text(),
             );
         }
-        for (promise, reached) in self.tested.iter().filter(|_| self.lacks_shares()) {
-            text += &line(
-                &count(reached.plans),
-                "?",
-                &count(reached.times),
-                promise.text(),
-            );
+        if self.lacks_shares() {
+            for (promise, coverage) in &self.tested {
+                text += &line(
+                    &count(coverage.plans),
+                    "?",
+                    &count(coverage.times),
+                    promise.text(),
+                );
+            }
         }
         text
     }
 
-    /// Says what was reached and what was not.
+    /// The report for the terminal: how many plans were tried, what they covered, and what they never reached.
     #[must_use]
     pub fn text(&self, style: ColourMode) -> String {
-        let row = |title: &str, names: Vec<String>| {
-            let plans = names.iter().map(|name| self.reached.get(name));
-            let plans: Vec<u64> = plans.map(|it| it.map_or(0, |it| it.plans)).collect();
-            let tried = plans.iter().filter(|plans| **plans > 0).count();
-            let (least, most) = (plans.iter().min(), plans.iter().max());
-            let [least, most] = [least, most].map(|plans| count(plans.copied().unwrap_or(0)));
-            [
-                title.to_owned(),
-                format!("{tried} of {}", count(plans.len() as u64)),
-                format!("{least} to {most}"),
-            ]
-        };
-        let parts = forms().parts.iter().map(|part| {
-            let names = part.kinds.iter().map(|kind| name(part, kind));
-            row(part.name, names.collect())
-        });
-        let parts = parts.chain([
-            row("strategy and fault", pairs().collect()),
-            row("node state", MaintenanceKind::ALL.map(state).into()),
-        ]);
         let mut text = format!("tried {}", counted(self.plans, "plans"));
         if self.refused > 0 {
             text += &format!("; {} gave no valid plan", counted(self.refused, "seeds"));
         }
         if self.is_narrow {
-            let faults = forms().kinds(FAULT).iter().filter_map(|it| {
-                Some(format!(
-                    "{} {}",
-                    it.name,
-                    count(self.reached.get(&format!("{FAULT} {}", it.name))?.plans)
-                ))
-            });
-            let faults = Some(Vec::from_iter(faults).join(", ")).filter(|it| !it.is_empty());
             return format!(
                 "{text}\nplans with each fault: {}\n\n{}",
-                faults.as_deref().unwrap_or("none"),
-                self.promises()
+                self.fault_counts(),
+                self.promise_table()
             );
         }
-        let parts = table(["", "reached", "plans with each"], parts).lines(COLUMNS, style);
-        text += &format!("\n\n{}\n\n{}", parts.join("\n"), self.promises());
+        text += &format!(
+            "\n\n{}\n\n{}",
+            self.coverage_table(style),
+            self.promise_table()
+        );
         for missing in self.missing().iter().filter(|missing| !missing.is_empty()) {
-            let rest = match missing.len().saturating_sub(LISTED) {
+            let listed = &missing[..missing.len().min(MAX_LISTED)];
+            let rest = match missing.len() - listed.len() {
                 0 => String::new(),
                 rest => format!(" and {} more", count(rest as u64)),
             };
-            let some = &missing[..missing.len().min(LISTED)];
-            text += &format!("\nnever reached: {}{rest}\n", some.join(", "));
+            text += &format!("\nnever reached: {}{rest}\n", listed.join(", "));
         }
         text
+    }
+
+    /// Lists the kinds of faults that occurred, each with its number of plans, as in `crash 12, pause 3`.
+    fn fault_counts(&self) -> String {
+        let mut counts = Vec::new();
+        for kind in plan_schema().kinds(FAULT) {
+            if let Some(coverage) = self.reached.get(&format!("{FAULT} {}", kind.name)) {
+                counts.push(format!("{} {}", kind.name, count(coverage.plans)));
+            }
+        }
+        if counts.is_empty() {
+            "none".to_owned()
+        } else {
+            counts.join(", ")
+        }
+    }
+
+    /// A table with a row for each part of a plan: how many of its kinds were covered, and by how many plans each.
+    fn coverage_table(&self, style: ColourMode) -> String {
+        let row = |title: &str, labels: Vec<String>| {
+            let plans_with =
+                |label: &String| self.reached.get(label).map_or(0, |coverage| coverage.plans);
+            let plans: Vec<u64> = labels.iter().map(plans_with).collect();
+            let covered = plans.iter().filter(|plans| **plans > 0).count();
+            let least = count(plans.iter().copied().min().unwrap_or(0));
+            let most = count(plans.iter().copied().max().unwrap_or(0));
+            [
+                title.to_owned(),
+                format!("{covered} of {}", count(plans.len() as u64)),
+                format!("{least} to {most}"),
+            ]
+        };
+        let rows = plan_schema().parts.iter().map(|part| {
+            let labels = part.kinds.iter().map(|kind| kind_label(part, kind));
+            row(part.name, labels.collect())
+        });
+        let rows = rows.chain([
+            row("strategy and fault", all_pair_labels().collect()),
+            row("node state", MaintenanceKind::ALL.map(state_label).into()),
+        ]);
+        table(["", "reached", "plans with each"], rows)
+            .lines(COLUMNS, style)
+            .join("\n")
     }
 }
 
@@ -325,7 +350,7 @@ fn merge_coverage<K: Ord>(
 }
 
 /// Adds one plan to the totals. `occurrences` says how often the plan reached each entry.
-fn note<K: Ord>(
+fn count_plan<K: Ord>(
     totals: &mut BTreeMap<K, CoverageCount>,
     seed: u64,
     occurrences: impl IntoIterator<Item = (K, u64)>,
@@ -340,51 +365,78 @@ fn note<K: Ord>(
     }
 }
 
-/// The kinds that a plan has of a part. A strategy's table names its kind; in that of a fault, the kind is a key.
-fn kinds_of<'a>(plan: &Value, part: &str, all: &'a [WeightedKind]) -> Vec<&'a WeightedKind> {
+/// Counts what one plan and its run cover, by label: strategies, rules, faults, pairs of a strategy and a fault, and states of nodes.
+fn covered_labels(plan: &CandidatePlan, findings: &Findings) -> BTreeMap<String, u64> {
+    let mut occurrences: BTreeMap<String, u64> = BTreeMap::new();
+    let faults = kinds_of(&plan.table, FAULT, plan_schema().kinds(FAULT));
+    for part in &plan_schema().parts {
+        for kind in kinds_of(&plan.table, part.name, &part.kinds) {
+            *occurrences.entry(kind_label(part, kind)).or_default() += 1;
+            if is_strategy(part) {
+                for fault in &faults {
+                    *occurrences
+                        .entry(pair_label(part, kind, fault))
+                        .or_default() += 1;
+                }
+            }
+        }
+    }
+    for kind in &findings.maintenance_kinds {
+        occurrences.insert(state_label(*kind), 1);
+    }
+    occurrences
+}
+
+/// Finds which of the `known` kinds a plan uses in one of its parts, such as `repair`. A kind is listed once for each use.
+fn kinds_of<'a>(plan: &Value, part: &str, known: &'a [WeightedKind]) -> Vec<&'a WeightedKind> {
     let tables = match &plan[part] {
         Value::Array(tables) => &tables[..],
         table => std::slice::from_ref(table),
     };
-    let kind = |table: &Value| {
-        all.iter().find(|kind| match table.get("kind") {
+    // A strategy is written as `kind = "name"`. A fault has its kind as a key, as in `crash = "n1"`.
+    let kind_of = |table: &Value| {
+        known.iter().find(|kind| match table.get("kind") {
             Some(name) => *name == kind.name,
             None => table.get(&kind.name).is_some(),
         })
     };
-    tables.iter().filter_map(kind).collect()
+    tables.iter().filter_map(kind_of).collect()
 }
 
+/// True if this part of a plan chooses a strategy of the store, and not a workload, a network rule or a fault.
 fn is_strategy(part: &SchemaSection) -> bool {
     !["workload", NETWORK, FAULT].contains(&part.name)
 }
 
-fn name(part: &SchemaSection, kind: &WeightedKind) -> String {
+/// The label under which a kind is counted, like `versioning dotted`.
+fn kind_label(part: &SchemaSection, kind: &WeightedKind) -> String {
     format!("{} {}", part.name, kind.name)
 }
 
-fn state(kind: MaintenanceKind) -> String {
+/// The label under which a kind of maintenance event is counted as a state that a node reached.
+fn state_label(kind: MaintenanceKind) -> String {
     format!("state {}", json!(kind).as_str().unwrap_or_default())
 }
 
-fn pair(part: &SchemaSection, kind: &WeightedKind, fault: &WeightedKind) -> String {
-    format!("{} with {}", name(part, kind), fault.name)
+/// The label of a strategy together with a fault, like `versioning dotted with pause`.
+fn pair_label(part: &SchemaSection, kind: &WeightedKind, fault: &WeightedKind) -> String {
+    format!("{} with {}", kind_label(part, kind), fault.name)
 }
 
-/// Every pair of a strategy and a fault.
-fn pairs() -> impl Iterator<Item = String> {
-    let parts = forms().parts.iter().filter(|part| is_strategy(part));
+/// The labels of all pairs of a strategy and a fault.
+fn all_pair_labels() -> impl Iterator<Item = String> {
+    let parts = plan_schema().parts.iter().filter(|part| is_strategy(part));
     let strategies = parts.flat_map(|part| part.kinds.iter().map(move |kind| (part, kind)));
     strategies.flat_map(|(part, kind)| {
-        let faults = forms().kinds(FAULT).iter();
-        faults.map(move |fault| pair(part, kind, fault))
+        let faults = plan_schema().kinds(FAULT).iter();
+        faults.map(move |fault| pair_label(part, kind, fault))
     })
 }
 
-/// The width of the tables.
+/// The width of the coverage table, in characters.
 const COLUMNS: usize = 100;
-/// How many untried kinds or pairs are listed.
-const LISTED: usize = 10;
+/// The largest number of labels in a "never reached" line.
+const MAX_LISTED: usize = 10;
 
 #[cfg(test)]
 mod tests {
@@ -395,7 +447,9 @@ mod tests {
     fn only_another_version_begins_anew_and_then_with_what_was_new() {
         let mut corpus = Corpus::default().continued("one".to_owned());
         let plan = |fault: &str| {
-            CandidatePlan(json!({ "versioning": { "kind": "dotted" }, "fault": [{ fault: "n1" }] }))
+            CandidatePlan::new(
+                json!({ "versioning": { "kind": "dotted" }, "fault": [{ fault: "n1" }] }),
+            )
         };
         for (seed, fault) in [(3, "crash"), (4, "crash"), (5, "pause")] {
             corpus.add(seed, &plan(fault), &Findings::default());
@@ -408,7 +462,11 @@ mod tests {
             ("versioning vector", true),
             ("fault wipe", true),
         ] {
-            assert_eq!(missing.iter().any(|one| one == name), expected, "{name}");
+            assert_eq!(
+                missing.iter().any(|label| label == name),
+                expected,
+                "{name}"
+            );
         }
         let same = corpus.clone().continued("one".to_owned());
         assert_eq!((same.next, same.plans), (6, 3));

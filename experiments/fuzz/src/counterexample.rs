@@ -1,11 +1,14 @@
-//! Finds the few operations that show a broken promise: it removes others from the history, as long as the check still says the same.
+//! Explains a broken promise with as few operations as possible.
+//!
+//! Operations are removed from the history as long as the check still reports the same violation.
+//! The operations that remain are the *witnesses*.
 
 use super::PlanMutation;
-use super::check_context::record;
+use super::check_context::check_promise;
 use super::findings::violation;
 use super::guarantee::Guarantee;
 use super::shrink::minimize;
-use super::trial_run::{TrialRun, caught};
+use super::trial_run::{TrialRun, catch_panic};
 use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::event::{DeliveryOutcome, DetailLevel, Event, Operation, OperationKind};
 use tidemark_core::id::OperationId;
@@ -22,40 +25,43 @@ pub fn clearest<'a>(statements: impl Iterator<Item = &'a str>) -> Option<Guarant
     Guarantee::clearest(statements.filter_map(Guarantee::from_text))
 }
 
-/// Simulates a plan that breaks a promise, and explains how.
+/// Simulates a plan that breaks a promise, and returns the events and operations that show the violation.
 #[must_use]
-pub fn explain(plan: &Plan, plant: PlanMutation, promise: Guarantee) -> Counterexample {
+pub fn explain(plan: &Plan, mutation: PlanMutation, promise: Guarantee) -> Counterexample {
     let plan = Plan {
         events: DetailLevel::All,
         ..plan.clone()
     };
     let mut remarks = Remarks::default();
-    let events = TrialRun::trace(&plan, plant, Some(&mut remarks)).events;
-    let mut found = of_trial(
+    let events = TrialRun::trace(&plan, mutation, Some(&mut remarks)).events;
+    let mut counterexample = explain_trial(
         &TrialRun::of(&plan.clone().scaled(), events),
         &remarks,
         promise,
     );
-    found.violation = violation(&plan, plant, promise).unwrap_or(found.violation);
-    found
+    // A trace has only events. The full check also looks at the cluster after the run, so its description is preferred.
+    counterexample.violation =
+        violation(&plan, mutation, promise).unwrap_or(counterexample.violation);
+    counterexample
 }
 
-/// The same for the history of a run on real processes.
+/// Returns the events and operations that show how a run on real processes broke a promise. `events` is the history of that run.
 #[must_use]
 pub fn explain_history(plan: &Plan, events: Vec<Event>, promise: Guarantee) -> Counterexample {
-    of_trial(
+    explain_trial(
         &TrialRun::of(&plan.clone().scaled(), events),
         &Remarks::default(),
         promise,
     )
 }
 
-fn of_trial(trial: &TrialRun<'_>, remarks: &Remarks, promise: Guarantee) -> Counterexample {
-    let result = caught(|| record(trial, promise))
+/// Checks a promise on a run, and builds the counterexample for its violation. `remarks` are the simulator's notes on that run.
+fn explain_trial(trial: &TrialRun<'_>, remarks: &Remarks, promise: Guarantee) -> Counterexample {
+    let result = catch_panic(|| check_promise(trial, promise))
         .ok()
         .flatten()
         .unwrap_or_default();
-    let mut run = RunTrace {
+    let mut trace = RunTrace {
         events: &trial.events,
         notes: &remarks.notes,
         note_positions: &remarks.note_positions,
@@ -63,120 +69,141 @@ fn of_trial(trial: &TrialRun<'_>, remarks: &Remarks, promise: Guarantee) -> Coun
         has_store_notes: trial.plan.replication.is_protocol() && !remarks.notes.is_empty(),
         ..RunTrace::default()
     };
-    if let Some((subject, write)) = &result.subject {
+    let is_about_reads = matches!(result.kind, Chance::ReadAfterWrite | Chance::ReturnedValue);
+    if let Some(subject) = &result.subject {
+        // The violation is in the final state of one key, so show what each of its replicas holds.
         for event in &trial.events {
             match event {
-                Event::Placed { key, nodes } if key == subject => nodes
-                    .iter()
-                    .for_each(|it| _ = run.final_holdings.entry(*it).or_default()),
-                Event::Stored(it) if it.key == subject => {
-                    _ = run.final_holdings.insert(it.node, it.versions.clone())
+                Event::Placed { key, nodes } if *key == subject.key => {
+                    for node in nodes.iter() {
+                        trace.final_holdings.entry(*node).or_default();
+                    }
+                }
+                Event::Stored(stored) if stored.key == subject.key => {
+                    trace
+                        .final_holdings
+                        .insert(stored.node, stored.versions.clone());
                 }
                 _ => {}
             }
         }
-        run.witnesses = run
-            .final_holdings
-            .values()
-            .flatten()
-            .chain(write)
+        let stored_versions = trace.final_holdings.values().flatten();
+        trace.witnesses = stored_versions
+            .chain(&subject.missing_write)
             .copied()
             .collect();
-    } else if let (Some(example), Chance::ReadAfterWrite | Chance::ReturnedValue) =
-        (&result.broken, result.kind)
-    {
-        run.witnesses = witnesses(trial, promise, example);
-        run.is_contradiction = !run.witnesses.is_empty();
+    } else if is_about_reads && let Some(example) = &result.broken {
+        trace.witnesses = minimal_witnesses(trial, promise, example);
+        trace.is_contradiction = !trace.witnesses.is_empty();
     }
-    let mut found = Counterexample::of(&run);
-    (found.promise, found.violation) = (promise.to_string(), result.broken.unwrap_or_default());
-    found
+    let mut counterexample = Counterexample::of(&trace);
+    counterexample.promise = promise.to_string();
+    counterexample.violation = result.broken.unwrap_or_default();
+    counterexample
 }
 
-/// Empty if the operations alone do not show the violation.
-fn witnesses(trial: &TrialRun<'_>, promise: Guarantee, example: &str) -> BTreeSet<OperationId> {
-    let all = BTreeMap::from_iter(trial.operations().map(|it| (it.id, it)));
+/// Finds a small set of operations on which the check of `promise` still reports exactly the violation `example`.
+/// The set is empty if operations alone do not show that violation.
+fn minimal_witnesses(
+    trial: &TrialRun<'_>,
+    promise: Guarantee,
+    example: &str,
+) -> BTreeSet<OperationId> {
+    let by_id = BTreeMap::from_iter(
+        trial
+            .operations()
+            .map(|operation| (operation.id, operation)),
+    );
+    let model = trial.plan.view();
+    // Of all messages, only forwarded and duplicated ones are kept. The exclusions need those to recognize a write that was sent twice.
     let events = Vec::from_iter(trial.events.iter().filter(|event| match event {
         Event::Sent { method, .. } | Event::Received { method, .. } => *method == Method::Forward,
-        Event::Fate(it) => it.verdict == DeliveryOutcome::Duplicated,
+        Event::Fate(message) => message.verdict == DeliveryOutcome::Duplicated,
         Event::Stored(_) => false,
         _ => true,
     }));
-    let mut budget = MOST_CHECKED;
-    let mut shows = |some: &[&Operation]| {
-        let kept = with_sources(some, &all, trial.plan.view());
-        let part = events.iter().filter(|event| match event {
-            Event::Invoked(it) => kept.contains(&it.id),
-            Event::Returned(it) => kept.contains(&it.id),
+    let mut budget = MAX_CHECKED;
+    let mut shows_violation = |subset: &[&Operation]| {
+        let kept = with_sources(subset, &by_id, model);
+        budget = budget.saturating_sub(kept.len());
+        if budget == 0 {
+            return false;
+        }
+        let kept_events = events.iter().filter(|event| match event {
+            Event::Invoked(write) => kept.contains(&write.id),
+            Event::Returned(operation) => kept.contains(&operation.id),
             _ => true,
         });
-        budget = budget.saturating_sub(kept.len());
-        let check = || {
-            record(
-                &TrialRun::of(trial.plan, part.copied().cloned().collect()),
-                promise,
-            )?
-            .broken
-        };
-        budget > 0 && caught(check).is_ok_and(|it| it.as_deref() == Some(example))
+        let part = TrialRun::of(trial.plan, kept_events.copied().cloned().collect());
+        let violation = catch_panic(|| check_promise(&part, promise)?.broken);
+        violation.is_ok_and(|violation| violation.as_deref() == Some(example))
     };
+
     let mut operations = Vec::from_iter(trial.operations());
-    if !shows(&operations) {
+    if !shows_violation(&operations) {
         return BTreeSet::new();
     }
-    minimize(&mut operations, &mut shows);
-    // A read may have stayed only for the write that it brings along.
-    operations = with_sources(&operations, &all, trial.plan.view())
+    minimize(&mut operations, &mut shows_violation);
+
+    // A read may have stayed only for the write that it brings along. So list those writes too, and try to remove the reads first.
+    operations = with_sources(&operations, &by_id, model)
         .iter()
-        .map(|id| all[id])
+        .map(|id| by_id[id])
         .collect();
-    operations.sort_by_key(|it| it.kind == OperationKind::Get);
-    for index in (0..operations.len()).rev().take(20) {
-        let gone = operations.remove(index);
-        if !shows(&operations) {
-            operations.insert(index, gone);
+    operations.sort_by_key(|operation| operation.kind == OperationKind::Get);
+    for index in (0..operations.len()).rev().take(MAX_SINGLE_REMOVALS) {
+        let removed = operations.remove(index);
+        if !shows_violation(&operations) {
+            operations.insert(index, removed);
         }
     }
-    with_sources(&operations, &all, trial.plan.view())
+    with_sources(&operations, &by_id, model)
 }
 
-/// Adds every write that could explain a result. Without those, any part of a history might look wrong.
+/// The operations in `subset`, together with every write that could explain their results. Without those writes, any part of a history
+/// might look wrong. `by_id` has all operations of the run.
 fn with_sources<'a>(
-    some: &[&'a Operation],
-    all: &BTreeMap<OperationId, &'a Operation>,
-    view: ConflictModel,
+    subset: &[&'a Operation],
+    by_id: &BTreeMap<OperationId, &'a Operation>,
+    model: ConflictModel,
 ) -> BTreeSet<OperationId> {
-    let (mut kept, mut open, mut searched) = (BTreeSet::new(), some.to_vec(), BTreeMap::new());
-    while let Some(operation) = open.pop() {
+    let has_siblings = model == ConflictModel::Siblings;
+    let mut kept = BTreeSet::new();
+    let mut pending = subset.to_vec();
+    // Up to which time the writes of each key have been added, separately for updates and for reads.
+    let mut added_until = BTreeMap::new();
+    while let Some(operation) = pending.pop() {
         if !kept.insert(operation.id) {
             continue;
         }
-        let context = operation
-            .context_from
-            .filter(|_| view == ConflictModel::Siblings);
-        open.extend(
-            operation
-                .versions
-                .iter()
-                .chain(&context)
-                .filter_map(|id| all.get(id)),
-        );
+        let context_source = if has_siblings {
+            operation.context_from
+        } else {
+            None
+        };
+        let named_sources = operation.versions.iter().chain(&context_source);
+        pending.extend(named_sources.filter_map(|id| by_id.get(id)));
+
+        // A read does not name the deletes that it met, and an update does not name the writes that it found. So add all that it may have.
         let is_update = operation.context_from == Some(operation.id);
-        let may_meet_delete = operation.is_replica_read()
-            && (operation.versions.is_empty() || view == ConflictModel::Siblings);
-        let until = searched.entry((&operation.key, is_update)).or_default();
+        let may_meet_delete =
+            operation.is_replica_read() && (operation.versions.is_empty() || has_siblings);
+        let until = added_until.entry((&operation.key, is_update)).or_default();
         if (is_update || may_meet_delete) && *until < Some(operation.returned) {
             *until = Some(operation.returned);
-            let earlier = all
-                .values()
-                .filter(|it| it.key == operation.key && it.invoked <= operation.returned);
-            open.extend(earlier.filter(|it| {
-                it.kind == OperationKind::Delete || is_update && it.kind == OperationKind::Put
+            let earlier = by_id.values().filter(|earlier| {
+                earlier.key == operation.key && earlier.invoked <= operation.returned
+            });
+            pending.extend(earlier.filter(|earlier| {
+                earlier.kind == OperationKind::Delete
+                    || (is_update && earlier.kind == OperationKind::Put)
             }));
         }
     }
     kept
 }
 
-/// The operations in all parts that are tried. It bounds the work on a long history to some seconds.
-const MOST_CHECKED: usize = 1_000_000;
+/// The total number of operations in all subsets that are checked. It limits the work on a long history to a few seconds.
+const MAX_CHECKED: usize = 1_000_000;
+/// How many witnesses the last pass tries to remove one by one.
+const MAX_SINGLE_REMOVALS: usize = 20;

@@ -8,11 +8,12 @@ use tidemark_core::id::NodeId;
 use tidemark_replica::refusals::{damaged_copy, is_damaged_copy};
 use tidemark_verdict::{NotJudgedReason, ReasonKind};
 
-/// The damaged copies, each as the reason that its node gives for refusing it.
+/// The copies of keys that are damaged on disk. Each is identified by the message with which its node refuses it, which names node and key.
 pub(super) struct DamagedCopies(BTreeSet<String>);
 
 impl DamagedCopies {
-    /// The copies that nodes found damaged and did not replace, and in the simulator also those that they have not noticed.
+    /// The copies that nodes found damaged and did not replace by the end of the run.
+    /// For a simulated run, also the damaged copies that no node has noticed.
     pub(super) fn at_end(trial: &TrialRun<'_>) -> Self {
         let mut damaged = BTreeSet::new();
         for event in &trial.events {
@@ -26,20 +27,25 @@ impl DamagedCopies {
                 _ => {}
             }
         }
-        let on_disks = trial.aftermath.iter().flat_map(|it| &it.damaged);
+        let on_disks = trial
+            .final_state
+            .iter()
+            .flat_map(|final_state| &final_state.damaged);
         damaged.extend(on_disks.map(|(node, key)| damaged_copy(*node, key)));
         Self(damaged)
     }
 
+    /// True if this node's copy of the key is damaged.
     pub(super) fn contains(&self, node: NodeId, key: &[u8]) -> bool {
         !self.0.is_empty() && self.0.contains(&damaged_copy(node, key))
     }
 }
 
-/// Whether copies may be damaged without an event that says so. Only the simulator can look at the disks.
+/// Returns an obstacle if bits flipped in a run on real processes. Copies may then be damaged without any event that says so, and only the
+/// simulator can look at the disks.
 pub(super) fn undetected_damage(trial: &TrialRun<'_>) -> Option<NotJudgedReason> {
     let cause =
         "bits flipped on a disk, and the history does not show damage that no node has noticed";
-    (trial.aftermath.is_none() && bit_rot(trial).is_some())
+    (trial.final_state.is_none() && bit_rot(trial).is_some())
         .then(|| NotJudgedReason::new(ReasonKind::MissingEvents, cause, "use --backend sim"))
 }

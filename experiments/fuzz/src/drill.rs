@@ -1,7 +1,8 @@
 //! The drill: a membership change with nodes that never come back.
 //!
 //! A plan's faults all end, so no run shows whether a change could wait for ever. The drill therefore follows the run. It writes some
-//! keys, begins one more change, and destroys one or two nodes before or during it. Then it acts as an operator who knows only what the status says:
+//! keys, begins one more change, and destroys one or two nodes before or during it.
+//! Then it acts as an operator who knows only what the status says:
 //!
 //! 1. If the change need not wait for the dead node, the operator does nothing, and the change must complete.
 //! 2. Otherwise the status must name dead nodes only. The operator cancels the change, or goes on without them, and it must end.
@@ -28,8 +29,10 @@ use tidemark_replica::partitioner::{MemberList, MembershipChange};
 use tidemark_sim::Simulation;
 use writes::TrackedWrites;
 
-/// Runs the drill after a run that had these operations. The error says how the store failed it. `None` if the plan has no membership
-/// change of its own, or its cluster is not fit for another.
+/// Runs the drill on a simulation whose run has ended. `operations` are the operations of that run.
+///
+/// Returns `None` if no drill is possible, because the plan has no membership change of its own or the cluster has not settled. Otherwise an
+/// error describes how the store failed the drill.
 pub(super) fn run<'a>(
     plan: &Plan,
     simulation: &mut Simulation,
@@ -37,14 +40,16 @@ pub(super) fn run<'a>(
 ) -> Option<Result<(), String>> {
     let planned = steps(plan);
     // A ring that heals itself has no operator.
-    let heals = plan.membership.remove_after().is_some();
-    if planned.is_empty() || heals || plan.members().len() > MOST_NODES {
+    let heals_itself = plan.membership.remove_after().is_some();
+    if planned.is_empty() || heals_itself || plan.members().len() > MAX_NODES {
         return None;
     }
-    let mut roster = MemberList::of(plan.nodes());
-    roster.extend(planned.iter().map(|step| step.change));
-    let is_at_rest = |roll: &RollReply| {
-        roll.change.is_empty() && roll.down.is_empty() && roll.members == names(roster.nodes())
+    let mut member_list = MemberList::of(plan.nodes());
+    member_list.extend(planned.iter().map(|step| step.change));
+    let is_at_rest = |status: &RollReply| {
+        status.change.is_empty()
+            && status.down.is_empty()
+            && status.members == names(member_list.nodes())
     };
     let all_at_rest = |simulation: &mut Simulation| {
         let answers = simulation.answers();
@@ -54,24 +59,24 @@ pub(super) fn run<'a>(
         return None;
     }
 
-    let mut dice = RandomChoices::of(plan.seed, "drill");
-    let scenario = Scenario::draw(plan, &roster, &mut dice)?;
-    let deaf = dice.one_of(roster.nodes());
-    let written = write_again(plan, simulation, deaf, operations);
+    let mut rng = RandomChoices::of(plan.seed, "drill");
+    let scenario = Scenario::draw(plan, &member_list, &mut rng)?;
+    let deaf_node = rng.one_of(member_list.nodes());
+    let written = write_again(plan, simulation, deaf_node, operations);
     // A failure detector may have suspected the deaf node.
-    let comes_to_rest = (0..LOOKS).any(|_| {
-        simulation.wait(pause_of(plan));
+    let comes_to_rest = (0..MAX_POLLS).any(|_| {
+        simulation.wait(poll_interval(plan));
         all_at_rest(simulation)
     });
     if !comes_to_rest {
         return None;
     }
-    let writes = TrackedWrites::of(plan, simulation, &roster, &scenario.victims, &written);
+    let writes = TrackedWrites::of(plan, simulation, &member_list, &scenario.victims, &written);
     let mut drill = Drill {
         plan,
         simulation,
-        dice,
-        roster,
+        rng,
+        member_list,
         writes,
         dead: BTreeSet::new(),
         has_overridden: false,
@@ -80,66 +85,75 @@ pub(super) fn run<'a>(
     Some(result.map_err(|failure| format!("after the run, {scenario}: {failure}")))
 }
 
-/// Writes some keys of the run once more, and returns these operations. The member `deaf` misses half of them, because a change must
-/// also keep a write that is on no more replicas than its quorum.
+/// Writes some keys of the run once more, and returns these new operations.
+///
+/// `deaf_node` misses half of the writes, because a membership change must also keep a write that is on no more replicas than its quorum.
 fn write_again<'a>(
     plan: &Plan,
     simulation: &mut Simulation,
-    deaf: NodeId,
+    deaf_node: NodeId,
     history: impl Iterator<Item = &'a Operation>,
 ) -> Vec<Operation> {
-    let clients: BTreeMap<_, _> = history
+    let last_client_of_key: BTreeMap<_, _> = history
         .map(|operation| (&operation.key, operation.id.issuer()))
         .collect();
-    let uses: Vec<_> = clients.into_iter().take(MOST_KEYS).collect();
-    let write = |simulation: &mut Simulation, uses: &[(&Bytes, NodeId)]| {
+    let targets: Vec<_> = last_client_of_key.into_iter().take(MAX_KEYS).collect();
+    let write = |simulation: &mut Simulation, targets: &[(&Bytes, NodeId)]| {
         let mut operations = Vec::new();
-        for &(key, client) in uses {
+        for &(key, client) in targets {
             operations.extend(simulation.read_and_write(client, key.clone()));
         }
         // The last write is still on its way to the replicas that its quorum did not need.
-        simulation.wait(pause_of(plan));
+        simulation.wait(poll_interval(plan));
         operations
     };
-    let (everywhere, missed) = uses.split_at(uses.len().div_ceil(2));
-    let mut operations = write(simulation, everywhere);
-    operations.extend(simulation.while_deaf(deaf, |simulation| write(simulation, missed)));
+    let (for_all_replicas, missed_by_deaf_node) = targets.split_at(targets.len().div_ceil(2));
+    let mut operations = write(simulation, for_all_replicas);
+    operations.extend(simulation.while_deaf(deaf_node, |simulation| {
+        write(simulation, missed_by_deaf_node)
+    }));
     operations
 }
 
-/// The time between two looks at the status. Each wait of the drill may last two quiet phases.
-fn pause_of(plan: &Plan) -> Duration {
-    plan.settle.0 * 2 / LOOKS
+/// The time between two polls of the cluster's status. [`MAX_POLLS`] of them last as long as two quiet phases.
+fn poll_interval(plan: &Plan) -> Duration {
+    plan.settle.0 * 2 / MAX_POLLS
 }
 
+/// A drill in progress: the simulated cluster, and what its operator knows and has done.
 struct Drill<'a> {
     plan: &'a Plan,
     simulation: &'a mut Simulation,
-    dice: RandomChoices,
+    rng: RandomChoices,
     /// The members, without the change that is under way.
-    roster: MemberList,
+    member_list: MemberList,
+    /// The acknowledged writes that must survive the drill.
     writes: TrackedWrites,
+    /// The nodes that the drill has destroyed.
     dead: BTreeSet<NodeId>,
-    /// Whether the operator has cancelled a change, or gone on without a member.
+    /// True if the operator has cancelled a change, or told one to go on without a member.
     has_overridden: bool,
 }
 
 /// What the operator does about a change that dead nodes block.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Response {
-    /// Nothing, because the change need not wait for them.
+    /// Does nothing, because the change need not wait for the dead nodes.
     Wait,
+    /// Cancels the change.
     Cancel,
-    /// Goes on without them, and cancels the change if that is not enough.
+    /// Tells the change to go on without the dead nodes, and cancels it if that is not enough.
     ProceedOrCancel,
-    /// Goes on without them, which must be enough.
+    /// Tells the change to go on without the dead nodes, which must be enough.
     Proceed,
 }
 
 impl Drill<'_> {
+    /// Begins the scenario's change, destroys its victims, and acts as the operator until the cluster is whole.
+    /// The error says what the store did wrong.
     fn play(&mut self, scenario: &Scenario) -> Result<(), String> {
         let change = scenario.change;
-        let may_complete_alone = scenario.may_complete_alone(self.plan, &self.roster);
+        let may_complete_alone = scenario.may_complete_alone(self.plan, &self.member_list);
         if let Death::During(step) = scenario.death {
             self.begin(change)?;
             self.advance_to(step, &scenario.victims);
@@ -156,7 +170,7 @@ impl Drill<'_> {
         let response = if completes_alone {
             Response::Wait
         } else {
-            (self.dice).one_of(&[
+            (self.rng).one_of(&[
                 Response::Cancel,
                 Response::ProceedOrCancel,
                 Response::ProceedOrCancel,
@@ -164,15 +178,15 @@ impl Drill<'_> {
         };
         self.finish(change, response)?;
         if !self.has_overridden {
-            self.writes.forget_those_that_died();
+            self.writes.forget_writes_on_dead_nodes();
         }
         if completes_alone {
             self.writes
-                .check_quorums(self.plan, self.simulation, &self.roster)?;
+                .check_quorums(self.plan, self.simulation, &self.member_list)?;
         }
         // A node that has left must be safe to erase.
         if let MembershipChange::Leave(node) = change
-            && !self.roster.nodes().contains(&node)
+            && !self.member_list.nodes().contains(&node)
         {
             self.destroy(node);
         }
@@ -186,34 +200,40 @@ impl Drill<'_> {
         self.dead.insert(node);
     }
 
-    /// Lets the change run until a step has begun, and for a few events more. A survivor must know of it, or it dies with its registrar.
+    /// Runs the simulation until the change has reached `step`, and for a few events more.
+    ///
+    /// Only the members that will survive are asked. If none of them knew of the change, it would die with its registrar.
     fn advance_to(&mut self, step: ChangePhase, victims: &BTreeSet<NodeId>) {
         let announced = overview(&self.simulation.answers())
             .unwrap_or_default()
             .number;
-        for _ in 0..MOST_EVENTS {
+        for _ in 0..MAX_EVENTS {
             let mut answers = self.simulation.answers();
-            answers.retain(|node, _| !victims.contains(node) && self.roster.nodes().contains(node));
-            let roll = overview(&answers).unwrap_or_default();
-            if roll.number >= announced && (roll.change.is_empty() || roll.step == step.name()) {
+            answers.retain(|node, _| {
+                !victims.contains(node) && self.member_list.nodes().contains(node)
+            });
+            let status = overview(&answers).unwrap_or_default();
+            if status.number >= announced
+                && (status.change.is_empty() || status.step == step.name())
+            {
                 break;
             }
             self.simulation.take_events(1);
         }
-        self.simulation.take_events(self.dice.up_to(12) - 1);
+        self.simulation.take_events(self.rng.up_to(12) - 1);
     }
 
-    /// Waits for the failure detector. Returns whether all members come to believe that the dead ones are down.
+    /// Waits for the failure detector. Returns true if all live members come to believe that the dead members are down.
     fn detects_deaths(&mut self) -> bool {
-        for _ in 0..LOOKS / 2 {
+        for _ in 0..MAX_POLLS / 2 {
             let mut answers = self.simulation.answers();
-            answers.retain(|node, _| self.roster.nodes().contains(node));
+            answers.retain(|node, _| self.member_list.nodes().contains(node));
             let dead = names(&self.dead);
-            let knows = |roll: &RollReply| {
-                let mut members = roll.members.iter().filter(|member| dead.contains(member));
-                members.all(|member| roll.down.contains(member))
+            let knows_of_deaths = |status: &RollReply| {
+                let mut dead_members = status.members.iter().filter(|member| dead.contains(member));
+                dead_members.all(|member| status.down.contains(member))
             };
-            if answers.values().all(knows) {
+            if answers.values().all(knows_of_deaths) {
                 return true;
             }
             self.pause();
@@ -221,12 +241,17 @@ impl Drill<'_> {
         false
     }
 
-    /// Begins a change. If it is refused for a while, the operator says to go on without the dead members.
+    /// Orders a change to begin, and repeats the order until it is accepted. After some refusals, the operator tells the change to go on
+    /// without the dead members.
     fn begin(&mut self, change: MembershipChange) -> Result<(), String> {
         let mut refusal = String::new();
-        for look in 0..LOOKS {
-            let mut without = self.dead_members();
-            without.retain(|_| look >= LOOKS / 20);
+        for poll in 0..MAX_POLLS {
+            let has_lost_patience = poll >= MAX_POLLS / 20;
+            let without = if has_lost_patience {
+                self.dead_members()
+            } else {
+                Vec::new()
+            };
             self.has_overridden |= !without.is_empty();
             let order = MembershipOrder::new(OrderAction::Begin(change), without);
             match self.simulation.order(order) {
@@ -238,19 +263,25 @@ impl Drill<'_> {
         Err(format!("{change} cannot begin: {refusal}"))
     }
 
-    /// Follows the status until all nodes that are up know that the change has ended.
+    /// Polls the status until all live nodes know that the change has ended, and gives the orders of `response` while dead nodes block it.
+    /// Fails if the change never ends, or ends with the wrong members.
     fn finish(&mut self, change: MembershipChange, response: Response) -> Result<(), String> {
-        let (mut roll, mut is_cancelled) = (RollReply::default(), false);
-        for _ in 0..LOOKS {
+        let mut status = RollReply::default();
+        let mut is_cancelled = false;
+        for _ in 0..MAX_POLLS {
             let answers = self.simulation.answers();
-            roll = overview(&answers).unwrap_or_default();
-            if roll.change.is_empty() && answers.values().all(|other| other.number == roll.number) {
+            status = overview(&answers).unwrap_or_default();
+            let has_ended = status.change.is_empty()
+                && answers
+                    .values()
+                    .all(|answer| answer.number == status.number);
+            if has_ended {
                 if !is_cancelled {
-                    self.roster.extend([change]);
+                    self.member_list.extend([change]);
                 }
-                let expected = names(self.roster.nodes());
-                if roll.members != expected {
-                    let members = roll.members.join(", ");
+                let expected = names(self.member_list.nodes());
+                if status.members != expected {
+                    let members = status.members.join(", ");
                     return Err(format!(
                         "the members after {change} are {members}, not {}",
                         expected.join(", ")
@@ -258,15 +289,15 @@ impl Drill<'_> {
                 }
                 return Ok(());
             }
-            if let Some(order) = self.way_out(&roll, response) {
+            if let Some(order) = self.unblocking_order(&status, response) {
                 let is_cancel = order.action == OrderAction::Cancel;
-                let is_taken = self.simulation.order(order).is_ok();
-                self.has_overridden |= is_taken;
-                is_cancelled |= is_taken && is_cancel;
+                let is_accepted = self.simulation.order(order).is_ok();
+                self.has_overridden |= is_accepted;
+                is_cancelled |= is_accepted && is_cancel;
             }
             self.pause();
         }
-        let status = match &roll.blocked_by[..] {
+        let blockers = match &status.blocked_by[..] {
             [] => "the status names no node that blocks it".to_owned(),
             nodes => format!("the status says that it is blocked by {}", nodes.join(", ")),
         };
@@ -276,45 +307,50 @@ impl Drill<'_> {
             "never ends"
         };
         Err(format!(
-            "{change} {stuck}; its step is {:?}, and {status}",
-            roll.step
+            "{change} {stuck}; its step is {:?}, and {blockers}",
+            status.step
         ))
     }
 
-    /// The order that the operator gives on reading a status. No operator gives up a node that is known to be alive.
-    fn way_out(&self, roll: &RollReply, response: Response) -> Option<MembershipOrder> {
+    /// The order that the operator gives on reading a status; `None` if the operator keeps waiting.
+    fn unblocking_order(&self, status: &RollReply, response: Response) -> Option<MembershipOrder> {
+        // No operator gives up a node that is known to be alive.
         let dead = names(&self.dead);
-        if roll.blocked_by.is_empty() || !roll.blocked_by.iter().all(|node| dead.contains(node)) {
+        let is_blocked_by_dead_only = !status.blocked_by.is_empty()
+            && status.blocked_by.iter().all(|node| dead.contains(node));
+        if !is_blocked_by_dead_only {
             return None;
         }
+        // The dead nodes that block the change, and that the operator has not given up yet.
         let is_undecided = |node: &NodeId| {
             let name = node.to_string();
-            roll.blocked_by.contains(&name) && !roll.without.contains(&name)
+            status.blocked_by.contains(&name) && !status.without.contains(&name)
         };
         let undecided: Vec<_> = self.dead.iter().copied().filter(is_undecided).collect();
-        let is_cancelling = roll.cancelled.contains(&roll.change);
+        let is_cancelling = status.cancelled.contains(&status.change);
         let cancel = MembershipOrder::new(OrderAction::Cancel, []);
         match response {
             Response::Wait => None,
             Response::Cancel if !is_cancelling => Some(cancel),
             Response::ProceedOrCancel if undecided.is_empty() && !is_cancelling => Some(cancel),
-            Response::Cancel | Response::ProceedOrCancel | Response::Proceed => (!undecided
-                .is_empty())
-            .then(|| MembershipOrder::new(OrderAction::Proceed, undecided)),
+            _ if undecided.is_empty() => None,
+            Response::Cancel | Response::ProceedOrCancel | Response::Proceed => {
+                Some(MembershipOrder::new(OrderAction::Proceed, undecided))
+            }
         }
     }
 
-    /// Replaces or removes the dead members, as far as there are spares or members enough.
+    /// Replaces each dead member by a spare, or removes it. A dead member stays if there is no spare and too few members would be left.
     fn remove_dead_members(&mut self) -> Result<(), String> {
         for node in self.dead_members() {
-            let mut removals = possible_changes(self.plan, &self.roster);
+            let mut removals = possible_changes(self.plan, &self.member_list);
             removals.retain(|change| match *change {
                 MembershipChange::Leave(old) => old == node,
                 MembershipChange::Replace { old, new } => old == node && !self.dead.contains(&new),
                 MembershipChange::Join(_) => false,
             });
             if !removals.is_empty() {
-                let removal = self.dice.one_of(&removals);
+                let removal = self.rng.one_of(&removals);
                 self.begin(removal)?;
                 self.finish(removal, Response::Proceed)?;
             }
@@ -322,14 +358,18 @@ impl Drill<'_> {
         Ok(())
     }
 
-    /// Waits until the writes are where they belong. Strays are handed over some time after a change.
+    /// Checks that every tracked write is on a replica of its key. It waits for that, because former replicas hand over their keys only some
+    /// time after a change.
     fn check_writes(&mut self) -> Result<(), String> {
-        // A dead holder holds back the strays, so until it is gone, any node may have a write.
-        let roster = self.dead_members().is_empty().then(|| self.roster.clone());
-        for _ in 0..LOOKS {
+        // Former replicas keep a key until all its new replicas have it. So while a dead node is still a member, a write may be on any node.
+        let member_list = self
+            .dead_members()
+            .is_empty()
+            .then(|| self.member_list.clone());
+        for _ in 0..MAX_POLLS {
             if self
                 .writes
-                .check_kept(self.plan, self.simulation, roster.as_ref())
+                .check_kept(self.plan, self.simulation, member_list.as_ref())
                 .is_ok()
             {
                 break;
@@ -337,16 +377,17 @@ impl Drill<'_> {
             self.pause();
         }
         self.writes
-            .check_kept(self.plan, self.simulation, roster.as_ref())
+            .check_kept(self.plan, self.simulation, member_list.as_ref())
     }
 
     fn dead_members(&self) -> Vec<NodeId> {
-        let members = self.roster.nodes().iter().copied();
+        let members = self.member_list.nodes().iter().copied();
         members.filter(|node| self.dead.contains(node)).collect()
     }
 
+    /// Lets the simulation run until the next poll of the status.
     fn pause(&mut self) {
-        self.simulation.wait(pause_of(self.plan));
+        self.simulation.wait(poll_interval(self.plan));
     }
 }
 
@@ -354,11 +395,11 @@ fn names<'a>(nodes: impl IntoIterator<Item = &'a NodeId>) -> Vec<String> {
     nodes.into_iter().map(NodeId::to_string).collect()
 }
 
-/// How often the operator looks at the status before it gives up.
-const LOOKS: u32 = 200;
-/// How many events a change gets to reach the step in which nodes die.
-const MOST_EVENTS: usize = 5_000;
-/// How many keys are written and followed.
-const MOST_KEYS: usize = 24;
-/// Every look asks every node, which is too slow in a larger cluster.
-const MOST_NODES: usize = 40;
+/// How often the operator polls the status in one wait before giving up.
+const MAX_POLLS: u32 = 200;
+/// The largest number of simulator events that a change may take to reach the step in which nodes die.
+const MAX_EVENTS: usize = 5_000;
+/// The largest number of keys that the drill writes and tracks.
+const MAX_KEYS: usize = 24;
+/// The largest cluster that gets a drill. Every poll asks every node, which is too slow in a larger one.
+const MAX_NODES: usize = 40;

@@ -1,52 +1,54 @@
-//! The parts of a run that are outside the conditions of a safety promise, and how the rest is judged.
+//! Exclusions: the parts of a run that are outside the conditions of a safety promise, such as everything after a node lost its disk.
 //!
-//! An exclusion begins at a time, and covers one key or all. A violation before it breaks the promise. A violation after it may be the
-//! fault's, so the promise is not judged. Without a violation, the promise has held if the rest of the run could have broken it.
+//! An exclusion begins at some time, and covers all keys or only some. A violation before that time breaks the promise. A violation after it
+//! may be due to the fault, so the promise is not judged. Without a violation, the promise has held if it had a chance to break outside the
+//! exclusions.
 //!
-//! An exclusion needs an event of the run. A rule that might cause the event is enough only if the run does not record its messages.
+//! An exclusion needs an event of the run as its cause.
+//! A network rule that might cause such an event is enough only if the run does not record its messages.
 
-use super::check_result::{CheckResult, outside};
-use super::features::{departures, destructive_changes, says};
+use super::check_result::{CheckResult, outside_conditions};
+use super::features::{completed_leaves, destructive_changes, has_option};
+use super::message_faults::{
+    first_corrupted_call, first_rule_on_calls, has_all_messages,
+    reaches_coordinator_across_restart, repeated_writes,
+};
 use super::placement::last_members;
 use super::trial_run::TrialRun;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{
-    DeliveryOutcome, DetailLevel, Direction, Event, MachineChange, MessageRecord, Operation,
-    OperationKind,
-};
-use tidemark_core::id::{NodeId, OperationId, Role};
+use tidemark_core::event::{Event, MachineChange, Operation};
+use tidemark_core::id::{NodeId, Role};
 use tidemark_core::maintenance::MaintenanceKind;
-use tidemark_core::message::Method;
-use tidemark_core::span::Span;
 use tidemark_metrics::judge::ConflictModel;
-use tidemark_network::RuleSpec;
 use tidemark_plan::machine::{ClockFault, FaultKind};
-use tidemark_plan::{Fault, Plan, workload};
+use tidemark_plan::{Fault, workload};
 use tidemark_replica::refusals::SESSION_FORGOT_KEY;
 use tidemark_replica::replication::log::ReadMode;
 use tidemark_verdict::{NotJudgedReason, ReasonKind};
 
-/// A part of a run that is outside a condition.
+/// A part of a run in which a promise does not have to hold, because a condition of the promise is not met.
 pub(super) struct Exclusion {
     extent: ExclusionStart,
+    /// The reason for not judging a violation that falls into this part.
     pub(super) obstacle: NotJudgedReason,
 }
 
-/// When an exclusion begins.
+/// The time at which an exclusion begins: one time for all keys, or a time for each key that it covers.
 enum ExclusionStart {
     AllKeys(Duration),
     SomeKeys(BTreeMap<Bytes, Duration>),
 }
 
 impl Exclusion {
+    /// Excludes everything that happens from `time` on.
     pub(super) fn from(time: Duration, obstacle: NotJudgedReason) -> Self {
         let extent = ExclusionStart::AllKeys(time);
         Self { extent, obstacle }
     }
 
-    /// Excludes each key from the earliest of its times; `None` if there are no keys.
+    /// Excludes each of the given keys from the earliest time that is listed for it. Returns `None` if no key is listed.
     fn of_keys<'a>(
         times: impl Iterator<Item = (&'a Bytes, Duration)>,
         obstacle: NotJudgedReason,
@@ -62,11 +64,12 @@ impl Exclusion {
         })
     }
 
+    /// True if the event falls into the excluded part of the run.
     pub(super) fn covers(&self, event: &Event) -> bool {
         let key = match event {
-            Event::Invoked(it) => Some(&it.key),
-            Event::Returned(it) => Some(&it.key),
-            Event::Stored(it) => Some(&it.key),
+            Event::Invoked(write) => Some(&write.key),
+            Event::Returned(operation) => Some(&operation.key),
+            Event::Stored(stored) => Some(&stored.key),
             _ => None,
         };
         let from = match &self.extent {
@@ -77,8 +80,11 @@ impl Exclusion {
     }
 }
 
-/// Judges a promise as the module describes.
-pub(super) fn judge_outside(
+/// Runs `check` on the whole run, and again on the run without its excluded parts.
+///
+/// The promise is broken only if both checks find a violation. It has held if the whole run shows no violation, and the rest had a chance
+/// to show one. Otherwise it is not judged.
+pub(super) fn judge_with_exclusions(
     trial: &TrialRun<'_>,
     exclusions: impl IntoIterator<Item = Option<Exclusion>>,
     check: impl Fn(&TrialRun<'_>) -> CheckResult,
@@ -88,8 +94,8 @@ pub(super) fn judge_outside(
     let Some(Exclusion { obstacle, .. }) = exclusions.first() else {
         return whole;
     };
-    let is_left = |event: &&Event| !exclusions.iter().any(|it| it.covers(event));
-    let events = trial.events.iter().filter(is_left).cloned().collect();
+    let is_included = |event: &&Event| !exclusions.iter().any(|exclusion| exclusion.covers(event));
+    let events = trial.events.iter().filter(is_included).cloned().collect();
     let rest = check(&TrialRun::of(trial.plan, events));
     match (&whole.broken, &rest.broken) {
         (Some(_), Some(_)) => rest,
@@ -98,214 +104,190 @@ pub(super) fn judge_outside(
             caveat: Some(format!("not counting those after {}", obstacle.cause)),
             ..whole
         },
+        // The exclusions are not the reason why the promise had no chance to break.
         (None, _) if whole.chances == 0 => whole,
         (Some(_) | None, _) => CheckResult::not_judged(obstacle.clone()),
     }
 }
 
-/// From when a node first lost writes that it had counted as durable. A node that has left for good may be erased. That
-/// counts only once it restarts, because it then takes itself for a member.
+/// Excludes the run from the time when a node first lost writes that it had counted as durable.
 pub(super) fn lost_writes(trial: &TrialRun<'_>) -> Option<Exclusion> {
     let destructive = destructive_changes(trial.plan);
-    let mut erased = BTreeSet::new();
-    trial.events.iter().find_map(|event| match event {
-        Event::Machine {
-            at,
-            node,
-            change: MachineChange::Wiped,
-        } if has_left(trial, *node, *at) => {
-            erased.insert(*node);
-            None
-        }
-        Event::Machine { at, node, change }
-            if destructive.contains(change) || erased.contains(node) =>
-        {
+    let mut erased_leavers = BTreeSet::new();
+    for event in &trial.events {
+        let Event::Machine { at, node, change } = event else {
+            continue;
+        };
+        // A node that has left for good may be erased. That counts only once it restarts, because it then takes itself for a member.
+        if *change == MachineChange::Wiped && has_left(trial, *node, *at) {
+            erased_leavers.insert(*node);
+        } else if destructive.contains(change) || erased_leavers.contains(node) {
             let remedy = match change {
                 MachineChange::Wiped | MachineChange::RestartedEmpty => {
                     "use `crash` in place of `wipe`"
                 }
                 _ => "set storage = { kind = \"lsm\", sync = \"batch\" }",
             };
-            let obstacle = outside(format!("{node} lost its storage"), remedy);
-            Some(Exclusion::from(*at, obstacle))
+            let obstacle = outside_conditions(format!("{node} lost its storage"), remedy);
+            return Some(Exclusion::from(*at, obstacle));
         }
-        _ => None,
-    })
+    }
+    None
 }
 
-/// From when bits first flipped on a disk.
+/// Excludes the run from the time when bits first flipped on a disk.
 pub(super) fn bit_rot(trial: &TrialRun<'_>) -> Option<Exclusion> {
     let cause = "bits flipped on a disk";
     let planned = first_fault(trial, "bit_rot", cause)?;
-    match &trial.aftermath {
+    // The simulator knows when the fault first hit any data. Without it, the start of the fault is taken.
+    match &trial.final_state {
         Some(disks) => Some(Exclusion::from(disks.first_damage?, planned.obstacle)),
         None => Some(planned),
     }
 }
 
-/// From when a replica first lost data, or left the cluster with it.
+/// The exclusions for the three ways in which a replica can lose data: lost writes, flipped bits, and replacement by an empty node.
 pub(super) fn lost_storage(trial: &TrialRun<'_>) -> [Option<Exclusion>; 3] {
     let replacement = first_fault(trial, "replace", "a node was replaced by an empty one");
     [lost_writes(trial), bit_rot(trial), replacement]
 }
 
-/// From when a clock was first wrong.
+/// Excludes the run from the start of its first clock fault.
 pub(super) fn wrong_clock(trial: &TrialRun<'_>) -> Option<Exclusion> {
     first_fault(trial, "clock", "a clock went wrong")
 }
 
-/// From when a clock first gave wrong timestamps.
+/// Excludes the run from the start of the first fault of a wall clock. A `steady_drift` does not count, because it affects only timers.
 pub(super) fn wrong_timestamps(trial: &TrialRun<'_>) -> Option<Exclusion> {
-    let from = first_clock_fault(trial, |it| {
-        it.offset.is_some() || it.drift.is_some() || it.strobe.is_some()
+    let from = first_clock_fault(trial, |clock| {
+        clock.offset.is_some() || clock.drift.is_some() || clock.strobe.is_some()
     })?;
     Some(Exclusion::from(from, wrong_clock(trial)?.obstacle))
 }
 
-/// Whether timers ran fast, so that a node may have given up on answers that came in time.
+/// Returns an obstacle if a node's timers ran fast. That node may have given up on answers that came in time.
 pub(super) fn fast_timers(trial: &TrialRun<'_>) -> Option<NotJudgedReason> {
-    first_clock_fault(trial, |it| it.steady_drift > Some(0.0))?;
+    first_clock_fault(trial, |clock| clock.steady_drift > Some(0.0))?;
     let cause = "timers ran fast, so a read may have timed out early";
-    Some(outside(cause, "leave out `steady_drift`"))
+    Some(outside_conditions(cause, "leave out `steady_drift`"))
 }
 
-/// From when a clock first drifted beyond the bound that lease reads depend on.
+/// If a log serves reads under leases, excludes the run from the time when a clock first drifted more than the leases allow for.
 pub(super) fn excess_drift(trial: &TrialRun<'_>) -> Option<Exclusion> {
     let log = trial
         .plan
         .log()
         .filter(|log| log.reads == ReadMode::Lease)?;
-    let from = first_clock_fault(trial, |it| {
-        it.steady_drift
+    let from = first_clock_fault(trial, |clock| {
+        clock
+            .steady_drift
             .is_some_and(|drift| drift.abs() > log.max_drift)
     })?;
     let cause = "a clock drifted more than leases allow for";
     Some(Exclusion::from(
         from,
-        outside(cause, "raise `replication.max_drift`"),
+        outside_conditions(cause, "raise `replication.max_drift`"),
     ))
 }
 
-/// From when bits first flipped in a call of a client. Unlike messages between nodes, these have no checksum over the key and the
-/// context, so the store may do what no client asked for.
+/// Excludes the run from the time when bits first flipped in a client's call. Unlike messages between nodes, calls have no checksum over
+/// the key and the context, so the store may then do what no client asked for.
 pub(super) fn corrupt_calls(trial: &TrialRun<'_>) -> Option<Exclusion> {
-    let mut from = first_rule_on_calls(trial.plan, "corrupt")?;
-    if has_all_messages(trial) {
-        let named = (1..).zip(rules(trial.plan, "corrupt"));
-        let names: BTreeSet<_> = named
-            .map(|(number, (rule, _))| rule.name.unwrap_or_else(|| format!("corrupt-{number}")))
-            .collect();
-        let calls = messages(trial)
-            .filter(|it| it.from.role() == Role::Client && it.verdict != DeliveryOutcome::Lost);
-        from = calls
-            .filter(|it| it.rules.split('+').any(|name| names.contains(name)))
-            .map(|it| it.at)
-            .min()?;
-    }
+    let rule_start = first_rule_on_calls(trial.plan, "corrupt")?;
+    let from = if has_all_messages(trial) {
+        first_corrupted_call(trial)?
+    } else {
+        rule_start
+    };
     let cause = "bits flipped in a call of a client";
-    let obstacle = outside(cause, "set links = \"peers\" in the rule `corrupt`");
+    let obstacle = outside_conditions(cause, "set links = \"peers\" in the rule `corrupt`");
     Some(Exclusion::from(from, obstacle))
 }
 
-/// From the first step of a script that has a quorum of its own.
+/// Excludes the run from the first step of a scripted workload that overrides the plan's quorums.
 pub(super) fn own_quorums(trial: &TrialRun<'_>) -> Option<Exclusion> {
     let workload = workload::of(&trial.plan.workload).ok()?;
     let script = workload.script()?;
     let steps = script.steps().iter().enumerate();
-    let own = steps
-        .filter(|(index, it)| it.local || it.quorum.is_some() || script.level(*index).is_some());
+    let overriding = steps.filter(|(index, step)| {
+        step.local || step.quorum.is_some() || script.level(*index).is_some()
+    });
+    let from = overriding.map(|(_, step)| step.at.0).min()?;
     let cause = "a step of the script used its own quorum";
-    let obstacle = outside(
+    let obstacle = outside_conditions(
         cause,
         "leave out `quorum`, `level` and `local` in the steps",
     );
-    Some(Exclusion::from(own.map(|(_, it)| it.at.0).min()?, obstacle))
+    Some(Exclusion::from(from, obstacle))
 }
 
-/// From when a session token first dropped a key.
+/// Excludes the run from the time when a session token first had to drop a key, because the token was full.
 pub(super) fn full_token(trial: &TrialRun<'_>) -> Option<Exclusion> {
     trial.events.iter().find_map(|event| match event {
         Event::Refused { at, reason, .. } if reason == SESSION_FORGOT_KEY => {
             let cause = "a client used more keys than its token holds";
-            let obstacle = outside(cause, "raise `replication.session_keys`");
+            let obstacle = outside_conditions(cause, "raise `replication.session_keys`");
             Some(Exclusion::from(*at, obstacle))
         }
         _ => None,
     })
 }
 
-/// The keys on which the store applied a retry again, each from its first write that was sent twice.
-/// A key remembers a limited number of writes for a limited time.
+/// Excludes each of `keys` from its first write that was sent twice. `keys` are the keys on which the store applied a retry as a new write,
+/// which can happen because a key remembers only a limited number of writes for a limited time.
 pub(super) fn forgotten_writes(trial: &TrialRun<'_>, keys: &BTreeSet<Bytes>) -> Option<Exclusion> {
     let cause = "a retry arrived whose original write the store had forgotten";
-    let obstacle = outside(cause, "raise the limits in `versioning.retries`");
-    let writes = repeated_writes(trial).filter(|it| keys.contains(&it.key));
-    Exclusion::of_keys(writes.map(|it| (&it.key, it.invoked)), obstacle)
+    let obstacle = outside_conditions(cause, "raise the limits in `versioning.retries`");
+    let writes = repeated_writes(trial).filter(|write| keys.contains(&write.key));
+    Exclusion::of_keys(writes.map(|write| (&write.key, write.invoked)), obstacle)
 }
 
-/// Each key from its first write that a coordinator may have stamped in two of its lives.
+/// Excludes each key from its first write that a coordinator may have carried out twice: once before a restart, and once after it.
 pub(super) fn reforwarded_writes(trial: &TrialRun<'_>) -> Option<Exclusion> {
-    trial
-        .plan
-        .quorums()
-        .filter(|_| trial.plan.client.retries == 0)?;
+    // If clients retry, keys remember their writes and so recognize the second copy.
+    if trial.plan.quorums().is_none() || trial.plan.client.retries != 0 {
+        return None;
+    }
     let cause = "copies of a forwarded write reached its coordinator before and after a restart";
-    let obstacle = outside(
+    let obstacle = outside_conditions(
         cause,
         "set client.retries = 1, so that keys remember their writes",
     );
-    let writes = repeated_writes(trial).filter(|it| reaches_two_lives(&trial.events, it.id));
-    Exclusion::of_keys(writes.map(|it| (&it.key, it.invoked)), obstacle)
+    let writes = repeated_writes(trial)
+        .filter(|write| reaches_coordinator_across_restart(&trial.events, write.id));
+    Exclusion::of_keys(writes.map(|write| (&write.key, write.invoked)), obstacle)
 }
 
-/// Whether a coordinator got copies of a forwarded write before and after it restarted. Without a write to disk for every refusal, it
-/// cannot know that it carries out one copy and refuses the other.
-pub(super) fn reaches_two_lives(events: &[Event], write: OperationId) -> bool {
-    let (mut reached, mut forgetful) = (BTreeSet::new(), BTreeSet::new());
-    events.iter().any(|event| match event {
-        Event::Received {
-            operation,
-            to,
-            method: Method::Forward,
-            ..
-        } if *operation == write => {
-            reached.insert(*to);
-            forgetful.contains(to)
-        }
-        Event::Machine { node, change, .. } if change.is_death() && reached.contains(node) => {
-            forgetful.insert(*node);
-            false
-        }
-        _ => false,
-    })
-}
-
-/// Each key from when its tombstone was first collected.
+/// Excludes each key from the time when a node first collected its tombstone.
 pub(super) fn collected_tombstones(trial: &TrialRun<'_>) -> Option<Exclusion> {
     let times = trial.events.iter().filter_map(|event| match event {
-        Event::Upkeep(it) if it.kind == MaintenanceKind::Collected => Some((&it.key, it.at)),
+        Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::Collected => {
+            Some((&upkeep.key, upkeep.at))
+        }
         _ => None,
     });
-    let obstacle = outside(
+    let obstacle = outside_conditions(
         "a tombstone was collected",
         "set deletion = { kind = \"keep\" }",
     );
     Exclusion::of_keys(times, obstacle)
 }
 
-/// Each key from its first rollback. No event says what the writer of that tombstone had read, because it is no client.
+/// Excludes each key from the first time that a failed write of it was rolled back.
+///
+/// A rollback writes a tombstone whose writer is a node, not a client. So no event says which versions that tombstone supersedes.
 pub(super) fn rollbacks(trial: &TrialRun<'_>) -> Option<Exclusion> {
-    if !says(&trial.plan.replication, "failed_write", "roll-back") {
+    if !has_option(&trial.plan.replication, "failed_write", "roll-back") {
         return None;
     }
     let times = trial.events.iter().filter_map(|event| match event {
-        Event::Stored(it)
-            if it
+        Event::Stored(stored)
+            if stored
                 .versions
                 .iter()
                 .any(|id| id.issuer().role() != Role::Client) =>
         {
-            Some((&it.key, it.at))
+            Some((&stored.key, stored.at))
         }
         _ => None,
     });
@@ -317,7 +299,8 @@ pub(super) fn rollbacks(trial: &TrialRun<'_>) -> Option<Exclusion> {
     )
 }
 
-/// Each key from its first write that last-write, or a plugin without siblings, may have given two timestamps.
+/// Excludes each key from its first write that was sent twice and so may have got two timestamps. This concerns last-write versioning, and
+/// plugins without siblings.
 pub(super) fn restamped_writes(trial: &TrialRun<'_>) -> Option<Exclusion> {
     let plan = trial.plan;
     let by_plugin = plan.view() == ConflictModel::OneValue
@@ -325,133 +308,57 @@ pub(super) fn restamped_writes(trial: &TrialRun<'_>) -> Option<Exclusion> {
     if !by_plugin && (plan.quorums().is_none() || plan.versioning.kind != "last-write") {
         return None;
     }
+    // If clients stamp their writes, both copies of a put or a delete have the same timestamp. That does not hold for an update.
     let clients_stamp = plan.clients_stamp();
     let is_update = |write: &Operation| write.context_from == Some(write.id);
     let writes = repeated_writes(trial).filter(|write| !clients_stamp || is_update(write));
     let cause = "a write was sent twice, so it may have got two timestamps";
-    let remedy = match by_plugin {
-        true => "set client.retries = 0, and leave out the rule `duplicate`",
-        false => "set versioning.stamp = \"client\", and use only puts and deletes",
+    let remedy = if by_plugin {
+        "set client.retries = 0, and leave out the rule `duplicate`"
+    } else {
+        "set versioning.stamp = \"client\", and use only puts and deletes"
     };
-    let obstacle = outside(cause, remedy);
-    Exclusion::of_keys(writes.map(|it| (&it.key, it.invoked)), obstacle)
+    let obstacle = outside_conditions(cause, remedy);
+    Exclusion::of_keys(writes.map(|write| (&write.key, write.invoked)), obstacle)
 }
 
-/// The writes that a client sent again, or that the network duplicated when a node forwarded them.
-pub(super) fn repeated_writes<'a>(trial: &'a TrialRun<'_>) -> impl Iterator<Item = &'a Operation> {
-    let copies: BTreeSet<_> = messages(trial)
-        .filter(|it| {
-            it.verdict == DeliveryOutcome::Duplicated && it.method == Method::Forward.name()
-        })
-        .map(|it| (it.from, it.to, it.k))
-        .collect();
-    let duplicated = trial.events.iter().filter_map(|event| match event {
-        Event::Sent {
-            operation,
-            from,
-            to,
-            method: Method::Forward,
-            k,
-            ..
-        } => copies.contains(&(*from, *to, *k)).then_some(*operation),
-        _ => None,
-    });
-    let duplicated: BTreeSet<_> = duplicated.collect();
-    let planned = rules(trial.plan, "duplicate")
-        .into_iter()
-        .map(|(_, from)| from);
-    let unrecorded = planned.min().filter(|_| !has_all_messages(trial));
-    let writes = trial
-        .operations()
-        .filter(|it| it.kind != OperationKind::Get);
-    writes.filter(move |it| {
-        it.attempts > 1
-            || duplicated.contains(&it.id)
-            || unrecorded.is_some_and(|from| from <= it.returned)
-    })
-}
-
-fn messages<'a>(trial: &'a TrialRun<'_>) -> impl Iterator<Item = &'a MessageRecord> {
-    trial.events.iter().filter_map(|event| match event {
-        Event::Fate(message) => Some(&**message),
-        _ => None,
-    })
-}
-
-fn has_all_messages(trial: &TrialRun<'_>) -> bool {
-    trial.plan.events == DetailLevel::All
-        && !trial.events.iter().any(|it| matches!(it, Event::Gap(_)))
-}
-
-/// Whether a node had left by this time, and never joined again.
+/// True if a node had completed its last leave before the time `at`, and is not a member at the end of the plan.
 fn has_left(trial: &TrialRun<'_>, node: NodeId, at: Duration) -> bool {
-    let last = departures(trial).filter(|(it, _)| *it == node).last();
-    last.is_some_and(|(_, leave)| leave.until < at)
+    let last_leave = completed_leaves(trial)
+        .filter(|leave| leave.node == node)
+        .last();
+    last_leave.is_some_and(|leave| leave.span.until < at)
         && !last_members(trial.plan).nodes().contains(&node)
 }
 
+/// Excludes the run from the start of its first fault of this kind. `cause` describes that fault to the user.
 fn first_fault(trial: &TrialRun<'_>, kind: &str, cause: &str) -> Option<Exclusion> {
-    let obstacle = outside(cause, format!("leave out the fault `{kind}`"));
+    let obstacle = outside_conditions(cause, format!("leave out the fault `{kind}`"));
     Some(Exclusion::from(
-        beginning(trial, kind, Duration::ZERO)?,
+        first_fault_start(trial, kind, Duration::ZERO)?,
         obstacle,
     ))
 }
 
-/// When the first clock fault with such options began.
+/// The start of the first clock fault for which `is_relevant` is true.
 fn first_clock_fault(
     trial: &TrialRun<'_>,
-    counts: impl Fn(&ClockFault) -> bool,
+    is_relevant: impl Fn(&ClockFault) -> bool,
 ) -> Option<Duration> {
     let planned = trial.plan.fault.iter().filter_map(|fault| match fault {
-        Fault::Machine(it) if let FaultKind::Clock(clock) = &it.kind => {
-            counts(clock).then_some(it.at.0)
+        Fault::Machine(fault) if let FaultKind::Clock(clock) = &fault.kind => {
+            is_relevant(clock).then_some(fault.at.0)
         }
         Fault::Machine(_) | Fault::Members(_) | Fault::Rule(_) | Fault::ByRole(_) => None,
     });
-    beginning(trial, "clock", planned.min()?)
+    first_fault_start(trial, "clock", planned.min()?)
 }
 
-/// When the first fault of a kind began, from `earliest` on.
-fn beginning(trial: &TrialRun<'_>, kind: &str, earliest: Duration) -> Option<Duration> {
+/// The start of the first fault of this kind that began at or after `earliest`.
+fn first_fault_start(trial: &TrialRun<'_>, kind: &str, earliest: Duration) -> Option<Duration> {
     let times = trial.events.iter().filter_map(|event| match event {
         Event::Fault(span) if span.kind == kind && span.from >= earliest => Some(span.from),
         _ => None,
     });
     times.min()
 }
-
-/// When the first rule of a kind began that applies to calls of clients.
-fn first_rule_on_calls(plan: &Plan, kind: &str) -> Option<Duration> {
-    let (clients, members) = (plan.clients(), plan.members());
-    let concerns = |rule: &RuleSpec, client, node| {
-        CALLS.iter().any(|method| {
-            [Direction::Request, Direction::Response]
-                .into_iter()
-                .any(|way| rule.selector.concerns(client, node, method.name(), way))
-        })
-    };
-    let on_calls = rules(plan, kind).into_iter().filter(|(rule, _)| {
-        (clients.iter()).any(|client| members.iter().any(|node| concerns(rule, *client, *node)))
-    });
-    on_calls.map(|(_, from)| from).min()
-}
-
-/// The rules of a kind, each with the time at which it begins.
-fn rules(plan: &Plan, kind: &str) -> Vec<(RuleSpec, Duration)> {
-    let spec = plan.spec();
-    let all = spec.network.into_iter().chain(spec.fault);
-    let dated = all.filter(|rule| rule.kind == kind).map(|rule| {
-        let from = rule.period.map_or(Duration::ZERO, |period| period.from);
-        (rule, Span(from).scaled(plan.time_scale).0)
-    });
-    dated.collect()
-}
-
-const CALLS: [Method; 5] = [
-    Method::Get,
-    Method::Put,
-    Method::Delete,
-    Method::Update,
-    Method::Scan,
-];

@@ -1,10 +1,10 @@
-//! The faults and network rules of a drawn plan.
+//! Draws faults and network rules for a plan, with options that follow their schemas.
 
 use super::allowed_words::AllowedWords;
 use super::candidate::CandidatePlan;
 use super::options::OptionBias;
-use super::plan_schema::{FAULT, WeightedKind, forms};
-use super::random::{RandomChoices, span};
+use super::plan_schema::{FAULT, WeightedKind, plan_schema};
+use super::random::{RandomChoices, time_text};
 use serde_json::{Value, json};
 use std::time::Duration;
 use tidemark_core::id::NodeId;
@@ -13,12 +13,12 @@ use tidemark_network::{Network, NetworkSpec};
 use tidemark_plan::{Fault, Plan};
 use tidemark_support::diagnostic::path::Path;
 
-/// What faults depend on.
+/// The facts about a plan that are needed to draw faults for it.
 #[derive(Clone, Debug)]
 pub(super) struct FaultContext {
-    /// The number of nodes that hold keys, and of those that may join them.
+    /// The number of storage nodes, including the spares that may join later.
     pub(super) nodes: usize,
-    /// Everything that the network connects.
+    /// All nodes, gateways and clients that the network connects.
     pub(super) participants: Vec<NodeId>,
     /// How long the load lasts.
     pub(super) load: Duration,
@@ -34,88 +34,95 @@ impl FaultContext {
     }
 }
 
-/// Draws the faults of a plan. Each plan leaves most kinds out, so that the others meet more often.
-pub(super) fn faults(dice: &mut RandomChoices, scene: &FaultContext) -> Value {
-    let kinds = forms().kinds(FAULT).iter();
-    let kinds: Vec<&WeightedKind> = kinds.filter(|_| dice.happens(0.3)).collect();
+/// Draws up to five faults for a plan. Each plan leaves most kinds of faults out, so that the remaining kinds coincide more often.
+pub(super) fn draw_faults(rng: &mut RandomChoices, fault_context: &FaultContext) -> Value {
+    let kinds = plan_schema().kinds(FAULT).iter();
+    let kinds: Vec<&WeightedKind> = kinds.filter(|_| rng.with_probability(0.3)).collect();
     if kinds.is_empty() {
         return json!([]);
     }
-    let count = dice.up_to(6) - 1;
+    let count = rng.up_to(6) - 1;
     let faults = (1..=count).map(|number| {
-        let kind = dice.one_of(&kinds);
-        fault(dice, scene, kind, number)
+        let kind = rng.one_of(&kinds);
+        draw_fault(rng, fault_context, kind, number)
     });
     faults.collect()
 }
 
-/// Draws a rule or a fault, and draws again if it makes no sense by itself.
-pub(super) fn fault(
-    dice: &mut RandomChoices,
-    scene: &FaultContext,
+/// Draws a network rule or a fault of this kind. `number` becomes part of its name.
+///
+/// An invalid rule is mended or drawn again. If it is still invalid after [`MAX_DRAWS`] tries, the validation of the whole plan removes it.
+pub(super) fn draw_fault(
+    rng: &mut RandomChoices,
+    fault_context: &FaultContext,
     kind: &WeightedKind,
     number: usize,
 ) -> Value {
-    let mut fault = CandidatePlan(table(dice, scene, kind, number));
-    for _ in 0..MOST_DRAWS {
-        let Err(error) = check(&fault.0, scene) else {
+    let mut fault = CandidatePlan::new(draw_fault_table(rng, fault_context, kind, number));
+    for _ in 0..MAX_DRAWS {
+        let Err(error) = validate_rule(&fault.table, fault_context) else {
             break;
         };
         let path: Option<Path> = error.option.as_ref().and_then(|path| path.parse().ok());
-        let is_mended = path
-            .zip(AllowedWords::of_option_error(&error))
-            .is_some_and(|(path, words)| fault.replace_word(dice, &path, &words));
-        if !is_mended {
-            fault = CandidatePlan(table(dice, scene, kind, number));
+        if let Some(path) = path
+            && let Some(words) = AllowedWords::of_option_error(&error)
+            && fault.replace_word(rng, &path, &words)
+        {
+            continue;
         }
+        fault = CandidatePlan::new(draw_fault_table(rng, fault_context, kind, number));
     }
-    fault.0
+    fault.table
 }
 
-fn table(
-    dice: &mut RandomChoices,
-    scene: &FaultContext,
+/// Draws the table of a fault of this kind, without validating it. The fault begins in the first 60% of the load.
+fn draw_fault_table(
+    rng: &mut RandomChoices,
+    fault_context: &FaultContext,
     kind: &WeightedKind,
     number: usize,
 ) -> Value {
-    let habit = OptionBias {
-        share: 0.15,
-        unit: scene.load / 8,
-        nodes: scene.nodes,
+    let bias = OptionBias {
+        probability: 0.15,
+        time_scale: fault_context.load / 8,
+        nodes: fault_context.nodes,
     };
-    // From microseconds to seconds: whatever waits for a message will sometimes wait in vain.
-    let wild = OptionBias {
-        share: 0.5,
-        unit: Duration::from_secs_f64(dice.between(1e-6, 10.0)),
-        ..habit
+    // The fault's own options get times from microseconds to seconds, so that whatever waits for a message sometimes waits in vain.
+    let wide_bias = OptionBias {
+        probability: 0.5,
+        time_scale: Duration::from_secs_f64(rng.between(1e-6, 10.0)),
+        ..bias
     };
-    let keys = &kind.form["properties"];
-    let is_rule = keys.get("links").is_some();
-    let links = (is_rule && dice.happens(0.6)).then(|| wild.value(dice, &keys["links"]));
+    let key_schemas = &kind.schema["properties"];
+    let is_rule = key_schemas.get("links").is_some();
+    let links = (is_rule && rng.with_probability(0.6))
+        .then(|| wide_bias.draw_value(rng, &key_schemas["links"]));
     // A machine fault without a length lasts until everything heals.
-    let length = scene.load.mul_f64(dice.between(0.01, 0.35));
-    let length = (is_rule || dice.happens(0.8)).then(|| span(length));
-    let mut known = json!({
+    let length = fault_context.load.mul_f64(rng.between(0.01, 0.35));
+    let length = (is_rule || rng.with_probability(0.8)).then(|| time_text(length));
+    let mut fixed = json!({
         "name": format!("{} {number}", kind.name),
-        "at": span(dice.within(scene.load.mul_f64(0.6))),
+        "at": time_text(rng.within(fault_context.load.mul_f64(0.6))),
         "for": length,
         "restart_after": length,
         "until": null,
         "first": null,
         "links": links.flatten(),
     });
-    known[&kind.name] = wild.value(dice, &keys[&kind.name]).unwrap_or_default();
-    habit.table(dice, &kind.form, &known).into()
+    fixed[&kind.name] = wide_bias
+        .draw_value(rng, &key_schemas[&kind.name])
+        .unwrap_or_default();
+    bias.draw_table(rng, &kind.schema, &fixed).into()
 }
 
-/// Checks a network rule by itself. Other faults depend on the whole plan.
-fn check(fault: &Value, scene: &FaultContext) -> Result<(), OptionError> {
+/// Validates a network rule without the rest of its plan. Any other fault is only parsed, because its validity depends on the whole plan.
+fn validate_rule(fault: &Value, fault_context: &FaultContext) -> Result<(), OptionError> {
     let fault = serde_json::from_value::<Fault>(fault.clone());
     let rule = match fault.map_err(|error| OptionError::new(error.to_string()))? {
         Fault::Rule(rule) => *rule,
         Fault::Machine(_) | Fault::Members(_) | Fault::ByRole(_) => return Ok(()),
     };
-    let mut spec = NetworkSpec::perfect(scene.participants.clone());
+    let mut spec = NetworkSpec::perfect(fault_context.participants.clone());
     let rules = match rule.period {
         Some(_) => &mut spec.fault,
         None => &mut spec.network,
@@ -125,4 +132,5 @@ fn check(fault: &Value, scene: &FaultContext) -> Result<(), OptionError> {
     network.map(drop).map_err(|error| error.error)
 }
 
-const MOST_DRAWS: usize = 10;
+/// How often an invalid fault is mended or drawn again.
+const MAX_DRAWS: usize = 10;

@@ -1,4 +1,4 @@
-//! What a plan and its run have that the conditions of promises depend on: deletes, faults, and what those take from a disk.
+//! Questions about a plan and its run on which the conditions of promises depend: its options, its deletes, and what its faults do to disks.
 
 use super::trial_run::TrialRun;
 use std::time::Duration;
@@ -10,75 +10,100 @@ use tidemark_plan::{Fault, Plan, workload};
 use tidemark_replica::config::StrategyChoice;
 use tidemark_replica::promises::promises;
 
-/// Whether keys are deleted. A write that is rolled back is deleted too.
-pub(super) fn deletes(trial: &TrialRun<'_>) -> bool {
+/// True if the run deletes keys, or its plan may. Rolling back a failed write counts as a delete.
+pub(super) fn has_deletes(trial: &TrialRun<'_>) -> bool {
     let is_delete = |event: &Event| matches!(event, Event::Invoked(write) if write.kind == OperationKind::Delete);
-    says(&trial.plan.replication, "failed_write", "roll-back")
+    has_option(&trial.plan.replication, "failed_write", "roll-back")
         || workload::deletes(&trial.plan.workload)
         || trial.events.iter().any(is_delete)
 }
 
-/// The leaves that were completed, each with its node.
-pub(super) fn departures<'a>(
+/// A node's leave from the cluster that has completed.
+pub(super) struct CompletedLeave<'a> {
+    pub(super) node: NodeId,
+    /// The record of the leave, with the times at which it began and completed.
+    pub(super) span: &'a FaultSpan,
+}
+
+/// The leaves that completed in a run.
+pub(super) fn completed_leaves<'a>(
     trial: &'a TrialRun<'_>,
-) -> impl Iterator<Item = (NodeId, &'a FaultSpan)> {
+) -> impl Iterator<Item = CompletedLeave<'a>> {
     trial.events.iter().filter_map(|event| match event {
-        Event::Fault(span) if span.kind == "leave" && span.until != FaultSpan::OPEN => {
-            (!span.targets.has_failed).then_some((*span.targets.nodes.first()?, &**span))
+        Event::Fault(span)
+            if span.kind == "leave"
+                && span.until != FaultSpan::OPEN
+                && !span.targets.has_failed =>
+        {
+            let node = *span.targets.nodes.first()?;
+            Some(CompletedLeave { node, span })
         }
         _ => None,
     })
 }
 
-/// Whether a machine fault can take hints that a node had noted, because they had not reached its disk.
-pub(super) fn takes_hints(plan: &Plan, change: MachineChange) -> bool {
+/// True if this machine event can make a node lose hints that it had reported as kept, because they had not reached its disk.
+pub(super) fn may_lose_hints(plan: &Plan, change: MachineChange) -> bool {
     match change {
         MachineChange::RestartedEmpty => true,
-        MachineChange::Crashed => syncs_late(plan) || says(&plan.storage, "sync", "off"),
-        MachineChange::LostPower => syncs_late(plan) || !says(&plan.storage, "sync", "batch"),
+        MachineChange::Crashed => syncs_late(plan) || has_option(&plan.storage, "sync", "off"),
+        MachineChange::LostPower => syncs_late(plan) || !has_option(&plan.storage, "sync", "batch"),
         _ => false,
     }
 }
 
-/// Whether syncs take time. Then a write may be noted before it is synced.
+/// True if syncing a disk takes time in this plan. A node may then report a write as stored before that write is synced.
 pub(super) fn syncs_late(plan: &Plan) -> bool {
-    plan.sim.sync_latency.is_some() || has(plan, &["slow_sync"])
+    plan.sim.sync_latency.is_some() || has_machine_fault(plan, &["slow_sync"])
 }
 
 /// The machine faults after which a node lacks some writes that it had counted as durable.
 pub(super) fn destructive_changes(plan: &Plan) -> Vec<MachineChange> {
-    let survives = promises(&plan.config(), false).contains(&Promise::SurvivesCrash);
-    let sync = |value| says(&plan.storage, "sync", value);
-    let changes = [
-        (MachineChange::Wiped, true),
-        (MachineChange::Crashed, !survives || sync("off")),
-        (MachineChange::LostPower, !survives || !sync("batch")),
-    ];
-    let destructive = changes.into_iter().filter(|(_, loses)| *loses);
-    destructive.map(|(change, _)| change).collect()
+    let survives_crash = promises(&plan.config(), false).contains(&Promise::SurvivesCrash);
+    let mut destructive = vec![MachineChange::Wiped];
+    if !survives_crash || has_option(&plan.storage, "sync", "off") {
+        destructive.push(MachineChange::Crashed);
+    }
+    if !survives_crash || !has_option(&plan.storage, "sync", "batch") {
+        destructive.push(MachineChange::LostPower);
+    }
+    destructive
 }
 
-/// Whether the plan has a machine fault of one of these kinds.
-pub(super) fn has(plan: &Plan, kinds: &[&str]) -> bool {
+/// True if the plan has a machine fault of one of these kinds.
+pub(super) fn has_machine_fault(plan: &Plan, kinds: &[&str]) -> bool {
     plan.fault.iter().any(|fault| match fault {
         Fault::Machine(fault) => kinds.contains(&fault.kind.name()),
         Fault::Members(_) | Fault::Rule(_) | Fault::ByRole(_) => false,
     })
 }
 
-/// Whether convergence, if it is promised, is the work of a strategy from another crate.
+/// True if the plan relies on a plugin to make replicas converge: it has no anti-entropy, and its replication or a repair is from another
+/// crate.
 pub(super) fn converges_by_plugin(plan: &Plan) -> bool {
     let mut choices = plan.repair.iter().chain([&plan.replication]);
-    plan.repair.iter().all(|it| it.kind != "anti-entropy")
-        && choices.any(|it| it.declaration().is_some())
+    plan.repair
+        .iter()
+        .all(|repair| repair.kind != "anti-entropy")
+        && choices.any(|choice| choice.declaration().is_some())
 }
 
-pub(super) fn says(choice: &StrategyChoice, option: &str, value: &str) -> bool {
-    choice.options.get(option).is_some_and(|is| is == value)
+/// True if the plan's versioning prunes its clocks.
+pub(super) fn prunes_clocks(plan: &Plan) -> bool {
+    has_option(&plan.versioning, "prune", "writes")
+        || has_option(&plan.versioning, "prune", "everywhere")
 }
 
-/// An option that is a time; `None` if the strategy has no such option.
-pub(super) fn time(choice: &StrategyChoice, option: &str) -> Option<Duration> {
+/// True if a strategy's option is set to this value.
+pub(super) fn has_option(choice: &StrategyChoice, option: &str, value: &str) -> bool {
+    choice
+        .options
+        .get(option)
+        .is_some_and(|actual| actual == value)
+}
+
+/// The value of a strategy's option as a duration; `None` if the strategy has no such option.
+pub(super) fn duration_option(choice: &StrategyChoice, option: &str) -> Option<Duration> {
     let Span(time) = choice.options.get(option)?.as_str()?.parse().ok()?;
     Some(time)
 }

@@ -1,14 +1,14 @@
 //! Runs a plan, and judges every promise that applies to it.
 
 use super::PlanMutation;
-use super::applicable_promises::promised;
-use super::check_context::{record, records};
-use super::check_result::{CheckResult, CheckResults, outside, unsettled};
+use super::applicable_promises::promises_made;
+use super::check_context::{check_promise, check_promises};
+use super::check_result::{CheckResult, CheckResults, not_settled, outside_conditions};
 use super::guarantee::Guarantee;
 use super::network::round_trip;
 use super::quiescence::Quiescence;
 use super::tombstones::grace_cycle;
-use super::trial_run::{TrialRun, caught};
+use super::trial_run::{TrialRun, catch_panic};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::Event;
@@ -18,22 +18,24 @@ use tidemark_plan::Plan;
 use tidemark_replica::promises::LevelPromise;
 use tidemark_verdict::{Coverage, NotJudgedReason, ReasonKind};
 
-/// What a run showed.
+/// The results of running and checking one plan.
 #[derive(Default)]
 pub(super) struct Findings {
     pub(super) promises: CheckResults,
+    /// Counts of what happened in the run, from which the evidence for a promise that held is taken.
     pub(super) coverage: Coverage,
     /// The kinds of the faults that began.
     pub(super) fault_kinds: BTreeSet<String>,
-    /// What nodes did for the cluster, such as suspecting a peer or dropping a hint.
+    /// The kinds of maintenance events in the run, such as suspecting a peer or dropping a hint.
     pub(super) maintenance_kinds: BTreeSet<MaintenanceKind>,
 }
 
 impl Findings {
     /// The broken promises, each with an example.
     pub(super) fn broken(&self) -> BTreeMap<Guarantee, String> {
-        let all = self.promises.iter();
-        all.filter_map(|(promise, record)| Some((*promise, record.broken.clone()?)))
+        let results = self.promises.iter();
+        results
+            .filter_map(|(promise, result)| Some((*promise, result.broken.clone()?)))
             .collect()
     }
 }
@@ -49,19 +51,25 @@ pub(super) fn by_sentence(broken: BTreeMap<Guarantee, String>) -> BTreeMap<&'sta
 /// Which plans run a second time, to show that the simulator is deterministic.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum DeterminismCheck {
+    /// Every plan runs twice.
     Always,
-    /// Only those whose trials are [thorough](Trial::is_thorough).
+    /// Only the plans with a [thorough](TrialRun::is_thorough) trial run twice.
     Sample,
 }
 
-/// Runs a plan and checks it.
-pub(super) fn find(plan: &Plan, plant: PlanMutation, repeat: DeterminismCheck) -> Findings {
-    let (guarantee, example) = match caught(|| patiently(plan, plant, repeat)) {
-        Ok(Ok(findings)) => return findings,
-        Ok(Err(reason)) => (Guarantee::RunEnds, reason),
-        Err(panic) => (Guarantee::NoPanic, panic),
-    };
-    let mut promises = cut_short(plan, &[Guarantee::NoPanic]);
+/// Simulates a plan, and checks all its promises. A panic, or a run that does not end, is reported as a broken promise.
+pub(super) fn run_and_check(
+    plan: &Plan,
+    mutation: PlanMutation,
+    repeat: DeterminismCheck,
+) -> Findings {
+    let (guarantee, example) =
+        match catch_panic(|| check_with_longer_quiet_phases(plan, mutation, repeat)) {
+            Ok(Ok(findings)) => return findings,
+            Ok(Err(reason)) => (Guarantee::RunEnds, reason),
+            Err(panic) => (Guarantee::NoPanic, panic),
+        };
+    let mut promises = cut_short_results(plan, &[Guarantee::NoPanic]);
     promises.insert(guarantee, CheckResult::broken(example));
     Findings {
         promises,
@@ -69,135 +77,169 @@ pub(super) fn find(plan: &Plan, plant: PlanMutation, repeat: DeterminismCheck) -
     }
 }
 
-/// How a plan breaks one promise. It spares the checks and the longer runs that only other promises need.
-pub(super) fn violation(plan: &Plan, plant: PlanMutation, promise: Guarantee) -> Option<String> {
+/// Simulates a plan, and describes how it breaks one promise; `None` if it does not. Where possible, this skips the checks and the longer
+/// runs that only other promises need.
+pub(super) fn violation(plan: &Plan, mutation: PlanMutation, promise: Guarantee) -> Option<String> {
     let is_of_simulator = matches!(
         promise,
         Guarantee::RunEnds | Guarantee::NoPanic | Guarantee::Deterministic
     );
     if promise.takes_time() || plan.time_scale != 1.0 || is_of_simulator {
-        return find(plan, plant, DeterminismCheck::Sample)
+        return run_and_check(plan, mutation, DeterminismCheck::Sample)
             .promises
             .remove(&promise)?
             .broken;
     }
-    caught(|| record(&TrialRun::run(plan, plant).ok()?, promise)?.broken).ok()?
+    catch_panic(|| check_promise(&TrialRun::run(plan, mutation).ok()?, promise)?.broken).ok()?
 }
 
-/// The records of a run that did not reach its end: the promises of its plan and `more`, none of them judged.
-pub(super) fn cut_short(plan: &Plan, more: &[Guarantee]) -> CheckResults {
+/// The results for a run that did not reach its end: the promises of its plan and those in `extra_promises`, all as not judged.
+pub(super) fn cut_short_results(plan: &Plan, extra_promises: &[Guarantee]) -> CheckResults {
     let trial = TrialRun::of(plan, Vec::new());
     let obstacle = NotJudgedReason::new(
         ReasonKind::CutShort,
         "the run was cut short",
         "let it run to its end",
     );
-    let all = promised(&trial).into_iter().chain(more.iter().copied());
-    let applicable = all.filter(|guarantee| guarantee.applies(&trial));
-    let record = |promise: Guarantee| (promise, CheckResult::not_judged(obstacle.clone()));
-    applicable.map(record).collect()
+    let promises = promises_made(&trial)
+        .into_iter()
+        .chain(extra_promises.iter().copied());
+    let applicable = promises.filter(|guarantee| guarantee.applies(&trial));
+    let not_judged = |promise: Guarantee| (promise, CheckResult::not_judged(obstacle.clone()));
+    applicable.map(not_judged).collect()
 }
 
-/// Checks a plan. What takes time counts as broken only if longer quiet phases do not mend it: one ten times as long, one of a minute,
-/// and, if replicas are still catching up then or the network is very slow, one ten times as long again.
-/// Each lasts several grace periods of tombstones.
-fn patiently(
+/// Simulates a plan and checks its promises. A promise that only has to hold eventually counts as broken only if it is still broken after
+/// longer quiet phases. The error says why the first run did not end.
+fn check_with_longer_quiet_phases(
     plan: &Plan,
-    plant: PlanMutation,
+    mutation: PlanMutation,
     repeat: DeterminismCheck,
 ) -> Result<Findings, String> {
-    let (mut findings, mut rest) = once(plan, plant, Some(repeat))?;
-    let may_recover = |promise: &Guarantee, record: &CheckResult| {
-        let is_early = record
-            .obstacle
-            .as_ref()
-            .is_some_and(|it| it.reason == ReasonKind::NotSettled);
-        promise.takes_time() && (record.broken.is_some() || is_early)
-    };
+    let CheckedRun {
+        mut findings,
+        mut quiescence,
+    } = run_once(plan, mutation, Some(repeat))?;
     let mut longer = plan.clone();
-    for attempt in 0..3 {
-        let mut records = findings.promises.iter();
-        if !records.any(|(promise, record)| may_recover(promise, record)) {
+    for attempt in 0..MAX_LONGER_RUNS {
+        if !findings
+            .promises
+            .iter()
+            .any(|(promise, result)| may_need_more_time(*promise, result))
+        {
             break;
         }
-        longer.settle = Span(match longer.settle.0 {
-            settle if attempt == 0 => (settle * 10).max(grace_cycle(plan).unwrap_or_default() * 5),
-            settle if settle < MINUTE => MINUTE,
-            settle
-                if rest == Quiescence::CatchingUp
-                    || settle < round_trip(plan, 0.99) * ROUND_TRIPS =>
-            {
-                settle * 10
-            }
-            _ => break,
-        });
-        // A run that does not end mends nothing.
-        let Ok((mut later, later_rest)) = once(&longer, plant, None) else {
+        let Some(settle) = next_quiet_phase(plan, longer.settle.0, attempt, quiescence) else {
             break;
         };
-        rest = later_rest;
-        for (promise, record) in &mut findings.promises {
-            if may_recover(promise, record) {
-                *record = later
+        longer.settle = Span(settle);
+        // If the longer run does not end, the results so far stand.
+        let Ok(mut later) = run_once(&longer, mutation, None) else {
+            break;
+        };
+        quiescence = later.quiescence;
+        for (promise, result) in &mut findings.promises {
+            if may_need_more_time(*promise, result) {
+                *result = later
+                    .findings
                     .promises
                     .remove(promise)
                     .unwrap_or_else(CheckResult::held);
-                record.caveat = Some(format!("with settle = \"{}\"", longer.settle));
+                result.caveat = Some(format!("with settle = \"{}\"", longer.settle));
             }
         }
     }
-    let recovers = Guarantee::OfLevel(LevelPromise::Recovers);
-    for (promise, record) in findings
-        .promises
-        .iter_mut()
-        .filter(|(promise, _)| promise.takes_time())
-    {
-        *record = std::mem::take(record)
-            .unless(|| (rest == Quiescence::Delayed).then(|| unsettled(DELAYED)))
-            .unless(|| (*promise == recovers).then(|| fails_without_faults(plan, plant))?);
+
+    for (promise, result) in &mut findings.promises {
+        if promise.takes_time() && quiescence == Quiescence::Delayed {
+            *result = std::mem::take(result).excused_by(|| Some(not_settled(DELAYED)));
+        }
+        if *promise == Guarantee::OfLevel(LevelPromise::Recovers) {
+            *result = std::mem::take(result).excused_by(|| fails_without_faults(plan, mutation));
+        }
     }
     Ok(findings)
 }
 
-/// Runs a plan without its faults. If requests fail then too, its limits or quorums are the cause.
-fn fails_without_faults(plan: &Plan, plant: PlanMutation) -> Option<NotJudgedReason> {
+/// True if a promise is broken or not judged, and a longer quiet phase may change that.
+fn may_need_more_time(promise: Guarantee, result: &CheckResult) -> bool {
+    let has_not_settled = result
+        .obstacle
+        .as_ref()
+        .is_some_and(|obstacle| obstacle.reason == ReasonKind::NotSettled);
+    promise.takes_time() && (result.broken.is_some() || has_not_settled)
+}
+
+/// The length of the quiet phase to try after one of length `settle`; `None` if more time would not help.
+///
+/// The first attempt gets ten times as long, and at least five grace periods of tombstones. Later ones get at least a minute. Beyond a
+/// minute, the length grows tenfold again only if replicas were still catching up, or the network is very slow.
+fn next_quiet_phase(
+    plan: &Plan,
+    settle: Duration,
+    attempt: usize,
+    quiescence: Quiescence,
+) -> Option<Duration> {
+    if attempt == 0 {
+        Some((settle * 10).max(grace_cycle(plan).unwrap_or_default() * 5))
+    } else if settle < MINUTE {
+        Some(MINUTE)
+    } else if quiescence == Quiescence::CatchingUp || settle < round_trip(plan, 0.99) * ROUND_TRIPS
+    {
+        Some(settle * 10)
+    } else {
+        None
+    }
+}
+
+/// Runs a plan without its faults, and returns an obstacle if requests fail even then.
+/// The plan's limits or quorums are the cause in that case.
+fn fails_without_faults(plan: &Plan, mutation: PlanMutation) -> Option<NotJudgedReason> {
     let mut control = plan.clone();
     control.fault.clear();
-    let failure = TrialRun::run(&control, plant).ok()?.aftermath?.failure?;
+    let failure = TrialRun::run(&control, mutation)
+        .ok()?
+        .final_state?
+        .failure?;
     let cause = format!(
         "requests fail with {} even without the faults",
         failure.status
     );
-    Some(outside(
+    Some(outside_conditions(
         cause,
         "choose limits, quorums and timeouts with which they succeed",
     ))
 }
 
-/// Runs a plan and checks it. With `repeat`, it may run twice.
-fn once(
+/// The findings of one run, and how far its cluster had settled.
+struct CheckedRun {
+    findings: Findings,
+    quiescence: Quiescence,
+}
+
+/// Simulates a plan exactly as it is, and checks its promises. `repeat` says whether to simulate it again as a check of determinism;
+/// `None` means never. The error says why the run did not end.
+fn run_once(
     plan: &Plan,
-    plant: PlanMutation,
+    mutation: PlanMutation,
     repeat: Option<DeterminismCheck>,
-) -> Result<(Findings, Quiescence), String> {
+) -> Result<CheckedRun, String> {
+    // The events have scaled times, so the checks need the scaled plan.
     let scaled = (plan.time_scale != 1.0).then(|| plan.clone().scaled());
-    let mut trial = TrialRun::run(plan, plant)?;
+    let mut trial = TrialRun::run(plan, mutation)?;
     trial.plan = scaled.as_ref().unwrap_or(plan);
-    let mut promises = records(&trial);
+
+    let mut promises = check_promises(&trial);
     promises.insert(Guarantee::NoPanic, CheckResult::held());
     if repeat.is_some_and(|repeat| repeat == DeterminismCheck::Always || trial.is_thorough()) {
-        let again = TrialRun::run(plan, plant)?;
-        let mut record = CheckResult::default();
-        record.add(|| {
-            let mut both = trial.events.iter().zip(&again.events);
-            let first = both.find(|(one, other)| one != other);
-            let evidence = first.map(|(one, other)| format!("first {one:?}, then {other:?}"));
-            let is_longer = trial.events.len() != again.events.len();
-            evidence.or_else(|| is_longer.then(|| "one run has more events".to_owned()))
-        });
-        promises.insert(Guarantee::Deterministic, record);
+        let again = TrialRun::run(plan, mutation)?;
+        let mut result = CheckResult::default();
+        result.add_check(|| first_difference(&trial.events, &again.events));
+        promises.insert(Guarantee::Deterministic, result);
     }
-    let (mut maintenance_kinds, mut fault_kinds) = (BTreeSet::new(), BTreeSet::new());
+
+    let mut maintenance_kinds = BTreeSet::new();
+    let mut fault_kinds = BTreeSet::new();
     for event in &trial.events {
         if let Event::Upkeep(upkeep) = event {
             maintenance_kinds.insert(upkeep.kind);
@@ -205,20 +247,32 @@ fn once(
             fault_kinds.insert(span.kind.clone());
         }
     }
-    Ok((
-        Findings {
-            promises,
-            maintenance_kinds,
-            fault_kinds,
-            coverage: tidemark_metrics::coverage::of_events(&trial.events),
-        },
-        Quiescence::of(&trial),
-    ))
+    let findings = Findings {
+        promises,
+        maintenance_kinds,
+        fault_kinds,
+        coverage: tidemark_metrics::coverage::of_events(&trial.events),
+    };
+    Ok(CheckedRun {
+        findings,
+        quiescence: Quiescence::of(&trial),
+    })
+}
+
+/// Describes the first difference between the events of two runs; `None` if they are equal.
+fn first_difference(first_run: &[Event], second_run: &[Event]) -> Option<String> {
+    let mut pairs = first_run.iter().zip(second_run);
+    if let Some((first, second)) = pairs.find(|(first, second)| first != second) {
+        return Some(format!("first {first:?}, then {second:?}"));
+    }
+    (first_run.len() != second_run.len()).then(|| "one run has more events".to_owned())
 }
 
 const DELAYED: &str =
     "messages that a fault delayed still arrive when the cluster should have settled";
-/// More than a membership change takes.
+/// How often a plan is run again with a longer quiet phase.
+const MAX_LONGER_RUNS: usize = 3;
+/// The number of round trips that a quiet phase should last at least. It is more than a membership change takes.
 const ROUND_TRIPS: u32 = 30;
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -249,8 +303,9 @@ mod tests {
                     "reorder": { "probability": 0.2, "by": "1s" },
                 }],
             }));
-            let findings = find(&plan.unwrap(), &|_| {}, DeterminismCheck::Sample).promises;
-            let broken = findings.values().find_map(|record| record.broken.as_ref());
+            let findings =
+                run_and_check(&plan.unwrap(), &|_| {}, DeterminismCheck::Sample).promises;
+            let broken = findings.values().find_map(|result| result.broken.as_ref());
             assert_eq!(broken, None, "most: {most}");
             let promise = Guarantee::OfStrategy(Promise::SupersedesWhatWasRead);
             assert_eq!(

@@ -1,4 +1,4 @@
-//! The folder of `tidemark fuzz`: what it remembers between two calls, and the plans that it found.
+//! The folder of `tidemark fuzz`. It holds the corpus, which is kept between calls, and the plans that broke a promise.
 
 use crate::Corpus;
 use anyhow::Context as _;
@@ -10,29 +10,32 @@ use tidemark_harness::run_dir::RunDir;
 pub struct SearchDir(pub RunDir);
 
 impl SearchDir {
-    /// Opens or creates the folder `results/fuzz/<name>`.
+    /// Opens the folder `<out>/fuzz/<name>`, and creates it if it does not exist.
     pub fn open(out: &Path, name: &str) -> anyhow::Result<Self> {
         let path = out.join("fuzz").join(name);
         fs::create_dir_all(&path).with_context(|| path.display().to_string())?;
         Ok(Self(RunDir::at(path)))
     }
 
-    /// Reads what earlier calls have tried; empty if there were none.
+    /// Reads the corpus that earlier calls have written. Returns an empty corpus if there is none.
     pub fn corpus(&self) -> anyhow::Result<Corpus> {
-        match self.0.path().join(CORPUS).exists() {
-            true => self.0.read_json(CORPUS),
-            false => Ok(Corpus::default()),
+        if self.0.path().join(CORPUS).exists() {
+            self.0.read_json(CORPUS)
+        } else {
+            Ok(Corpus::default())
         }
     }
 
+    /// Replaces the stored corpus.
     pub fn write_corpus(&self, corpus: &Corpus) -> anyhow::Result<()> {
-        // Renamed when it is complete, so that a call that is killed does not leave half of it.
-        self.0.write_json(NEW, corpus)?;
+        // The file is renamed once it is complete, so that a call that is killed does not leave half a corpus.
+        self.0.write_json(UNFINISHED_CORPUS, corpus)?;
         let path = self.0.path().join(CORPUS);
-        fs::rename(self.0.path().join(NEW), &path).with_context(|| path.display().to_string())
+        fs::rename(self.0.path().join(UNFINISHED_CORPUS), &path)
+            .with_context(|| path.display().to_string())
     }
 
-    /// Writes the plan that a seed found, and returns its path.
+    /// Writes the text of a plan that broke a promise to `<seed>.toml`, and returns the path of that file.
     pub fn write_found(&self, seed: u64, text: &str) -> anyhow::Result<PathBuf> {
         let name = format!("{seed}.toml");
         self.0.write(&name, text)?;
@@ -41,4 +44,4 @@ impl SearchDir {
 }
 
 const CORPUS: &str = "corpus.json";
-const NEW: &str = "corpus.json.new";
+const UNFINISHED_CORPUS: &str = "corpus.json.new";

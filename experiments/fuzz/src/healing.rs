@@ -1,8 +1,10 @@
-//! Rings that heal themselves: draws them, checks that they end whole, and finds where they gave up overlapping quorums.
+//! Self-healing rings, which remove dead members without an operator (`membership.remove_after`).
+//!
+//! This module draws such plans, checks that every member is back at the end, and finds the point from which quorums need not overlap.
 
-use super::check_result::{CheckResult, outside};
+use super::check_result::{CheckResult, outside_conditions};
 use super::exclusions::Exclusion;
-use super::random::{RandomChoices, span};
+use super::random::{RandomChoices, time_text};
 use super::trial_run::TrialRun;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -11,113 +13,143 @@ use tidemark_core::event::{Event, MachineChange};
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_replica::membership_config::MembershipConfig;
 
-/// Lets one plan with quorums in seven remove its dead members, and adds outages that are long enough for that.
-pub(super) fn convert(seed: u64, plan: &mut Value, load: Duration, beat: Duration) {
-    let number = |path| plan.pointer(path).and_then(Value::as_u64);
-    let has_quorums =
-        ["strict", "sloppy", "fire-and-forget"].map(|it| plan["replication"]["kind"] == it);
-    let (Some(nodes), Some(n), true, 3) = (
-        number("/cluster/nodes"),
-        number("/replication/n"),
-        has_quorums.contains(&true),
-        seed % 7,
-    ) else {
+/// For one seed in seven, makes a plan with quorums remove its dead members, and adds outages that last long enough to cause removals.
+pub(super) fn add_self_healing(
+    seed: u64,
+    plan: &mut Value,
+    load: Duration,
+    round_trip_time: Duration,
+) {
+    let has_quorums = ["strict", "sloppy", "fire-and-forget"]
+        .iter()
+        .any(|kind| plan["replication"]["kind"] == *kind);
+    if !has_quorums || seed % 7 != 3 {
+        return;
+    }
+    let number_at = |path| plan.pointer(path).and_then(Value::as_u64);
+    let (Some(nodes), Some(n)) = (number_at("/cluster/nodes"), number_at("/replication/n")) else {
         return;
     };
-    let dice = &mut RandomChoices::new(seed.rotate_left(32));
-    let nodes = (nodes as usize).max(n as usize + dice.up_to(2)).max(3);
+    let rng = &mut RandomChoices::new(seed.rotate_left(32));
+    // A member can be removed only if N others remain.
+    let nodes = (nodes as usize).max(n as usize + rng.up_to(2)).max(3);
     plan["cluster"]["nodes"] = nodes.into();
-    let period = (load / 30).max(2 * beat).max(Duration::from_millis(150));
-    plan["membership"] = match dice.up_to(2) {
-        1 => json!({ "kind": "swim", "rtt": span(period / 3), "suspicion": dice.up_to(3) - 1 }),
+    let period = (load / 30)
+        .max(2 * round_trip_time)
+        .max(Duration::from_millis(150));
+    plan["membership"] = match rng.up_to(2) {
+        1 => json!({ "kind": "swim", "rtt": time_text(period / 3), "suspicion": rng.up_to(3) - 1 }),
         _ => json!({
-            "kind": "heartbeat", "fanout": 10, "detector": { "dead_after": span(period * 5 / 2) }, "kill_after": "1000s",
+            "kind": "heartbeat", "fanout": 10, "detector": { "dead_after": time_text(period * 5 / 2) }, "kill_after": "1000s",
         }),
     };
-    plan["membership"]["period"] = span(period).into();
-    plan["membership"]["remove_after"] = span(dice.within(load / 4)).into();
-    if plan.get("handover").is_none() && dice.happens(0.7) {
-        plan["handover"] = json!({ "retry": span(period / 2), "keep": span(period) });
+    plan["membership"]["period"] = time_text(period).into();
+    plan["membership"]["remove_after"] = time_text(rng.within(load / 4)).into();
+    if plan.get("handover").is_none() && rng.with_probability(0.7) {
+        plan["handover"] = json!({ "retry": time_text(period / 2), "keep": time_text(period) });
     }
     let Value::Array(faults) = &mut plan["fault"] else {
         return;
     };
-    let first = dice.up_to(nodes);
-    let mut at = dice.within(load / 3);
-    for index in 0..dice.up_to(3) {
+    // Up to three neighbouring nodes become unreachable, one after the other.
+    let first = rng.up_to(nodes);
+    let mut at = rng.within(load / 3);
+    for index in 0..rng.up_to(3) {
         let node = format!("n{}", (first + index) % nodes + 1);
-        let length = span(load.mul_f64(dice.between(0.3, 0.6)));
-        let mut fault = match dice.up_to(6) {
+        let length = time_text(load.mul_f64(rng.between(0.3, 0.6)));
+        let mut fault = match rng.up_to(6) {
             1..=3 => json!({ "partition": { "isolate": node }, "for": length }),
             4 => json!({ "pause": node, "for": length }),
             _ => json!({ "crash": node, "restart_after": length }),
         };
-        (fault["name"], fault["at"]) = (format!("absence-{index}").into(), span(at).into());
+        fault["name"] = format!("absence-{index}").into();
+        fault["at"] = time_text(at).into();
         faults.push(fault);
-        at += dice.within(load / 5);
+        at += rng.within(load / 5);
     }
 }
 
-/// Checks that all nodes end with one configuration, in which no change is under way and every first member is a member again.
-pub(super) fn wholeness(trial: &TrialRun<'_>) -> CheckResult {
-    let mut last = BTreeMap::new();
+/// Checks that all nodes end with the same membership configuration, that no change is under way in it, and that it includes every original
+/// member.
+pub(super) fn check_ring_is_whole(trial: &TrialRun<'_>) -> CheckResult {
+    let mut final_configs = BTreeMap::new();
     for event in &trial.events {
         match event {
-            Event::Upkeep(it) => last.extend(adopted(it).map(|config| (it.node, config))),
-            // No event says which configuration its disk has kept.
+            Event::Upkeep(upkeep) => {
+                if let Some(config) = adopted_config(upkeep) {
+                    final_configs.insert(upkeep.node, config);
+                }
+            }
+            // No event says which configuration a restarted node found on its disk.
             Event::Machine {
                 node,
                 change: MachineChange::Restarted | MachineChange::RestartedEmpty,
                 ..
-            } => drop(last.remove(node)),
+            } => {
+                final_configs.remove(node);
+            }
             _ => {}
         }
     }
-    let mut record = CheckResult::default();
-    for (node, config) in &last {
-        let mut nodes = trial.plan.nodes().into_iter();
-        let absent = nodes.find(|it| !config.roster.nodes().contains(it));
-        let other = last.iter().find(|(_, other)| *other != config);
-        record.add(|| match (config.under_way, absent, other) {
-            (Some(it), ..) => Some(format!("{node} ends within the change {}", it.change)),
-            (_, Some(absent), _) => Some(format!("{absent} is up, but {node} has it removed")),
-            (.., Some((other, _))) => Some(format!("{node} and {other} disagree on the members")),
-            _ => None,
+    let mut result = CheckResult::default();
+    for (node, config) in &final_configs {
+        result.add_check(|| {
+            if let Some(under_way) = config.under_way {
+                return Some(format!(
+                    "{node} ends within the change {}",
+                    under_way.change
+                ));
+            }
+            let mut original_members = trial.plan.nodes().into_iter();
+            if let Some(absent) =
+                original_members.find(|member| !config.roster.nodes().contains(member))
+            {
+                return Some(format!("{absent} is up, but {node} has it removed"));
+            }
+            let (peer, _) = final_configs
+                .iter()
+                .find(|(_, peer_config)| *peer_config != config)?;
+            Some(format!("{node} and {peer} disagree on the members"))
         });
     }
-    record
+    result
 }
 
-/// Whether the ring began to remove a member.
+/// True if the ring began to remove a dead member by itself.
 pub(super) fn has_removal(trial: &TrialRun<'_>) -> bool {
-    upkeep(trial).any(|it| it.kind == MaintenanceKind::RemovalBegan)
+    maintenance_events(trial).any(|event| event.kind == MaintenanceKind::RemovalBegan)
 }
 
-/// From when the ring first went on without nodes that a quorum may rest on, or two registrars began different changes.
+/// For a self-healing ring, excludes the run from the time when read and write quorums may have stopped overlapping. That happens if a
+/// change goes on without nodes that a quorum may rest on, or if two registrars begin different changes.
 pub(super) fn broken_quorums(trial: &TrialRun<'_>) -> Option<Exclusion> {
     trial.plan.membership.remove_after()?;
-    let mut firsts = BTreeMap::new();
-    let times = upkeep(trial).filter_map(|it| match it.kind {
-        MaintenanceKind::PeerSkipped => Some((it.at, SKIPPED)),
+    // In a `MembersChanged` event, `count` is the number of the configuration, and `key` is the encoded configuration.
+    let mut first_with_number = BTreeMap::new();
+    let incidents = maintenance_events(trial).filter_map(|event| match event.kind {
+        MaintenanceKind::PeerSkipped => Some((event.at, SKIPPED)),
         MaintenanceKind::MembersChanged => {
-            let first = firsts.entry(it.count).or_insert(it);
-            (first.key != it.key).then_some((it.at, FORKED))
+            let first = first_with_number.entry(event.count).or_insert(event);
+            (first.key != event.key).then_some((event.at, FORKED))
         }
         _ => None,
     });
-    let (at, cause) = times.min()?;
-    let obstacle = outside(cause, "raise `membership.remove_after`");
+    let (at, cause) = incidents.min()?;
+    let obstacle = outside_conditions(cause, "raise `membership.remove_after`");
     Some(Exclusion::from(at, obstacle))
 }
 
-fn adopted(event: &MaintenanceEvent) -> Option<MembershipConfig> {
-    let is_adoption = event.kind == MaintenanceKind::MembersChanged;
-    MembershipConfig::from_bytes(is_adoption.then_some(&event.key)?)
+/// The membership configuration that a node adopted in this event; `None` if the event is about something else.
+fn adopted_config(event: &MaintenanceEvent) -> Option<MembershipConfig> {
+    if event.kind != MaintenanceKind::MembersChanged {
+        return None;
+    }
+    MembershipConfig::from_bytes(&event.key)
 }
 
-fn upkeep<'a>(trial: &'a TrialRun<'_>) -> impl Iterator<Item = &'a MaintenanceEvent> {
+fn maintenance_events<'a>(trial: &'a TrialRun<'_>) -> impl Iterator<Item = &'a MaintenanceEvent> {
     trial.events.iter().filter_map(|event| match event {
-        Event::Upkeep(it) => Some(&**it),
+        Event::Upkeep(upkeep) => Some(&**upkeep),
         _ => None,
     })
 }
@@ -147,7 +179,7 @@ mod tests {
         let first = MembershipConfig::of(MemberList::of(plan.nodes()));
         let complete = |begun: &MembershipConfig| begun.next().next().next().next();
         let [leaving, other] =
-            [3, 2].map(|it| first.begin(MembershipChange::Leave(NodeId::node(it))));
+            [3, 2].map(|number| first.begin(MembershipChange::Leave(NodeId::node(number))));
         let removed = complete(&leaving);
         let whole = complete(&removed.begin(MembershipChange::Join(NodeId::node(3))));
         for (last, is_broken, is_forked) in [
@@ -170,7 +202,11 @@ mod tests {
                 }))
             });
             let trial = TrialRun::of(&plan, events.collect());
-            assert_eq!(wholeness(&trial).broken.is_some(), is_broken, "{last:?}");
+            assert_eq!(
+                check_ring_is_whole(&trial).broken.is_some(),
+                is_broken,
+                "{last:?}"
+            );
             assert_eq!(broken_quorums(&trial).is_some(), is_forked, "{last:?}");
         }
     }

@@ -1,8 +1,8 @@
 //! Checks that hints reach their replicas, and that a node that has left takes none with it.
 
-use super::check_result::{CheckResult, unsettled};
+use super::check_result::{CheckResult, not_settled};
 use super::damage::DamagedCopies;
-use super::features::{departures, takes_hints};
+use super::features::{CompletedLeave, completed_leaves, may_lose_hints};
 use super::trial_run::TrialRun;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,94 +12,153 @@ use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_stats::words::counted;
 use tidemark_verdict::NotJudgedReason;
 
-/// Whether nodes deliver hints too slowly for the quiet phase.
+/// Returns an obstacle if the `rate` of hinted handoff is too low to deliver the largest backlog of hints in the quiet phase.
 pub(super) fn slow_hints(trial: &TrialRun<'_>) -> Option<NotJudgedReason> {
     let plan = trial.plan;
     let repair = plan.repair.iter().find(|repair| repair.kind == "hint")?;
     let rate = repair.options.get("rate")?.as_f64()?;
-    let kept = trial.events.iter().filter_map(|event| match event {
+    let backlogs = trial.events.iter().filter_map(|event| match event {
         Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::HintKept => Some(upkeep.count),
         _ => None,
     });
     // Some hints are lost on their way and sent several times.
-    let is_slow = 4.0 * kept.max()? as f64 > rate * plan.settle.0.as_secs_f64();
-    is_slow
-        .then(|| unsettled("the `rate` of hints is too low to deliver them all in the quiet phase"))
+    let is_slow = 4.0 * backlogs.max()? as f64 > rate * plan.settle.0.as_secs_f64();
+    is_slow.then(|| {
+        not_settled("the `rate` of hints is too low to deliver them all in the quiet phase")
+    })
 }
 
-/// Checks that every hint was delivered or has expired. A replica whose copy is damaged refuses hints, so those may be left.
-/// Only deliveries count as checks.
-pub(super) fn hints(trial: &TrialRun<'_>) -> CheckResult {
-    let mut record = CheckResult::default();
-    // The hints that a machine fault may have taken, and how many hints each node has reported since its last fault.
-    let (mut doubtful, mut left) = (BTreeSet::new(), BTreeMap::new());
-    let mut kept: BTreeSet<(NodeId, Option<NodeId>, &Bytes)> = BTreeSet::new();
-    for event in &trial.events {
-        match event {
-            Event::Upkeep(upkeep) => {
-                let hint = (upkeep.node, upkeep.peer, &upkeep.key);
-                match upkeep.kind {
-                    MaintenanceKind::HintKept => {
-                        kept.insert(hint);
-                    }
-                    kind if ENDS.contains(&kind) => {
-                        record.chances += u64::from(kind == MaintenanceKind::HintDelivered);
-                        kept.remove(&hint);
-                    }
-                    MaintenanceKind::HintDropped => {}
-                    _ => continue,
-                }
-                doubtful.remove(&hint);
-                left.insert(upkeep.node, upkeep.count);
-            }
-            Event::Machine { node, change, .. } if takes_hints(trial.plan, *change) => {
-                doubtful.extend(kept.extract_if(.., |(keeper, ..)| keeper == node));
-                left.remove(node);
-            }
-            _ => {}
-        }
-    }
+/// Checks that every hint was delivered or has expired by the end of the run. Each delivery counts as a chance.
+///
+/// A replica whose copy is damaged refuses hints, so hints for such a copy may be left.
+pub(super) fn check_hints(trial: &TrialRun<'_>) -> CheckResult {
+    let ledger = HintLedger::of(trial);
     let damaged = DamagedCopies::at_end(trial);
-    for (keeper, replica, key) in kept.iter().chain(&doubtful) {
-        if replica.is_some_and(|replica| damaged.contains(replica, key))
-            && let Some(count) = left.get_mut(keeper)
-        {
-            *count = count.saturating_sub(1);
-        }
+    let broken = ledger
+        .undelivered_hint(&damaged)
+        .or_else(|| ledger.reported_backlog(&damaged));
+    let mut result = CheckResult {
+        chances: ledger.deliveries + u64::from(broken.is_some()),
+        broken,
+        ..CheckResult::default()
+    };
+    if !ledger.maybe_lost.is_empty() {
+        let lost = counted(ledger.maybe_lost.len() as u64, "hints");
+        result.caveat = Some(format!("not counting {lost} lost with a node's storage"));
     }
-    let left = left.into_iter().find(|(_, count)| *count > 0);
-    let left = left.map(|(node, count)| format!("{node} still keeps {}", counted(count, "hints")));
-    let undelivered = kept.into_iter().find_map(|(keeper, replica, key)| {
-        let replica = replica.filter(|replica| !damaged.contains(*replica, key))?;
-        let key = String::from_utf8_lossy(key);
-        Some(format!(
-            "{keeper} never delivered its hint for {key} to {replica}"
-        ))
-    });
-    record.broken = undelivered.or(left);
-    record.chances += u64::from(record.broken.is_some());
-    if !doubtful.is_empty() {
-        let lost = counted(doubtful.len() as u64, "hints");
-        record.caveat = Some(format!("not counting {lost} lost with a node's storage"));
-    }
-    let is_kept =
-        |event: &Event| matches!(event, Event::Upkeep(it) if it.kind == MaintenanceKind::HintKept);
-    match trial.events.iter().any(is_kept) {
-        true => record.needing(
+    let keeps_hint = |event: &Event| matches!(event, Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::HintKept);
+    if trial.events.iter().any(keeps_hint) {
+        result.explain_if_no_chances(
             "every hint was lost with a node's storage, expired, or had no replica to go to",
             "spare the disks of the nodes that keep hints, or raise `max_age`",
-        ),
-        false => record.needing(
+        )
+    } else {
+        result.explain_if_no_chances(
             "no node kept a hint",
             "make a replica unreachable for longer than it takes to notice that",
-        ),
+        )
     }
 }
 
-/// Describes the first hint that is lost if each node is switched off and erased as soon as its leave is complete.
+/// A note that the node `keeper` has a write of `key` to hand over to `replica`.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Hint<'a> {
+    keeper: NodeId,
+    replica: Option<NodeId>,
+    key: &'a Bytes,
+}
+
+impl Hint<'_> {
+    /// True if the hint cannot be delivered, because its replica's copy of the key is damaged.
+    fn is_for_damaged_copy(&self, damaged: &DamagedCopies) -> bool {
+        self.replica
+            .is_some_and(|replica| damaged.contains(replica, self.key))
+    }
+}
+
+/// What had become of the hints of a run by its end.
+#[derive(Default)]
+struct HintLedger<'a> {
+    /// The hints that their keepers must still have.
+    kept: BTreeSet<Hint<'a>>,
+    /// The hints that a machine fault may have destroyed, and that no later event mentions.
+    maybe_lost: BTreeSet<Hint<'a>>,
+    /// The number of hints that each node last reported to have. A fault that may destroy hints removes the node's entry.
+    reported_counts: BTreeMap<NodeId, u64>,
+    deliveries: u64,
+}
+
+impl<'a> HintLedger<'a> {
+    /// Follows all hints through the events of a run.
+    fn of(trial: &'a TrialRun<'_>) -> Self {
+        let mut ledger = Self::default();
+        for event in &trial.events {
+            match event {
+                Event::Upkeep(upkeep) => {
+                    let hint = Hint {
+                        keeper: upkeep.node,
+                        replica: upkeep.peer,
+                        key: &upkeep.key,
+                    };
+                    match upkeep.kind {
+                        MaintenanceKind::HintKept => {
+                            ledger.kept.insert(hint);
+                        }
+                        kind if HINT_ENDINGS.contains(&kind) => {
+                            ledger.deliveries += u64::from(kind == MaintenanceKind::HintDelivered);
+                            ledger.kept.remove(&hint);
+                        }
+                        MaintenanceKind::HintDropped => {}
+                        _ => continue,
+                    }
+                    ledger.maybe_lost.remove(&hint);
+                    ledger.reported_counts.insert(upkeep.node, upkeep.count);
+                }
+                Event::Machine { node, change, .. } if may_lose_hints(trial.plan, *change) => {
+                    ledger
+                        .maybe_lost
+                        .extend(ledger.kept.extract_if(.., |hint| hint.keeper == *node));
+                    ledger.reported_counts.remove(node);
+                }
+                _ => {}
+            }
+        }
+        ledger
+    }
+
+    /// Describes the first hint that could have been delivered, and was not.
+    fn undelivered_hint(&self, damaged: &DamagedCopies) -> Option<String> {
+        let mut deliverable = self
+            .kept
+            .iter()
+            .filter(|hint| !hint.is_for_damaged_copy(damaged));
+        deliverable.find_map(|hint| {
+            let replica = hint.replica?;
+            let key = String::from_utf8_lossy(hint.key);
+            Some(format!(
+                "{} never delivered its hint for {key} to {replica}",
+                hint.keeper
+            ))
+        })
+    }
+
+    /// Describes the first node that reports more hints than damaged copies can explain.
+    fn reported_backlog(&self, damaged: &DamagedCopies) -> Option<String> {
+        self.reported_counts.iter().find_map(|(node, reported)| {
+            let hints = self.kept.iter().chain(&self.maybe_lost);
+            let undeliverable =
+                hints.filter(|hint| hint.keeper == *node && hint.is_for_damaged_copy(damaged));
+            let backlog = reported.saturating_sub(undeliverable.count() as u64);
+            (backlog > 0).then(|| format!("{node} still keeps {}", counted(backlog, "hints")))
+        })
+    }
+}
+
+/// Describes the first hint that a node still kept when its leave was complete.
+/// That hint is lost if the node is then switched off and erased.
 pub(super) fn abandoned_hint(trial: &TrialRun<'_>) -> Option<String> {
-    departures(trial).find_map(|(node, leave)| {
-        let (replica, key) = kept_after(trial, node, leave).pop_first()?;
+    completed_leaves(trial).find_map(|CompletedLeave { node, span: leave }| {
+        let (replica, key) = hints_left_behind(trial, node, leave).pop_first()?;
         let key = String::from_utf8_lossy(key);
         Some(format!(
             "the leave of {node} was complete while it still kept a hint of {key} for {replica}"
@@ -107,54 +166,62 @@ pub(super) fn abandoned_hint(trial: &TrialRun<'_>) -> Option<String> {
     })
 }
 
-/// The hints that a node took as a member and still keeps at the end of its leave. Empty if it was believed to be down, because a
-/// leave may remove a dead node.
-fn kept_after<'a>(
+/// The hints that a node accepted as a member and still keeps at the end of its leave, each as its replica and its key.
+///
+/// The set is empty if the node was believed to be down, because a leave may remove a dead node without waiting for it.
+fn hints_left_behind<'a>(
     trial: &'a TrialRun<'_>,
     node: NodeId,
     leave: &FaultSpan,
 ) -> BTreeSet<(NodeId, &'a Bytes)> {
-    let (mut kept, mut doubters, mut is_member) = (BTreeSet::new(), BTreeSet::new(), true);
-    for event in trial.events.iter().filter(|it| it.at() <= leave.until) {
+    // The peers that believed the node to be down at any time during its leave.
+    let mut kept = BTreeSet::new();
+    let mut doubters = BTreeSet::new();
+    let mut is_member = true;
+    for event in trial
+        .events
+        .iter()
+        .filter(|event| event.at() <= leave.until)
+    {
         match event {
-            Event::Upkeep(it) if it.node == node => {
-                let hint = (it.peer.unwrap_or(node), &it.key);
-                if it.kind == MaintenanceKind::HintKept && is_member {
+            Event::Upkeep(upkeep) if upkeep.node == node => {
+                let hint = (upkeep.peer.unwrap_or(node), &upkeep.key);
+                if upkeep.kind == MaintenanceKind::HintKept && is_member {
                     kept.insert(hint);
-                } else if ENDS.contains(&it.kind) {
+                } else if HINT_ENDINGS.contains(&upkeep.kind) {
                     kept.remove(&hint);
-                } else if it.kind == MaintenanceKind::LeftCluster && it.at >= leave.from {
+                } else if upkeep.kind == MaintenanceKind::LeftCluster && upkeep.at >= leave.from {
                     is_member = false;
                 }
             }
-            Event::Upkeep(it) if it.peer == Some(node) => {
-                if it.kind == MaintenanceKind::BelievesDown {
-                    doubters.insert(it.node);
-                } else if it.kind == MaintenanceKind::BelievesUp && it.at < leave.from {
-                    doubters.remove(&it.node);
+            Event::Upkeep(upkeep) if upkeep.peer == Some(node) => {
+                if upkeep.kind == MaintenanceKind::BelievesDown {
+                    doubters.insert(upkeep.node);
+                } else if upkeep.kind == MaintenanceKind::BelievesUp && upkeep.at < leave.from {
+                    doubters.remove(&upkeep.node);
                 }
             }
             Event::Machine {
-                node: struck,
+                node: failed_node,
                 change,
                 ..
-            } if *struck == node
-                && (*change == MachineChange::Wiped || takes_hints(trial.plan, *change)) =>
+            } if *failed_node == node
+                && (*change == MachineChange::Wiped || may_lose_hints(trial.plan, *change)) =>
             {
                 kept.clear()
             }
             _ => {}
         }
     }
-    // With W = 1, no change goes on without a member.
-    if !doubters.is_empty() && trial.plan.quorums().is_none_or(|it| it.w != 1) {
+    // With W = 1, no change goes on without a member, even if that member is believed to be down.
+    if !doubters.is_empty() && trial.plan.quorums().is_none_or(|quorums| quorums.w != 1) {
         kept.clear();
     }
     kept
 }
 
-/// The ways in which a node gives up a hint.
-const ENDS: [MaintenanceKind; 3] = [
+/// The events after which a node rightly no longer keeps a hint.
+const HINT_ENDINGS: [MaintenanceKind; 3] = [
     MaintenanceKind::HintDelivered,
     MaintenanceKind::HintPassedOn,
     MaintenanceKind::HintExpired,

@@ -1,4 +1,6 @@
-//! What the writer of each version had read: rebuilt from a run's events, never from the store's clocks.
+//! The causal history of writes: which versions the writer of each version had read.
+//!
+//! It is rebuilt from the events of a run, never from the store's own clocks, so that it can check those clocks.
 
 use bytes::Bytes;
 use foldhash::fast::FixedState;
@@ -9,33 +11,40 @@ use tidemark_core::event::{Event, Invocation, Operation, OperationKind, Outcome}
 use tidemark_core::id::OperationId;
 use tidemark_core::span::Span;
 
-/// What the writer of each version had read.
+/// For each write of a run, the earlier writes that its writer had read, and that it may therefore supersede.
 #[derive(Default)]
 pub(super) struct Ancestry {
-    places: HashMap<OperationId, usize, FixedState>,
+    /// The index of each write in `writes`.
+    index_of: HashMap<OperationId, usize, FixedState>,
+    /// All writes, in the order in which they began.
     writes: Vec<WriteRecord>,
-    /// The writes that delete, by index.
+    /// The indexes of the deletes in `writes`, in ascending order.
     deletes: Vec<usize>,
-    /// The writes that the answer to each operation covers.
+    /// For each successful operation, the writes that the context in its answer covers.
     answers: BTreeMap<OperationId, CausalPast>,
 }
 
-/// How long a key remembers a write that its client may send again, and how many such writes.
+/// The limits of a key's memory of recent writes, by which the store recognizes a retry. They are the options in `versioning.retries`.
 #[derive(Clone, Copy, Deserialize)]
 pub(super) struct RetryMemory {
+    /// How long a write is remembered.
     within: Span,
+    /// How many writes a key remembers.
     most: usize,
 }
 
+/// What the history says about one write.
 struct WriteRecord {
-    /// Its index among the writes of its key.
+    /// The position of the write among the writes of its key. It stands for the write in a [`WriteSet`].
     number: usize,
+    /// The writes that the context of this write covers.
     past: CausalPast,
     key: Bytes,
     invoked: Duration,
-    /// When its answer came, or a node last stored one of several attempts; `Duration::MAX` if its outcome is unknown.
+    /// When the write's answer came or, if that is later, when a node last stored one of its retries.
+    /// `Duration::MAX` if its outcome is unknown.
     ended: Duration,
-    /// Whether its client sent it more than once.
+    /// True if the client sent the write more than once.
     is_repeated: bool,
 }
 
@@ -43,33 +52,53 @@ struct WriteRecord {
 #[derive(Default)]
 pub(super) struct ArrivedWrites {
     pub(super) writes: BTreeSet<OperationId>,
+    /// The same writes as a bit set, for fast comparisons.
     numbers: WriteSet,
 }
 
-/// The writes that a context surely covers, and those that it may cover: an answer does not say which tombstones its read found.
+/// The writes that a context covers. There is a lower and an upper bound, because an answer does not say which tombstones its read found.
 #[derive(Clone, Default)]
 struct CausalPast {
+    /// The writes that the context certainly covers.
     surely: WriteSet,
+    /// The writes that the context may cover, including those in `surely`.
     perhaps: WriteSet,
 }
 
-/// A set of writes of one key, by their numbers.
+/// A set of writes of one key, as a bit set over their [numbers](WriteRecord::number).
 #[derive(Clone, Default)]
 struct WriteSet(Vec<u64>);
 
 impl Ancestry {
+    /// Rebuilds the ancestry of all writes from the events of a run.
     pub(super) fn of(events: &[Event]) -> Self {
+        // The past of a write can include writes that begin after it, so all writes are listed first.
+        let mut ancestry = Self::list_writes(events);
+        for event in events {
+            match event {
+                Event::Invoked(write) => ancestry.compute_past(write),
+                Event::Returned(operation) if operation.outcome == Outcome::Ok => {
+                    ancestry.compute_answer(operation)
+                }
+                _ => {}
+            }
+        }
+        ancestry
+    }
+
+    /// Lists the writes of a run with their times, and leaves their pasts empty.
+    fn list_writes(events: &[Event]) -> Self {
         let mut ancestry = Self::default();
-        let mut counts: BTreeMap<&Bytes, usize> = BTreeMap::new();
+        let mut writes_per_key: BTreeMap<&Bytes, usize> = BTreeMap::new();
         for event in events {
             match event {
                 Event::Invoked(write) => {
                     let index = ancestry.writes.len();
-                    ancestry.places.insert(write.id, index);
+                    ancestry.index_of.insert(write.id, index);
                     if write.kind == OperationKind::Delete {
                         ancestry.deletes.push(index);
                     }
-                    let count = counts.entry(&write.key).or_default();
+                    let count = writes_per_key.entry(&write.key).or_default();
                     *count += 1;
                     ancestry.writes.push(WriteRecord {
                         number: *count - 1,
@@ -81,7 +110,7 @@ impl Ancestry {
                     });
                 }
                 Event::Returned(operation) => {
-                    if let Some(index) = ancestry.places.get(&operation.id) {
+                    if let Some(index) = ancestry.index_of.get(&operation.id) {
                         let write = &mut ancestry.writes[*index];
                         write.is_repeated = operation.attempts > 1;
                         if operation.outcome != Outcome::Unknown {
@@ -90,7 +119,8 @@ impl Ancestry {
                     }
                 }
                 Event::Stored(stored) => {
-                    if let Some(index) = ancestry.places.get(&stored.operation)
+                    // An earlier attempt of a retried write can still be stored after the client has its answer.
+                    if let Some(index) = ancestry.index_of.get(&stored.operation)
                         && ancestry.writes[*index].is_repeated
                     {
                         let ended = &mut ancestry.writes[*index].ended;
@@ -100,28 +130,19 @@ impl Ancestry {
                 _ => {}
             }
         }
-        for event in events {
-            match event {
-                Event::Invoked(write) => ancestry.invoke(write),
-                Event::Returned(operation) if operation.outcome == Outcome::Ok => {
-                    ancestry.answer(operation);
-                }
-                _ => {}
-            }
-        }
         ancestry
     }
 
     /// When a write began; `None` if there is no such write.
     pub(super) fn begun(&self, write: OperationId) -> Option<Duration> {
-        let index = self.places.get(&write)?;
+        let index = self.index_of.get(&write)?;
         Some(self.writes[*index].invoked)
     }
 
-    /// Whether the writer of `newer` had certainly read `older`.
+    /// True if the writer of `newer` had certainly read `older`.
     pub(super) fn had_read(&self, newer: OperationId, older: OperationId) -> bool {
-        let places = (self.places.get(&newer), self.places.get(&older));
-        let (Some(newer), Some(older)) = places else {
+        let (Some(newer), Some(older)) = (self.index_of.get(&newer), self.index_of.get(&older))
+        else {
             return false;
         };
         self.writes[*newer]
@@ -130,114 +151,126 @@ impl Ancestry {
             .contains(self.writes[*older].number)
     }
 
-    /// Whether a copy of a write that arrives at this time may be applied again: the write was sent more than once, and its key may have
-    /// forgotten it.
+    /// True if the store may apply a write a second time when a copy of it arrives at the time `at`: the client sent the write more than
+    /// once, and the key may have forgotten it by then.
     pub(super) fn may_be_forgotten(
         &self,
         write: OperationId,
         at: Duration,
         memory: RetryMemory,
     ) -> bool {
-        let Some(index) = self.places.get(&write) else {
+        let Some(index) = self.index_of.get(&write) else {
             return false;
         };
         let write = &self.writes[*index];
-        let is_before = |other: &&WriteRecord| other.key == write.key && other.invoked <= at;
+        let has_begun_on_key = |other: &&WriteRecord| other.key == write.key && other.invoked <= at;
         let is_old = at.saturating_sub(write.invoked) > memory.within.0;
-        write.is_repeated && (is_old || self.writes.iter().filter(is_before).count() > memory.most)
+        write.is_repeated
+            && (is_old || self.writes.iter().filter(has_begun_on_key).count() > memory.most)
     }
 
-    /// Whether this is a delete that was sent more than once, and took a new context each time.
+    /// True if a write is a delete without a context that its client sent more than once. Each attempt then supersedes whatever its
+    /// coordinator finds.
     pub(super) fn is_repeated_delete(&self, write: OperationId) -> bool {
-        let place = self
-            .places
-            .get(&write)
-            .filter(|index| self.deletes.binary_search(index).is_ok());
-        place.is_some_and(|index| {
-            self.writes[*index].is_repeated && self.writes[*index].past.surely.is_empty()
+        self.index_of.get(&write).is_some_and(|index| {
+            let is_delete = self.deletes.binary_search(index).is_ok();
+            is_delete && self.writes[*index].is_repeated_without_context()
         })
     }
 
-    /// Notes that these writes have reached a replica.
-    pub(super) fn reach<'a>(
+    /// Adds `writes` to the set of writes that have reached a replica.
+    pub(super) fn add_arrivals<'a>(
         &self,
         reached: &mut ArrivedWrites,
         writes: impl IntoIterator<Item = &'a OperationId>,
     ) {
         for write in writes {
             reached.writes.insert(*write);
-            if let Some(index) = self.places.get(write) {
+            if let Some(index) = self.index_of.get(write) {
                 reached.numbers.insert(self.writes[*index].number);
             }
         }
     }
 
-    /// The first write that reached a replica, and is neither held any more nor covered by what is held.
-    pub(super) fn unexcused(
+    /// Finds the first write that a replica has dropped wrongly: the write had reached the replica, is not among the replica's `versions`
+    /// any more, and none of these versions may have superseded it.
+    pub(super) fn wrongly_dropped(
         &self,
         reached: &ArrivedWrites,
-        held: &[OperationId],
+        versions: &[OperationId],
     ) -> Option<OperationId> {
-        let written = |write: &OperationId| Some(&self.writes[*self.places.get(write)?]);
-        let mut excused = WriteSet::default();
-        for held in held.iter().filter_map(written) {
-            excused.insert(held.number);
-            excused.join(&held.past.perhaps);
+        let record_of = |write: &OperationId| Some(&self.writes[*self.index_of.get(write)?]);
+        let mut accounted_for = WriteSet::default();
+        for version in versions.iter().filter_map(record_of) {
+            accounted_for.insert(version.number);
+            accounted_for.join(&version.past.perhaps);
         }
-        if excused.covers(&reached.numbers) {
+        if accounted_for.covers(&reached.numbers) {
             return None;
         }
-        // A delete that is retried elsewhere takes a new context there, so it may supersede what has superseded it. Neither is held then.
-        let all = || reached.writes.iter().filter_map(written);
+        // A delete that is retried on another node takes a new context there, so it may supersede a write that has superseded it.
+        // The replica then holds neither of the two.
         let deletes = self.deletes.iter().map(|index| &self.writes[*index]);
-        for delete in deletes.filter(|it| it.is_repeated && it.past.surely.is_empty()) {
-            let is_mutual = |other: &WriteRecord| {
-                other.past.perhaps.contains(delete.number)
-                    && delete.past.perhaps.contains(other.number)
+        for delete in deletes.filter(|delete| delete.is_repeated_without_context()) {
+            let supersede_each_other = |write: &WriteRecord| {
+                write.key == delete.key
+                    && write.past.perhaps.contains(delete.number)
+                    && delete.past.perhaps.contains(write.number)
             };
-            if all().any(|other| other.key == delete.key && is_mutual(other)) {
-                excused.insert(delete.number);
-                excused.join(&delete.past.perhaps);
+            if reached
+                .writes
+                .iter()
+                .filter_map(record_of)
+                .any(supersede_each_other)
+            {
+                accounted_for.insert(delete.number);
+                accounted_for.join(&delete.past.perhaps);
             }
         }
         let mut writes = reached.writes.iter().copied();
-        writes.find(|write| written(write).is_some_and(|it| !excused.contains(it.number)))
+        writes.find(|write| {
+            record_of(write).is_some_and(|record| !accounted_for.contains(record.number))
+        })
     }
 
-    fn invoke(&mut self, write: &Invocation) {
-        let index = self.places[&write.id];
-        let seen = write.context_from.and_then(|from| self.answers.get(&from));
-        let mut past = seen.cloned().unwrap_or_default();
+    /// Computes the past of a write: the writes covered by the answer from which its client took the context.
+    fn compute_past(&mut self, write: &Invocation) {
+        let index = self.index_of[&write.id];
+        let context = write.context_from.and_then(|from| self.answers.get(&from));
+        let mut past = context.cloned().unwrap_or_default();
         // An update, or a delete without a context, supersedes the versions that its coordinator finds.
         let is_update = write.context_from == Some(write.id);
         if is_update || write.kind == OperationKind::Delete && past.surely.is_empty() {
             let until = self.writes[index].ended;
             let key = &self.writes[index].key;
-            for (other, written) in self.writes.iter().enumerate() {
-                if other != index && written.key == *key && written.invoked <= until {
-                    past.perhaps.insert(written.number);
+            for (other_index, other_write) in self.writes.iter().enumerate() {
+                if other_index != index && other_write.key == *key && other_write.invoked <= until {
+                    past.perhaps.insert(other_write.number);
                 }
             }
         }
         self.writes[index].past = past;
     }
 
-    fn answer(&mut self, operation: &Operation) {
+    /// Computes which writes the context in the answer to a successful operation covers. For a read, these are the versions that it
+    /// returned, and for a write the write itself, each with its past.
+    fn compute_answer(&mut self, operation: &Operation) {
         let mut covered = CausalPast::default();
-        let own = [operation.id];
+        let own_write = [operation.id];
         let versions = match operation.kind {
             OperationKind::Get => &operation.versions[..],
-            OperationKind::Put | OperationKind::Delete => &own,
+            OperationKind::Put | OperationKind::Delete => &own_write,
         };
-        for index in versions.iter().filter_map(|write| self.places.get(write)) {
+        for index in versions.iter().filter_map(|write| self.index_of.get(write)) {
             covered.add_write(self.writes[*index].number, &self.writes[*index].past);
         }
+        // A read does not list the tombstones that it found, so it may cover any delete of its key that began before it returned.
         if operation.kind == OperationKind::Get {
             for index in &self.deletes {
-                let written = &self.writes[*index];
-                if written.key == operation.key && written.invoked <= operation.returned {
-                    covered.perhaps.insert(written.number);
-                    covered.perhaps.join(&written.past.perhaps);
+                let delete = &self.writes[*index];
+                if delete.key == operation.key && delete.invoked <= operation.returned {
+                    covered.perhaps.insert(delete.number);
+                    covered.perhaps.join(&delete.past.perhaps);
                 }
             }
         }
@@ -245,15 +278,20 @@ impl Ancestry {
     }
 }
 
+impl WriteRecord {
+    /// True if the client sent the write more than once, and its context is not known to cover any write.
+    fn is_repeated_without_context(&self) -> bool {
+        self.is_repeated && self.past.surely.is_empty()
+    }
+}
+
 impl CausalPast {
-    fn add_write(&mut self, index: usize, past: &Self) {
-        for (own, other) in [
-            (&mut self.surely, &past.surely),
-            (&mut self.perhaps, &past.perhaps),
-        ] {
-            own.insert(index);
-            own.join(other);
-        }
+    /// Adds a write, given by its number, together with that write's own past.
+    fn add_write(&mut self, number: usize, past: &Self) {
+        self.surely.insert(number);
+        self.surely.join(&past.surely);
+        self.perhaps.insert(number);
+        self.perhaps.join(&past.perhaps);
     }
 }
 
@@ -267,13 +305,14 @@ impl WriteSet {
         word.is_some_and(|word| word & (1 << (index % 64)) != 0)
     }
 
+    /// True if every write in `other` is also in this set.
     fn covers(&self, other: &Self) -> bool {
-        let own = self.0.iter().chain(std::iter::repeat(&0));
+        let own_words = self.0.iter().chain(std::iter::repeat(&0));
         other
             .0
             .iter()
-            .zip(own)
-            .all(|(other, own)| other & !own == 0)
+            .zip(own_words)
+            .all(|(other_word, own_word)| other_word & !own_word == 0)
     }
 
     fn insert(&mut self, index: usize) {
@@ -283,12 +322,13 @@ impl WriteSet {
         self.0[index / 64] |= 1 << (index % 64);
     }
 
+    /// Adds all writes of `other` to this set.
     fn join(&mut self, other: &Self) {
         if self.0.len() < other.0.len() {
             self.0.resize(other.0.len(), 0);
         }
-        for (own, other) in self.0.iter_mut().zip(&other.0) {
-            *own |= other;
+        for (own_word, other_word) in self.0.iter_mut().zip(&other.0) {
+            *own_word |= other_word;
         }
     }
 }

@@ -3,55 +3,57 @@
 //! Levels break while replicas lag. So these plans have few keys, clients that move, slow links and many short faults.
 
 use super::faults::FaultContext;
-use super::logs::{self, upset};
-use super::plan_schema::{FAULT, NETWORK};
-use super::random::{RandomChoices, span};
+use super::logs::{self, draw_short_fault};
+use super::plan_schema::NETWORK;
+use super::random::{RandomChoices, time_text};
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 
-/// Turns a drawn plan with quorums into one with a level. `beat` is the round-trip time.
-pub(super) fn convert(
-    dice: &mut RandomChoices,
+/// Turns a drawn plan with quorums into one with a consistency level: follower reads on a log, quorums by site, sessions, or streams
+/// between sites.
+pub(super) fn convert_to_level(
+    rng: &mut RandomChoices,
     plan: &mut Value,
-    mut scene: FaultContext,
-    beat: Duration,
+    mut fault_context: FaultContext,
+    round_trip_time: Duration,
 ) {
-    let kind = dice.up_to(10);
-    if kind <= 2 {
-        logs::convert(dice, plan, &scene, beat);
-        followers(dice, plan, &scene);
-        return wander(dice, plan);
+    let variant = rng.up_to(10);
+    if variant <= 2 {
+        logs::convert_to_log(rng, plan, &fault_context, round_trip_time);
+        use_follower_reads(rng, plan, &fault_context);
+        let_clients_move(rng, plan);
+        return;
     }
-    let nodes = dice.one_of(&[2, 3, 4, 4, 6, 6]);
-    scene.nodes = nodes + plan["cluster"]["spares"].as_u64().unwrap_or(0) as usize;
-    let sites = &SITES[..dice.one_of(&[2, 3]).min(nodes)];
-    (plan["cluster"]["nodes"], plan["cluster"]["sites"]) = (nodes.into(), sites.into());
-    if dice.happens(0.9) {
+    let nodes = rng.one_of(&[2, 3, 4, 4, 6, 6]);
+    fault_context.nodes = nodes + plan["cluster"]["spares"].as_u64().unwrap_or(0) as usize;
+    let sites = &SITES[..rng.one_of(&[2, 3]).min(nodes)];
+    plan["cluster"]["nodes"] = nodes.into();
+    plan["cluster"]["sites"] = sites.into();
+    if rng.with_probability(0.9) {
         plan["storage"] = json!({ "kind": "lsm" });
     }
-    match kind {
-        3 | 4 => by_site(dice, plan, sites, nodes),
-        5 | 6 => sessions(dice, plan, nodes),
-        _ => streams(dice, plan, &scene, beat),
+    match variant {
+        3 | 4 => use_quorums_by_site(rng, plan, sites, nodes),
+        5 | 6 => use_sessions(rng, plan, nodes),
+        _ => use_streams(rng, plan, &fault_context, round_trip_time),
     }
-    wander(dice, plan);
-    lag(dice, plan, &scene, sites);
+    let_clients_move(rng, plan);
+    make_replicas_lag(rng, plan, &fault_context, sites);
 }
 
-fn by_site(dice: &mut RandomChoices, plan: &mut Value, sites: &[&str], nodes: usize) {
-    let most = nodes / sites.len();
-    let each = |site: &&str| {
-        (
-            (*site).to_owned(),
-            dice.one_of(&[most, most, most - 1, 1]).into(),
-        )
-    };
-    let n: Map<_, _> = sites.iter().map(each).collect();
+/// Draws the number of replicas in each site, and named levels such as `local-quorum` for R and W. Most pairs of levels overlap.
+fn use_quorums_by_site(rng: &mut RandomChoices, plan: &mut Value, sites: &[&str], nodes: usize) {
+    let nodes_per_site = nodes / sites.len();
+    let mut replicas_by_site = Map::new();
+    for site in sites {
+        let replicas = rng.one_of(&[nodes_per_site, nodes_per_site, nodes_per_site - 1, 1]);
+        replicas_by_site.insert((*site).to_owned(), replicas.into());
+    }
     let replication = &mut plan["replication"];
-    replication["n"] = match dice.up_to(4) {
+    replication["n"] = match rng.up_to(4) {
         1 => nodes.into(),
-        _ if n.values().all(|n| n == 0) => json!({ "per_site": 1 }),
-        _ => n.into(),
+        _ if replicas_by_site.values().all(|replicas| replicas == 0) => json!({ "per_site": 1 }),
+        _ => replicas_by_site.into(),
     };
     let levels = [
         "one",
@@ -61,40 +63,44 @@ fn by_site(dice: &mut RandomChoices, plan: &mut Value, sites: &[&str], nodes: us
         "local-quorum",
         "each-quorum",
     ];
-    let (r, w) = match dice.up_to(4) {
-        1 => (dice.one_of(&levels), dice.one_of(&levels)),
+    let (r, w) = match rng.up_to(4) {
+        1 => (rng.one_of(&levels), rng.one_of(&levels)),
         2 => ("each-quorum", "local-quorum"),
-        _ => ("local-quorum", dice.one_of(&levels[4..])),
+        _ => ("local-quorum", rng.one_of(&["local-quorum", "each-quorum"])),
     };
-    (replication["r"], replication["w"]) = (r.into(), w.into());
+    replication["r"] = r.into();
+    replication["w"] = w.into();
     if replication["kind"] == "fire-and-forget" {
         replication["kind"] = "strict".into();
     }
-    if dice.happens(0.6) {
+    if rng.with_probability(0.6) {
         plan["versioning"] = json!({ "kind": "dotted", "retries": { "within": "1000h" } });
         plan["deletion"] = json!({ "kind": "keep" });
     }
-    others(dice, plan);
+    add_quorum_options(rng, plan);
 }
 
-fn sessions(dice: &mut RandomChoices, plan: &mut Value, nodes: usize) {
+/// Turns on session guarantees with R = 1 and W at most 1, so that reads often meet a replica that is behind their session.
+fn use_sessions(rng: &mut RandomChoices, plan: &mut Value, nodes: usize) {
     let replication = &mut plan["replication"];
-    replication["session"] = dice.one_of(&BEHIND).into();
-    (replication["n"], replication["r"]) = (nodes.min(3).into(), 1.into());
+    replication["session"] = rng.one_of(&CATCH_UP_POLICIES).into();
+    replication["n"] = nodes.min(3).into();
+    replication["r"] = 1.into();
     if replication["kind"] != "fire-and-forget" {
         replication["w"] = 1.into();
     }
     if plan["versioning"]["kind"] == "vote" {
         plan["versioning"] = json!({ "kind": "last-write", "stamp": "client" });
     }
-    others(dice, plan);
+    add_quorum_options(rng, plan);
 }
 
-/// Turns on some of the options that imitate other stores.
-fn others(dice: &mut RandomChoices, plan: &mut Value) {
+/// Turns on some of the quorum options that imitate other stores.
+/// If the options make nodes keep hints, it adds the repair that delivers them.
+fn add_quorum_options(rng: &mut RandomChoices, plan: &mut Value) {
     let options = [
         ("missed_write", json!("hint")),
-        ("read_set", json!(dice.one_of(&["digest", "quorum"]))),
+        ("read_set", json!(rng.one_of(&["digest", "quorum"]))),
         ("speculate", json!(true)),
         ("skip_down", json!(true)),
         ("share_fallbacks", json!(true)),
@@ -102,129 +108,144 @@ fn others(dice: &mut RandomChoices, plan: &mut Value) {
         ("relay_writes", json!(true)),
     ];
     for (key, value) in options {
-        if dice.happens(0.3) {
+        if rng.with_probability(0.3) {
             plan["replication"][key] = value;
         }
     }
-    if dice.happens(0.3) {
+    if rng.with_probability(0.3) {
         let detector = json!({ "dead_after": "450ms" });
         plan["membership"] =
             json!({ "kind": "heartbeat", "period": "200ms", "fanout": 10, "detector": detector });
     }
-    let keeps_hints =
-        ["missed_write", "share_fallbacks"].map(|key| plan["replication"].get(key).is_some());
+    let keeps_hints = ["missed_write", "share_fallbacks"]
+        .iter()
+        .any(|key| plan["replication"].get(key).is_some());
     if let Value::Array(repairs) = &mut plan["repair"]
-        && keeps_hints.contains(&true)
+        && keeps_hints
         && repairs.iter().all(|repair| repair["kind"] != "hint")
     {
-        repairs.push(json!({ "kind": "hint", "window": dice.one_of(&["100ms", "1h"]) }));
+        repairs.push(json!({ "kind": "hint", "window": rng.one_of(&["100ms", "1h"]) }));
     }
 }
 
-fn followers(dice: &mut RandomChoices, plan: &mut Value, scene: &FaultContext) {
-    let (log, kind) = (&mut plan["replication"], dice.up_to(5));
+/// Lets any host of a log serve reads, with session guarantees, a bound on staleness, or both.
+fn use_follower_reads(rng: &mut RandomChoices, plan: &mut Value, fault_context: &FaultContext) {
+    let log = &mut plan["replication"];
+    let variant = rng.up_to(5);
     log["reads"] = "any".into();
-    if kind <= 3 {
-        log["session"] = dice.one_of(&BEHIND).into();
+    if variant <= 3 {
+        log["session"] = rng.one_of(&CATCH_UP_POLICIES).into();
     }
-    if kind >= 3 {
-        log["max_staleness"] = span(scene.load / dice.one_of(&[10, 50, 200])).into();
+    if variant >= 3 {
+        log["max_staleness"] = time_text(fault_context.load / rng.one_of(&[10, 50, 200])).into();
     }
 }
 
-fn streams(dice: &mut RandomChoices, plan: &mut Value, scene: &FaultContext, beat: Duration) {
-    let part = |count: u32| (scene.load / count).max(Duration::from_millis(1));
+/// Replaces the quorums by streams of writes between sites, with causal consistency or bounded staleness.
+fn use_streams(
+    rng: &mut RandomChoices,
+    plan: &mut Value,
+    fault_context: &FaultContext,
+    round_trip_time: Duration,
+) {
+    let load_divided_by =
+        |divisor: u32| (fault_context.load / divisor).max(Duration::from_millis(1));
     let mut streams = json!({
         "kind": "causal",
-        "timeout": span(beat * dice.one_of(&[1, 10])),
-        "period": span(part(dice.one_of(&[50, 500]))),
-        "heartbeat": span(part(dice.one_of(&[5, 25]))),
-        "retry": span(beat * dice.one_of(&[1, 4])),
-        "batch": dice.one_of(&[1, 2, 512]),
-        "backlog": dice.one_of(&[2, 100_000, 100_000, 100_000]),
+        "timeout": time_text(round_trip_time * rng.one_of(&[1, 10])),
+        "period": time_text(load_divided_by(rng.one_of(&[50, 500]))),
+        "heartbeat": time_text(load_divided_by(rng.one_of(&[5, 25]))),
+        "retry": time_text(round_trip_time * rng.one_of(&[1, 4])),
+        "batch": rng.one_of(&[1, 2, 512]),
+        "backlog": rng.one_of(&[2, 100_000, 100_000, 100_000]),
     });
-    if dice.happens(0.3) {
+    if rng.with_probability(0.3) {
         streams["kind"] = "bounded".into();
-        streams["max_staleness"] = span(part(dice.one_of(&[5, 20, 100]))).into();
+        streams["max_staleness"] = time_text(load_divided_by(rng.one_of(&[5, 20, 100]))).into();
     }
-    if dice.happens(0.15) {
+    if rng.with_probability(0.15) {
         plan["cluster"]["sites"] = json!([]);
     }
-    if dice.happens(0.3) {
-        plan["sim"]["sync_latency"] = json!({ "exponential": span(part(100)) });
+    if rng.with_probability(0.3) {
+        plan["sim"]["sync_latency"] = json!({ "exponential": time_text(load_divided_by(100)) });
     }
+    // Streams order and repair their keys themselves.
     plan["replication"] = streams;
     plan["repair"] = json!([]);
     plan["deletion"] = json!({ "kind": "keep" });
     plan["membership"] = json!({ "kind": "fixed" });
-    plan["settle"] = span(scene.load + 40 * beat).into();
-    if dice.happens(0.5) {
-        let keys = dice.one_of(&[1, 2, 5]);
+    plan["settle"] = time_text(fault_context.load + 40 * round_trip_time).into();
+    if rng.with_probability(0.5) {
+        let keys = rng.one_of(&[1, 2, 5]);
         plan["workload"] =
             json!({ "kind": "references", "keys": keys, "reads": 0.6, "value_bytes": 1 });
     }
 }
 
-/// Lets the clients move.
-pub(super) fn wander(dice: &mut RandomChoices, plan: &mut Value) {
-    if dice.happens(0.6)
+/// In most plans, makes each client stay with one node for a few operations, and then move to another.
+pub(super) fn let_clients_move(rng: &mut RandomChoices, plan: &mut Value) {
+    if rng.with_probability(0.6)
         && let Value::Object(client) = &mut plan["client"]
     {
         client.insert("route".to_owned(), "sticky".into());
-        client.insert("move_after".to_owned(), dice.one_of(&[1, 3, 10]).into());
+        client.insert("move_after".to_owned(), rng.one_of(&[1, 3, 10]).into());
     }
 }
 
-/// Adds operations, a slow link and short faults.
-pub(super) fn lag(
-    dice: &mut RandomChoices,
+/// Raises the request rate, and adds faults that make replicas fall behind: short faults, and sometimes a slow link, a site that is cut off
+/// or a client with a wrong clock.
+pub(super) fn make_replicas_lag(
+    rng: &mut RandomChoices,
     plan: &mut Value,
-    scene: &FaultContext,
+    fault_context: &FaultContext,
     sites: &[&str],
 ) {
-    let operations = dice.between(30.0, 200.0);
-    plan["client"]["rate"] = (operations / scene.load.as_secs_f64()).ceil().into();
-    let unit = scene.load / 15;
-    let mut faults: Vec<_> = (1..dice.up_to(6))
-        .map(|_| upset(dice, scene, unit))
+    let operations = rng.between(30.0, 200.0);
+    plan["client"]["rate"] = (operations / fault_context.load.as_secs_f64())
+        .ceil()
+        .into();
+    let unit = fault_context.load / 15;
+    let mut faults: Vec<_> = (1..rng.up_to(6))
+        .map(|_| draw_short_fault(rng, fault_context, unit))
         .collect();
-    let whole = |mut fault: Value| {
-        (fault["at"], fault["for"]) = (span(unit).into(), span(13 * unit).into());
+    let for_most_of_load = |mut fault: Value| {
+        fault["at"] = time_text(unit).into();
+        fault["for"] = time_text(13 * unit).into();
         fault
     };
-    if dice.happens(0.6) {
-        let link = format!(
-            "n{} -> n{}",
-            dice.up_to(scene.nodes),
-            dice.up_to(scene.nodes)
-        );
-        let latency = json!({ "exponential": span(unit) });
-        faults.push(whole(json!({ "latency": latency, "links": [link] })));
+    if rng.with_probability(0.6) {
+        let from = rng.up_to(fault_context.nodes);
+        let to = rng.up_to(fault_context.nodes);
+        let link = format!("n{from} -> n{to}");
+        let latency = json!({ "exponential": time_text(unit) });
+        faults.push(for_most_of_load(
+            json!({ "latency": latency, "links": [link] }),
+        ));
     }
-    if dice.happens(0.2) {
-        let site = dice.up_to(sites.len());
-        let nodes = (site..=scene.nodes).step_by(sites.len());
-        let (near, far): (Vec<_>, Vec<_>) =
-            (1..=scene.nodes).partition(|it| nodes.clone().any(|node| node == *it));
-        let groups =
-            [near, far].map(|group| group.iter().map(|it| format!("n{it}")).collect::<Vec<_>>());
-        faults.push(whole(json!({ "partition": { "groups": groups } })));
+    if rng.with_probability(0.2) {
+        // Nodes are assigned to the sites in turn.
+        let site = rng.up_to(sites.len());
+        let is_in_site = |number: &usize| (number - 1) % sites.len() == site - 1;
+        let (inside, outside): (Vec<_>, Vec<_>) = (1..=fault_context.nodes).partition(is_in_site);
+        let groups = [inside, outside]
+            .map(|group| Vec::from_iter(group.iter().map(|number| format!("n{number}"))));
+        faults.push(for_most_of_load(
+            json!({ "partition": { "groups": groups } }),
+        ));
     }
-    if dice.happens(0.15) {
-        let offset = dice.one_of(&["", "-"]).to_owned() + &span(3 * unit);
-        faults.push(whole(
+    if rng.with_probability(0.15) {
+        let offset = rng.one_of(&["", "-"]).to_owned() + &time_text(3 * unit);
+        faults.push(for_most_of_load(
             json!({ "clock": { "node": "c1", "offset": offset } }),
         ));
     }
-    for (number, fault) in (1..).zip(&mut faults) {
-        fault["name"] = format!("upset {number}").into();
-    }
-    faults.extend(plan[FAULT].as_array().into_iter().flatten().cloned());
-    plan[FAULT] = faults.into();
-    if dice.happens(0.1) {
+    logs::prepend_faults(plan, faults);
+    if rng.with_probability(0.1) {
         plan[NETWORK] = json!([{ "links": "peers", "regions": "aws-21" }]);
     }
 }
 
+/// The sites of drawn plans. They are regions of the latency matrix `aws-21`.
 pub(super) const SITES: [&str; 3] = ["us-east-1", "eu-west-1", "us-west-2"];
-const BEHIND: [&str; 4] = ["ask", "ask", "wait", "fail"];
+/// The choices for what a replica does when it is behind a client's session. `ask` is listed twice to make it more likely.
+const CATCH_UP_POLICIES: [&str; 4] = ["ask", "ask", "wait", "fail"];

@@ -1,8 +1,16 @@
-//! Draws random plans, runs them in the simulator, and checks that the store keeps its promises.
+//! The fuzzer: draws random plans, runs them in the simulator, and checks that the store keeps its promises.
 //!
-//! It starts no process, and writes no report.
+//! It starts no process, and writes no report. A search ([`fuzz`]) takes each seed through these steps:
 //!
-//! Begin with [`fuzz`], then `findings.rs`.
+//! 1. **Draw.** `scope.rs` turns the seed into a plan. `draw.rs` draws the cluster, the load and a few faults. For some seeds, `storm.rs` or
+//!    `rounds.rs` then replaces the faults by a dense schedule.
+//! 2. **Run.** `trial_run.rs` simulates the plan: first the load with its faults, then a *quiet phase* without either.
+//! 3. **Check.** `findings.rs` has `check_context.rs` check every promise that the plan makes. A promise holds, is broken, or is not judged.
+//!    An *obstacle* is the reason for not judging it, such as a fault that the promise does not cover.
+//! 4. **Shrink.** `shrink.rs` makes a plan that breaks a promise as small as it can, and `counterexample.rs` explains the violation.
+//! 5. **Count.** `corpus.rs` records what the plans have covered, so that a later search can continue.
+//!
+//! A seed must always give the same plan. The order of the calls to the random generator is therefore part of the behaviour.
 
 mod agreement;
 mod allowed_words;
@@ -31,8 +39,10 @@ mod healing;
 mod hints;
 mod history;
 mod levels;
+mod log_checks;
 mod logs;
 mod merge_laws;
+mod message_faults;
 mod network;
 mod options;
 mod placement;
@@ -40,8 +50,10 @@ mod plan_schema;
 mod plugins;
 mod promise_tallies;
 mod quiescence;
+mod quorum_plan;
 mod random;
 mod ranges;
+mod read_repair;
 mod recovery;
 mod replay;
 mod replica_checks;
@@ -62,30 +74,32 @@ pub use replay::{claims, pending_claims};
 pub use scope::{SearchScope, fault_kinds, is_python_protocol};
 pub use search::{FailingSeed, FuzzOptions, fuzz};
 
-use candidate::CandidatePlan;
+use candidate::{CandidatePlan, ValidPlan};
 use draw::{BasePlan, draw};
 use shrink::shrink;
 use std::collections::BTreeMap;
 use tidemark_plan::Plan;
 use trial_run::TrialRun;
 
-/// Changes a plan right before it runs, when its promises are already known. Tests plant bugs with it.
+/// A function that changes a plan just before it runs.
+/// Tests use it to plant bugs: the checks still expect the promises of the unchanged plan.
 pub type PlanMutation = &'static (dyn Fn(&mut Plan) + Sync);
 
-/// The promise that membership changes complete, or can be ended if a node never returns. It is in words, as in [`broken`].
+/// The sentence of the promise that every membership change completes, or can be ended if a node never returns. [`broken`] uses it as a key.
 #[must_use]
 pub fn changes_complete() -> &'static str {
     Guarantee::ChangesComplete.text()
 }
 
-/// Runs a plan, and returns the promises that it breaks, each with an example.
+/// Simulates a plan, and returns the sentence of each promise that the run breaks, with an example of the violation.
 #[must_use]
-pub fn broken(plan: &Plan, plant: PlanMutation) -> BTreeMap<&'static str, String> {
-    let findings = findings::find(plan, plant, findings::DeterminismCheck::Sample);
+pub fn broken(plan: &Plan, mutation: PlanMutation) -> BTreeMap<&'static str, String> {
+    let findings = findings::run_and_check(plan, mutation, findings::DeterminismCheck::Sample);
     findings::by_sentence(findings.broken())
 }
 
-/// A varied plan that was drawn from a seed. For some seeds, a search makes a storm of it.
+/// A random plan that was drawn from a seed.
+/// A search starts from the same plan, but for some seeds replaces its faults by a denser schedule.
 #[derive(Clone, Debug)]
 pub struct RandomPlan {
     candidate: CandidatePlan,
@@ -94,29 +108,29 @@ pub struct RandomPlan {
 }
 
 impl RandomPlan {
-    /// Draws a plan, or only the faults of a given one. Returns `None` if the seed gives no valid plan.
+    /// Draws a whole plan or, if there is a `base` plan, only new faults for it. Returns `None` if the seed gives no valid plan.
     #[must_use]
     pub fn new(seed: u64, base: Option<&Plan>) -> Option<Self> {
         let base = base.map(|plan| BasePlan::new(plan).expect("a plan can be written to a file"));
-        let (candidate, plan) = draw(seed, base.as_ref()).ok()?;
+        let ValidPlan { candidate, plan } = draw(seed, base.as_ref()).ok()?;
         Some(Self { candidate, plan })
     }
 
     /// Draws a plan with a log strategy. Returns `None` if the seed gives no valid plan.
     #[must_use]
     pub fn with_log(seed: u64) -> Option<Self> {
-        let (candidate, plan) = draw(seed, Some(&BasePlan::Log)).ok()?;
+        let ValidPlan { candidate, plan } = draw(seed, Some(&BasePlan::Log)).ok()?;
         Some(Self { candidate, plan })
     }
 
     /// Draws a plan with one of the consistency levels. Returns `None` if the seed gives no valid plan.
     #[must_use]
     pub fn with_level(seed: u64) -> Option<Self> {
-        let (candidate, plan) = draw(seed, Some(&BasePlan::Level)).ok()?;
+        let ValidPlan { candidate, plan } = draw(seed, Some(&BasePlan::Level)).ok()?;
         Some(Self { candidate, plan })
     }
 
-    /// Makes the plan as small as possible, as long as it breaks this promise.
+    /// Returns the smallest variant of this plan that was found to still break a promise. `promise` is the promise's sentence.
     #[must_use]
     pub fn smallest(&self, promise: &str) -> Self {
         let promise = Guarantee::from_text(promise);
@@ -131,14 +145,14 @@ impl RandomPlan {
         Self { candidate, plan }
     }
 
-    /// How many operations the clients issue.
+    /// Simulates the plan, and counts the operations of its clients. Returns 0 if the run does not reach its end.
     #[must_use]
     pub fn operations(&self) -> usize {
         let trial = TrialRun::run(&self.plan, &|_| {});
         trial.map_or(0, |trial| trial.operations().count())
     }
 
-    /// The plan as a file.
+    /// The plan as the text of a TOML file.
     #[must_use]
     pub fn text(&self) -> String {
         self.candidate.text()

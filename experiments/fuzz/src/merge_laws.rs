@@ -1,12 +1,13 @@
-//! Checks the merge of a data type from another crate, on the concurrent states that replicas have held.
+//! Checks the merge function of a custom data type (a CRDT), on the concurrent states that replicas held during a run.
 //!
-//! Replicas keep such states as siblings in one order, so they become equal even if the merge is wrong. Only its laws show that.
+//! Replicas keep such states as siblings in one fixed order, so they become equal even if the merge is wrong.
+//! Only the laws of a merge show that.
 //!
 //! Reference: Shapiro, Preguiça, Baquero, Zawirski, A comprehensive study of convergent and commutative replicated data types, 2011.
 
-use super::check_result::{CheckResult, outside};
+use super::check_result::{CheckResult, outside_conditions};
 use super::exclusions::{bit_rot, rollbacks};
-use super::features::says;
+use super::features::prunes_clocks;
 use super::guarantee::MergeLaw;
 use super::random::RandomChoices;
 use super::trial_run::TrialRun;
@@ -16,30 +17,34 @@ use tidemark_plan::{Plan, workload};
 use tidemark_replica::datatype::{Author, CustomType};
 
 impl MergeLaw {
+    /// Checks this law on every pair of neighbouring siblings that a replica held during the run.
     pub(super) fn check(self, trial: &TrialRun<'_>) -> CheckResult {
-        let (Some(merge), Some(aftermath)) = (Merge::of(trial.plan), &trial.aftermath) else {
+        let (Some(merge), Some(final_state)) = (Merge::of(trial.plan), &trial.final_state) else {
             let cause = "a history does not hold the states of a data type";
-            return CheckResult::not_judged(outside(cause, "use --backend sim"));
+            return CheckResult::not_judged(outside_conditions(cause, "use --backend sim"));
         };
-        let (mut record, dice) = (
-            CheckResult::default(),
-            &mut RandomChoices::new(trial.plan.seed),
-        );
+        let mut result = CheckResult::default();
+        let rng = &mut RandomChoices::new(trial.plan.seed);
         // Only states of one key fit together: other keys use the same actors for other commands.
-        let mut earlier = BTreeMap::<_, Vec<&Bytes>>::new();
-        for (key, siblings) in &aftermath.concurrent_states {
-            let earlier = earlier.entry(key).or_default();
-            earlier.extend(siblings);
-            let thirds = [
+        let mut states_by_key = BTreeMap::<_, Vec<&Bytes>>::new();
+        for (key, siblings) in &final_state.concurrent_states {
+            let states_so_far = states_by_key.entry(key).or_default();
+            states_so_far.extend(siblings);
+            // Associativity needs a third state: the last sibling, the key's last state before these siblings, or a random one.
+            let third_states = [
                 siblings.last(),
-                earlier.iter().rev().nth(siblings.len()).copied(),
-                Some(dice.one_of(earlier)),
+                states_so_far.iter().rev().nth(siblings.len()).copied(),
+                Some(rng.one_of(states_so_far)),
             ];
             for (a, b) in siblings.iter().zip(&siblings[1..]) {
                 match self {
-                    Self::Commutative => record.add(|| merge.commutes(a, b)),
+                    Self::Commutative => result.add_check(|| merge.commutativity_violation(a, b)),
                     Self::Associative => {
-                        for c in thirds.into_iter().flatten().filter(|c| ![a, b].contains(c)) {
+                        for c in third_states
+                            .into_iter()
+                            .flatten()
+                            .filter(|c| ![a, b].contains(c))
+                        {
                             let orders = [
                                 [a, b, c],
                                 [b, c, a],
@@ -48,76 +53,91 @@ impl MergeLaw {
                                 [a, c, b],
                                 [c, b, a],
                             ];
-                            record.add(|| orders.into_iter().find_map(|it| merge.associates(it)));
+                            result.add_check(|| {
+                                orders
+                                    .into_iter()
+                                    .find_map(|order| merge.associativity_violation(order))
+                            });
                         }
                     }
-                    Self::Idempotent => {
-                        let states = || [a.clone(), b.clone(), (merge.join)(a, b)];
-                        record.add(|| states().iter().find_map(|it| merge.is_idempotent(it)));
-                    }
+                    Self::Idempotent => result.add_check(|| {
+                        let states = [a.clone(), b.clone(), (merge.join)(a, b)];
+                        states
+                            .iter()
+                            .find_map(|state| merge.idempotence_violation(state))
+                    }),
                     Self::Inflationary => {
-                        merge.check_commands((merge.join)(a, b), dice, &mut record)
+                        merge.check_inflation((merge.join)(a, b), rng, &mut result)
                     }
                 }
             }
         }
         // After pruning, damage or a rollback, an actor can miss its own commands, and then makes states that do not fit together.
-        let prunes = ["writes", "everywhere"]
-            .iter()
-            .any(|it| says(&trial.plan.versioning, "prune", it));
+        let prunes = prunes_clocks(trial.plan);
         let cause = "a pruned clock can replace a concurrent state";
-        record
-            .unless(|| prunes.then(|| outside(cause, "set versioning.prune = \"off\"")))
-            .unless(|| Some(bit_rot(trial).or_else(|| rollbacks(trial))?.obstacle))
-            .needing(
+        result
+            .excused_by(|| {
+                prunes.then(|| outside_conditions(cause, "set versioning.prune = \"off\""))
+            })
+            .excused_by(|| Some(bit_rot(trial).or_else(|| rollbacks(trial))?.obstacle))
+            .explain_if_no_chances(
                 "replicas held too few concurrent states to try the merge on",
                 "add a partition, or send more commands to fewer keys",
             )
     }
 }
 
-/// The merge of the type that a plan's workload uses. Each of its checks returns how a law is broken.
+/// The merge function of the custom data type that a plan's workload uses.
 pub(super) struct Merge {
     data_type: &'static CustomType,
     join: fn(&Bytes, &Bytes) -> Bytes,
 }
 
 impl Merge {
-    /// `None` if the plan never merges, as on a log.
+    /// The merge of the plan's data type.
+    /// Returns `None` if there is no such type, if the type has no merge, or if a log orders all commands.
     pub(super) fn of(plan: &Plan) -> Option<Self> {
         let data_type = workload::data_type(&plan.workload)?;
-        let join = data_type.merge().filter(|_| plan.log().is_none())?;
+        if plan.log().is_some() {
+            return None;
+        }
+        let join = data_type.merge()?;
         Some(Self { data_type, join })
     }
 
-    fn commutes(&self, a: &Bytes, b: &Bytes) -> Option<String> {
-        let (one, other) = ((self.join)(a, b), (self.join)(b, a));
-        self.differ(&[
+    /// Lists the states involved if `merge(a, b)` differs from `merge(b, a)`.
+    fn commutativity_violation(&self, a: &Bytes, b: &Bytes) -> Option<String> {
+        let left = (self.join)(a, b);
+        let right = (self.join)(b, a);
+        self.describe_if_last_two_differ(&[
             ("a", a),
             ("b", b),
-            ("merge(a, b)", &one),
-            ("merge(b, a)", &other),
+            ("merge(a, b)", &left),
+            ("merge(b, a)", &right),
         ])
     }
 
-    fn associates(&self, [a, b, c]: [&Bytes; 3]) -> Option<String> {
+    /// Lists the states involved if `merge(merge(a, b), c)` differs from `merge(a, merge(b, c))`.
+    fn associativity_violation(&self, [a, b, c]: [&Bytes; 3]) -> Option<String> {
         let join = self.join;
-        let (one, other) = (join(&join(a, b), c), join(a, &join(b, c)));
-        self.differ(&[
+        let left = join(&join(a, b), c);
+        let right = join(a, &join(b, c));
+        self.describe_if_last_two_differ(&[
             ("a", a),
             ("b", b),
             ("c", c),
-            ("merge(merge(a, b), c)", &one),
-            ("merge(a, merge(b, c))", &other),
+            ("merge(merge(a, b), c)", &left),
+            ("merge(a, merge(b, c))", &right),
         ])
     }
 
-    fn is_idempotent(&self, a: &Bytes) -> Option<String> {
-        self.differ(&[("a", a), ("merge(a, a)", &(self.join)(a, a))])
+    /// Lists the states involved if `merge(a, a)` differs from `a`.
+    fn idempotence_violation(&self, a: &Bytes) -> Option<String> {
+        self.describe_if_last_two_differ(&[("a", a), ("merge(a, a)", &(self.join)(a, a))])
     }
 
-    /// Has a new actor apply a few commands, later than any of the run.
-    fn check_commands(&self, mut state: Bytes, dice: &mut RandomChoices, record: &mut CheckResult) {
+    /// Applies a few random commands to `state`. After each, it checks that merging the previous state with the new one gives the new one.
+    fn check_inflation(&self, mut state: Bytes, rng: &mut RandomChoices, result: &mut CheckResult) {
         let CustomType {
             commands,
             draw,
@@ -125,25 +145,22 @@ impl Merge {
             ..
         } = self.data_type;
         for turn in 0..COMMANDS {
-            let command = &commands[dice.up_to(commands.len()) - 1];
+            let command = &commands[rng.up_to(commands.len()) - 1];
             let arguments = draw(command, 5, &mut |limit| {
-                dice.up_to(limit as usize) as u64 - 1
+                rng.up_to(limit as usize) as u64 - 1
             });
-            let effect = apply(
-                &state,
-                command,
-                &arguments,
-                Author::new(u64::MAX, LATE_NS + turn),
-            );
-            let Some(after) = effect.ok().and_then(|it| it.state) else {
+            // The author is an actor that the run never used, and its time is later than any in the run.
+            let author = Author::new(u64::MAX, FAR_FUTURE_NS + turn);
+            let effect = apply(&state, command, &arguments, author);
+            let Some(after) = effect.ok().and_then(|effect| effect.state) else {
                 continue;
             };
-            record.add(|| {
+            result.add_check(|| {
                 let words = arguments
                     .iter()
-                    .map(|it| format!(" {}", String::from_utf8_lossy(it)));
+                    .map(|argument| format!(" {}", String::from_utf8_lossy(argument)));
                 let name = format!("b, after \"{command}{}\"", String::from_iter(words));
-                self.differ(&[
+                self.describe_if_last_two_differ(&[
                     ("a", &state),
                     (&name, &after),
                     ("merge(a, b)", &(self.join)(&state, &after)),
@@ -153,19 +170,20 @@ impl Merge {
         }
     }
 
-    /// Lists the states if the last two differ.
-    fn differ(&self, states: &[(&str, &Bytes)]) -> Option<String> {
-        let [.., (_, one), (_, other)] = states else {
+    /// Compares the last two of these named states. If they differ, returns all states as `name = value`, separated by semicolons.
+    fn describe_if_last_two_differ(&self, states: &[(&str, &Bytes)]) -> Option<String> {
+        let [.., (_, left), (_, right)] = states else {
             return None;
         };
         let line = |(name, state): &(&str, &Bytes)| {
             format!("{name} = {}", (self.data_type.describe)(state))
         };
-        (!(self.data_type.are_equal)(one, other))
+        (!(self.data_type.are_equal)(left, right))
             .then(|| Vec::from_iter(states.iter().map(line)).join("; "))
     }
 }
 
+/// How many commands one check of [`MergeLaw::Inflationary`] applies.
 const COMMANDS: u64 = 4;
-/// In the year 2116.
-const LATE_NS: u64 = 1 << 62;
+/// A timestamp in nanoseconds that is later than any in a run. It lies in the year 2116.
+const FAR_FUTURE_NS: u64 = 1 << 62;

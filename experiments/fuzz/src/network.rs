@@ -1,7 +1,9 @@
-//! Whether the network conditions outside faults explain why a cluster has not settled. Only they affect the quiet phase.
+//! Finds out whether a plan's permanent network rules explain why its cluster has not settled.
+//!
+//! Faults end with the load, so only the rules in the plan's `network` list affect the quiet phase.
 
-use super::check_result::{outside, unsettled};
-use super::features::time;
+use super::check_result::{not_settled, outside_conditions};
+use super::features::duration_option;
 use serde_json::Value;
 use std::time::Duration;
 use tidemark_core::registry::parse;
@@ -11,68 +13,73 @@ use tidemark_plan::Plan;
 use tidemark_replica::repair::exchange_patience;
 use tidemark_verdict::NotJudgedReason;
 
-/// Why messages between nodes may not get through fast enough for repairs; `None` if they do.
+/// Returns an obstacle if the permanent network rules may lose or delay messages between nodes so much that repairs cannot finish in the
+/// quiet phase.
 pub(super) fn hinders_repairs(plan: &Plan) -> Option<NotJudgedReason> {
     let is_mild = |rule: &&RuleSpec| match rule.kind.as_str() {
         "loss" => {
-            let share = rule.options.get("probability").and_then(Value::as_f64);
-            share.is_some_and(|share| share <= 0.2)
+            let probability = rule.options.get("probability").and_then(Value::as_f64);
+            probability.is_some_and(|probability| probability <= 0.2)
         }
         // These affect only client calls.
         "status" | "reset" => true,
         _ => delay(rule, 0.99).is_some(),
     };
     if let Some(rule) = plan.network.iter().find(|rule| !is_mild(rule)) {
-        return Some(disturbance(rule));
+        return Some(lasting_rule_obstacle(rule));
     }
     let delays = plan.network.iter().filter_map(|rule| delay(rule, 0.99));
-    let longest = delays
+    let longest_delay = delays
         .max()
         .unwrap_or_default()
         .mul_f64(plan.time_scale.max(1.0));
     // A leader is stable only if messages take much less time than the election timeout.
-    if plan.log().is_some_and(|log| longest > log.election.0 / 4) {
+    if plan
+        .log()
+        .is_some_and(|log| longest_delay > log.election.0 / 4)
+    {
         let cause = "messages take more than a quarter of the election timeout";
-        return Some(outside(cause, "raise `replication.election`"));
+        return Some(outside_conditions(cause, "raise `replication.election`"));
     }
-    if longest > plan.settle.0 / 10 {
-        return Some(unsettled(
+    if longest_delay > plan.settle.0 / 10 {
+        return Some(not_settled(
             "messages take more than a tenth of the quiet phase",
         ));
     }
-    // The wait doubles with every loss, so it can be as long as the fault was.
+    // TCP's wait before a retransmission doubles with every loss, so after a fault it can be as long as the fault was.
     let has_tcp = plan.network.iter().any(|rule| rule.kind == "tcp");
     let may_wait = has_tcp && plan.settle.0 < 2 * plan.duration.0.min(LONGEST_BACKOFF);
-    may_wait.then(|| unsettled("TCP may still be waiting to retransmit"))
+    may_wait.then(|| not_settled("TCP may still be waiting to retransmit"))
 }
 
-/// The first rule that does more to messages than delay or duplicate them, as an obstacle.
+/// Returns an obstacle if a permanent network rule does more to messages than delay or duplicate them.
 pub(super) fn loses_messages(plan: &Plan) -> Option<NotJudgedReason> {
     let mut rules = plan.network.iter();
     rules
         .find(|rule| delay(rule, 0.99).is_none())
-        .map(disturbance)
+        .map(lasting_rule_obstacle)
 }
 
-/// Whether a round trip may take longer than a step of anti-entropy waits, with all its tries.
-pub(super) fn outlasts_sweeps(plan: &Plan) -> Option<NotJudgedReason> {
-    let sweep = plan
+/// Returns an obstacle if a round trip may take longer than a step of anti-entropy waits for its answer, including all retries.
+pub(super) fn outlasts_anti_entropy(plan: &Plan) -> Option<NotJudgedReason> {
+    let anti_entropy = plan
         .repair
         .iter()
         .find(|repair| repair.kind == "anti-entropy")?;
     let cause = "a round trip takes longer than anti-entropy waits for its answers";
-    (round_trip(plan, 0.9) >= exchange_patience(time(sweep, "timeout")?))
-        .then(|| outside(cause, "raise the `timeout` of anti-entropy"))
+    (round_trip(plan, 0.9) >= exchange_patience(duration_option(anti_entropy, "timeout")?))
+        .then(|| outside_conditions(cause, "raise the `timeout` of anti-entropy"))
 }
 
-/// The time there and back outside faults, if every leg takes this quantile of its latency.
+/// The round-trip time under the plan's permanent network rules, if each rule delays both messages by this quantile of its latency.
 pub(super) fn round_trip(plan: &Plan, quantile: f64) -> Duration {
     let delays = plan.network.iter().filter_map(|rule| delay(rule, quantile));
     let one_way = delays.fold(Duration::ZERO, Duration::saturating_add);
     one_way.saturating_mul(2)
 }
 
-/// A quantile of the delay that a rule adds; `None` if it can also lose messages, or its delay has no bound.
+/// A quantile of the delay that a network rule adds to a message.
+/// Returns `None` if the rule can also lose messages, or its delay has no bound.
 fn delay(rule: &RuleSpec, quantile: f64) -> Option<Duration> {
     match rule.kind.as_str() {
         "latency" | "round-trip" => {
@@ -83,20 +90,21 @@ fn delay(rule: &RuleSpec, quantile: f64) -> Option<Duration> {
             let Span(by) = rule.options.get("by")?.as_str()?.parse().ok()?;
             Some(by)
         }
-        "regions" => Some(FARTHEST),
+        "regions" => Some(LONGEST_REGION_DELAY),
         "duplicate" | "tcp" => Some(Duration::ZERO),
         _ => None,
     }
 }
 
-fn disturbance(rule: &RuleSpec) -> NotJudgedReason {
+/// The reason not to judge a promise because this rule still disturbs messages in the quiet phase.
+fn lasting_rule_obstacle(rule: &RuleSpec) -> NotJudgedReason {
     let cause = format!("the network rule `{}` goes on after the faults", rule.kind);
-    outside(cause, "move the rule from `network` to `fault`")
+    outside_conditions(cause, "move the rule from `network` to `fault`")
 }
 
 /// The longest delay between two regions.
-const FARTHEST: Duration = Duration::from_millis(206);
-/// The longest time between two retransmissions.
+const LONGEST_REGION_DELAY: Duration = Duration::from_millis(206);
+/// The longest time that TCP waits between two retransmissions.
 const LONGEST_BACKOFF: Duration = Duration::from_secs(120);
 
 #[cfg(test)]

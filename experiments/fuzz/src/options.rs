@@ -1,199 +1,236 @@
 //! Draws options by their schemas, so that new strategies, rules and options are drawn without a change here.
 
-use super::plan_schema::{WeightedKind, forms};
-use super::random::{RandomChoices, span};
+use super::plan_schema::{WeightedKind, plan_schema};
+use super::random::{RandomChoices, time_text};
 use serde_json::{Map, Value};
 use std::time::Duration;
 use tidemark_core::span::Span;
 
-/// How options are drawn.
+/// Draws random values for options from their JSON schemas. The fields steer which options are drawn, and in what range.
 #[derive(Clone, Copy)]
 pub(super) struct OptionBias {
-    /// The share of optional keys that are drawn.
-    pub(super) share: f64,
-    /// The scale of times without a default.
-    pub(super) unit: Duration,
+    /// The probability that an optional key gets a value.
+    pub(super) probability: f64,
+    /// A duration without a default is drawn near this one.
+    pub(super) time_scale: Duration,
     /// The number of nodes that options can name.
     pub(super) nodes: usize,
 }
 
 impl OptionBias {
-    /// Draws a strategy and its options. `known` has fixed values for options by name; null leaves an option out.
-    pub(super) fn choice(
+    /// Draws one of `kinds` by weight, and its options. `fixed` is as for [`Self::draw_table`].
+    pub(super) fn draw_strategy(
         self,
-        dice: &mut RandomChoices,
+        rng: &mut RandomChoices,
         kinds: &[WeightedKind],
-        known: &Value,
+        fixed: &Value,
     ) -> Value {
-        let mut index = dice.up_to(kinds.iter().map(|kind| kind.weight).sum());
-        let passed = kinds.iter().take_while(|kind| {
-            index = index.saturating_sub(kind.weight);
-            index > 0
-        });
-        let kind = &kinds[passed.count()];
-        let mut choice = Map::new();
-        choice.insert("kind".to_owned(), kind.name.clone().into());
-        choice.extend(self.table(dice, &kind.form, known));
-        choice.into()
+        let kind = draw_by_weight(rng, kinds);
+        let mut strategy = Map::new();
+        strategy.insert("kind".to_owned(), kind.name.clone().into());
+        strategy.extend(self.draw_table(rng, &kind.schema, fixed));
+        strategy.into()
     }
 
-    /// Draws a table by its schema. `known` is as for [`OptionBias::choice`].
-    pub(super) fn table(
+    /// Draws a table that follows a schema.
+    /// A key that `fixed` has gets that value instead of a random one, or is left out if the value is null.
+    pub(super) fn draw_table(
         self,
-        dice: &mut RandomChoices,
-        form: &Value,
-        known: &Value,
+        rng: &mut RandomChoices,
+        schema: &Value,
+        fixed: &Value,
     ) -> Map<String, Value> {
         let mut table = Map::new();
-        for (key, value) in properties(form) {
-            let value = match known.get(key) {
+        for (key, key_schema) in drawable_properties(schema) {
+            let value = match fixed.get(key) {
                 Some(Value::Null) => None,
-                Some(known) => Some(known.clone()),
-                None if is_required(form, key) || dice.happens(self.share) => {
-                    self.value(dice, value)
+                Some(fixed_value) => Some(fixed_value.clone()),
+                None if is_required(schema, key) || rng.with_probability(self.probability) => {
+                    self.draw_value(rng, key_schema)
                 }
                 None => None,
             };
-            table.extend(value.map(|value| (key.clone(), value)));
+            if let Some(value) = value {
+                table.insert(key.clone(), value);
+            }
         }
         table
     }
 
-    /// Draws a value by its schema; `None` if its form cannot be drawn.
-    pub(super) fn value(self, dice: &mut RandomChoices, form: &Value) -> Option<Value> {
-        if let Some(reference) = form["$ref"].as_str() {
-            let form = forms().file.pointer(reference.trim_start_matches('#'))?;
-            return self.value(dice, form);
+    /// Draws a value that follows a JSON schema. Returns `None` if values of that type or format are not drawn.
+    pub(super) fn draw_value(self, rng: &mut RandomChoices, schema: &Value) -> Option<Value> {
+        if let Some(reference) = schema["$ref"].as_str() {
+            let schema = plan_schema()
+                .file
+                .pointer(reference.trim_start_matches('#'))?;
+            return self.draw_value(rng, schema);
         }
-        if let Some(value) = form.get("const") {
+        if let Some(value) = schema.get("const") {
             return Some(value.clone());
         }
-        if let Some(words) = form["enum"].as_array() {
+        if let Some(words) = schema["enum"].as_array() {
             let words: Vec<&Value> = words.iter().filter(|word| !word.is_null()).collect();
-            return Some(dice.one_of(&words).clone());
+            return Some(rng.one_of(&words).clone());
         }
-        let branches = ["oneOf", "anyOf"].map(|key| form[key].as_array());
+        let branches = ["oneOf", "anyOf"].map(|key| schema[key].as_array());
         if let Some(branches) = branches.into_iter().flatten().next() {
-            let is_something = |branch: &&Value| branch["type"] != "null" && !branch.is_null();
-            let branches: Vec<&Value> = branches.iter().filter(is_something).collect();
-            let branch = dice.one_of(&branches);
-            let mut drawn = self.value(dice, branch)?;
+            let is_not_null = |branch: &&Value| branch["type"] != "null" && !branch.is_null();
+            let branches: Vec<&Value> = branches.iter().filter(is_not_null).collect();
+            let branch = rng.one_of(&branches);
+            let mut drawn = self.draw_value(rng, branch)?;
             if let Value::Object(table) = &mut drawn {
                 // A table may also have keys of its own, whichever alternative it takes.
-                table.extend(self.nested(dice, form));
+                table.extend(self.draw_nested(rng, schema));
             }
             return Some(drawn);
         }
-        let mut types = form["type"].as_array().into_iter().flatten();
-        let only = types.find(|one| *one != "null").unwrap_or(&form["type"]);
-        match only.as_str()? {
-            "boolean" => Some(dice.happens(0.5).into()),
-            "integer" => Some(integer(dice, form)),
-            "number" => Some(number(dice, form)),
-            "string" => self.text(dice, form).map(Value::String),
+        // The type of an optional value is a list like `["integer", "null"]`.
+        let mut types = schema["type"].as_array().into_iter().flatten();
+        let value_type = types
+            .find(|name| *name != "null")
+            .unwrap_or(&schema["type"]);
+        match value_type.as_str()? {
+            "boolean" => Some(rng.with_probability(0.5).into()),
+            "integer" => Some(draw_integer(rng, schema)),
+            "number" => Some(draw_number(rng, schema)),
+            "string" => self.draw_text(rng, schema).map(Value::String),
             "array" => {
-                let items = 0..dice.up_to(3);
-                let items = items.map(|_| self.value(dice, &form["items"]));
+                let items = 0..rng.up_to(3);
+                let items = items.map(|_| self.draw_value(rng, &schema["items"]));
                 items.collect::<Option<Vec<Value>>>().map(Value::Array)
             }
-            "object" => Some(self.nested(dice, form).into()),
+            "object" => Some(self.draw_nested(rng, schema).into()),
             _ => None,
         }
     }
 
-    /// Draws a table inside another. Optional keys without a default exclude each other, so it gets one of them.
-    fn nested(self, dice: &mut RandomChoices, form: &Value) -> Map<String, Value> {
-        let is_alternative = |(key, value): &(&String, &Value)| {
-            !is_required(form, key) && value.get("default").is_none()
+    /// Draws a table that is itself the value of an option.
+    /// In such a table, optional keys without a default are alternatives, so exactly one of them gets a value.
+    fn draw_nested(self, rng: &mut RandomChoices, schema: &Value) -> Map<String, Value> {
+        let is_alternative = |(key, key_schema): &(&String, &Value)| {
+            !is_required(schema, key) && key_schema.get("default").is_none()
         };
-        let alternatives: Vec<_> = properties(form).filter(is_alternative).collect();
-        let mut known = Map::new();
+        let alternatives: Vec<_> = drawable_properties(schema).filter(is_alternative).collect();
+        let mut fixed = Map::new();
         if !alternatives.is_empty() {
-            let (chosen, _) = dice.one_of(&alternatives);
-            for (key, value) in alternatives {
-                let drawn = (key == chosen).then(|| self.value(dice, value)).flatten();
-                known.insert(key.clone(), drawn.unwrap_or_default());
+            let (chosen, _) = rng.one_of(&alternatives);
+            for (key, key_schema) in alternatives {
+                // Null leaves the other alternatives out.
+                let drawn = if key == chosen {
+                    self.draw_value(rng, key_schema)
+                } else {
+                    None
+                };
+                fixed.insert(key.clone(), drawn.unwrap_or_default());
             }
         }
-        self.table(dice, form, &known.into())
+        self.draw_table(rng, schema, &fixed.into())
     }
 
-    fn text(self, dice: &mut RandomChoices, form: &Value) -> Option<String> {
-        match form["format"].as_str() {
-            // Whatever refuses this word lists the choices.
+    /// Draws a string in the `format` that its schema names, such as a duration or a node. Returns `None` for a format that is not drawn.
+    fn draw_text(self, rng: &mut RandomChoices, schema: &Value) -> Option<String> {
+        match schema["format"].as_str() {
+            // The schema does not list the allowed words. Validation refuses this one, and its error lists them.
             None => Some("?".to_owned()),
-            Some("span") => Some(self.time(dice, form)),
+            Some("span") => Some(self.draw_time(rng, schema)),
             Some("offset") => {
-                let sign = dice.one_of(&["", "-"]);
-                Some(sign.to_owned() + &self.time(dice, form))
+                let sign = rng.one_of(&["", "-"]);
+                Some(sign.to_owned() + &self.draw_time(rng, schema))
             }
-            Some("participant") => Some(self.node(dice)),
+            Some("participant") => Some(self.draw_node(rng)),
             Some("link") => {
-                let [from, to] = [(); 2].map(|()| match dice.up_to(6) {
-                    1 => "c*".to_owned(),
-                    2 | 3 => "*".to_owned(),
-                    _ => self.node(dice),
-                });
+                let from = self.draw_link_end(rng);
+                let to = self.draw_link_end(rng);
                 Some(format!("{from} -> {to}"))
             }
-            // Among them are the periods of background work. Short ones only make runs long.
+            // Other formats keep their defaults. Among them are the periods of background work, and short periods only make runs long.
             Some(_) => None,
         }
     }
 
-    fn node(self, dice: &mut RandomChoices) -> String {
-        format!("n{}", dice.up_to(self.nodes))
+    /// Draws one end of a link: all clients, everyone, or a single node.
+    fn draw_link_end(self, rng: &mut RandomChoices) -> String {
+        match rng.up_to(6) {
+            1 => "c*".to_owned(),
+            2 | 3 => "*".to_owned(),
+            _ => self.draw_node(rng),
+        }
     }
 
-    fn time(self, dice: &mut RandomChoices, form: &Value) -> String {
-        let default = form["default"].as_str().and_then(|text| text.parse().ok());
-        let Span(near) = default.unwrap_or(Span(self.unit));
-        span(near.mul_f64(dice.one_of(&[0.1, 0.3, 1.0, 3.0])))
+    fn draw_node(self, rng: &mut RandomChoices) -> String {
+        format!("n{}", rng.up_to(self.nodes))
+    }
+
+    /// Draws a duration between a tenth and three times the option's default. Without a default, `time_scale` takes its place.
+    fn draw_time(self, rng: &mut RandomChoices, schema: &Value) -> String {
+        let default = schema["default"]
+            .as_str()
+            .and_then(|text| text.parse().ok());
+        let Span(near) = default.unwrap_or(Span(self.time_scale));
+        time_text(near.mul_f64(rng.one_of(&[0.1, 0.3, 1.0, 3.0])))
     }
 }
 
-fn properties(form: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    let all = form["properties"].as_object().into_iter().flatten();
+/// Draws one of `kinds`, each with a probability in proportion to its weight.
+fn draw_by_weight<'a>(rng: &mut RandomChoices, kinds: &'a [WeightedKind]) -> &'a WeightedKind {
+    let mut ticket = rng.up_to(kinds.iter().map(|kind| kind.weight).sum());
+    let mut index = 0;
+    while ticket > kinds[index].weight {
+        ticket -= kinds[index].weight;
+        index += 1;
+    }
+    &kinds[index]
+}
+
+/// The keys of a table's schema that may be drawn, each with its own schema. A key can opt out with `"x-fuzz": false`.
+fn drawable_properties(schema: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    let properties = schema["properties"].as_object().into_iter().flatten();
     // Drawn plans have no TCP links, and so no connections that a partition could close.
-    let is_partition = form["properties"].get("isolate").is_some();
-    let all = all.filter(|(_, form)| form["x-fuzz"] != false);
-    all.filter(move |(key, _)| !(is_partition && *key == "connections"))
+    let is_partition = schema["properties"].get("isolate").is_some();
+    properties
+        .filter(|(_, key_schema)| key_schema["x-fuzz"] != false)
+        .filter(move |(key, _)| !(is_partition && *key == "connections"))
 }
 
-fn is_required(form: &Value, key: &str) -> bool {
-    let required = form["required"].as_array();
-    required.is_some_and(|keys| keys.iter().any(|one| one == key))
+fn is_required(schema: &Value, key: &str) -> bool {
+    let required = schema["required"].as_array();
+    required.is_some_and(|keys| keys.iter().any(|required_key| required_key == key))
 }
 
-fn integer(dice: &mut RandomChoices, form: &Value) -> Value {
-    let bound = |key: &str| form[key].as_f64().map(|bound| bound as u64);
-    let (least, most) = (bound("minimum").unwrap_or(0), bound("maximum"));
-    let near = form["default"].as_u64().unwrap_or(2);
-    let drawn = dice.one_of(&[1, 2, 3, near / 8, near / 2, near, near.saturating_mul(2)]);
-    drawn.clamp(least, most.unwrap_or(u64::MAX)).into()
+/// Draws an integer within the bounds of its schema: 1, 2, 3, or a value near the default.
+fn draw_integer(rng: &mut RandomChoices, schema: &Value) -> Value {
+    let bound = |key: &str| schema[key].as_f64().map(|bound| bound as u64);
+    let min = bound("minimum").unwrap_or(0);
+    let max = bound("maximum").unwrap_or(u64::MAX);
+    let near = schema["default"].as_u64().unwrap_or(2);
+    let drawn = rng.one_of(&[1, 2, 3, near / 8, near / 2, near, near.saturating_mul(2)]);
+    drawn.clamp(min, max).into()
 }
 
-fn number(dice: &mut RandomChoices, form: &Value) -> Value {
-    let bound = |key: &str| form[key].as_f64();
-    let (least, most) = (bound("minimum"), bound("maximum"));
-    let drawn = match form["default"].as_f64() {
-        _ if most.is_some_and(|most| most <= 1.0) => dice.one_of(&[0.0, 0.1, 0.5, 0.9, 1.0]),
-        Some(near) => near * dice.one_of(&[0.1, 0.5, 1.0, 2.0]),
-        // It may be a share, a factor or a rate.
-        None => match dice.up_to(6) {
+/// Draws a real number within the bounds of its schema, near the default if there is one. The number has two significant digits.
+fn draw_number(rng: &mut RandomChoices, schema: &Value) -> Value {
+    let bound = |key: &str| schema[key].as_f64();
+    let min = bound("minimum");
+    let max = bound("maximum");
+    let drawn = match schema["default"].as_f64() {
+        // A number that cannot exceed 1 is taken to be a probability.
+        _ if max.is_some_and(|max| max <= 1.0) => rng.one_of(&[0.0, 0.1, 0.5, 0.9, 1.0]),
+        Some(near) => near * rng.one_of(&[0.1, 0.5, 1.0, 2.0]),
+        // Without a default, the number may be a probability, a factor or a rate.
+        None => match rng.up_to(6) {
             1 => 1.0,
             2 => 0.5,
-            3 => -dice.between(0.001, 1.0),
-            4 | 5 => dice.between(0.001, 1.0),
-            _ => dice.between(1.0, 1e6),
+            3 => -rng.between(0.001, 1.0),
+            4 | 5 => rng.between(0.001, 1.0),
+            _ => rng.between(1.0, 1e6),
         },
     };
-    let drawn = drawn.clamp(least.unwrap_or(f64::MIN), most.unwrap_or(f64::MAX));
+    let drawn = drawn.clamp(min.unwrap_or(f64::MIN), max.unwrap_or(f64::MAX));
     // Two digits are enough, and easier to read.
-    let short: f64 = format!("{drawn:.1e}").parse().unwrap_or(drawn);
+    let rounded: f64 = format!("{drawn:.1e}").parse().unwrap_or(drawn);
     match bound("exclusiveMinimum") {
-        Some(below) if short <= below => (below + 0.5).into(),
-        _ => short.into(),
+        Some(bound) if rounded <= bound => (bound + 0.5).into(),
+        _ => rounded.into(),
     }
 }
 
@@ -206,7 +243,7 @@ mod tests {
     #[test]
     fn a_table_gets_one_of_its_alternatives_and_all_that_it_needs() {
         let word = json!({ "type": "string", "format": "participant" });
-        let form = json!({
+        let schema = json!({
             "type": "object",
             "properties": {
                 "needed": word,
@@ -216,13 +253,13 @@ mod tests {
             },
             "required": ["needed"],
         });
-        let habit = OptionBias {
-            share: 0.0,
-            unit: Duration::ZERO,
+        let bias = OptionBias {
+            probability: 0.0,
+            time_scale: Duration::ZERO,
             nodes: 3,
         };
         for seed in 0..100 {
-            let drawn = habit.value(&mut RandomChoices::new(seed), &form);
+            let drawn = bias.draw_value(&mut RandomChoices::new(seed), &schema);
             let drawn = drawn.expect("every key has a form that is known");
             let has = |key: &str| drawn.get(key).is_some();
             assert!(has("needed") && !has("usual"), "{drawn}");
@@ -233,10 +270,10 @@ mod tests {
     /// If this fails, `tidemark run` refuses some of the plans that were found.
     #[test]
     fn a_number_stays_above_an_exclusive_bound() {
-        let form = json!({ "type": "number", "exclusiveMinimum": 0 });
-        let dice = &mut RandomChoices::new(1);
+        let schema = json!({ "type": "number", "exclusiveMinimum": 0 });
+        let rng = &mut RandomChoices::new(1);
         for _ in 0..100 {
-            let drawn = number(dice, &form);
+            let drawn = draw_number(rng, &schema);
             assert!(drawn.as_f64().is_some_and(|drawn| drawn > 0.0), "{drawn}");
         }
     }

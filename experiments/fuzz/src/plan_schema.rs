@@ -1,4 +1,5 @@
-//! Everything that a plan can choose from, with the schemas of all options. It comes from the registries, and is computed once.
+//! Everything that a drawn plan can choose from: the kinds of strategies, workloads, rules and faults, with the JSON schemas of their
+//! options.
 
 use serde_json::Value;
 use std::sync::LazyLock;
@@ -9,6 +10,7 @@ use tidemark_replica::{
     deletion, membership, partitioner, repair, replication, selection, storage, versioning,
 };
 
+/// The choices that a plan has, taken from the registries of strategies and from the schema of plan files.
 pub(super) struct PlanSchema {
     pub(super) parts: Vec<SchemaSection>,
     /// The schema of a plan file.
@@ -17,47 +19,50 @@ pub(super) struct PlanSchema {
 
 /// A part of a plan that can be of several kinds, like `versioning`.
 pub(super) struct SchemaSection {
-    /// Its key in a plan.
+    /// The key of this part in a plan.
     pub(super) name: &'static str,
     pub(super) kinds: Vec<WeightedKind>,
 }
 
+/// One kind of strategy, workload, rule or fault that can be drawn.
 pub(super) struct WeightedKind {
-    /// Its name in a plan.
+    /// The name of the kind, as plans write it.
     pub(super) name: String,
-    /// How often it is drawn, compared with the other kinds.
+    /// How often this kind is drawn, relative to the other kinds of its part.
     pub(super) weight: usize,
-    /// The schema of its options or, for rules and faults, of the whole table.
-    pub(super) form: Value,
+    /// The JSON schema of the kind's options. For a rule or a fault, it describes the whole table, including the key that names the kind.
+    pub(super) schema: Value,
 }
 
-pub(super) fn forms() -> &'static PlanSchema {
-    static FORMS: LazyLock<PlanSchema> = LazyLock::new(PlanSchema::new);
-    &FORMS
+/// The schema of all plans. It is computed on the first call.
+pub(super) fn plan_schema() -> &'static PlanSchema {
+    static SCHEMA: LazyLock<PlanSchema> = LazyLock::new(PlanSchema::new);
+    &SCHEMA
 }
 
 impl PlanSchema {
     fn new() -> Self {
         let file = schema::file();
-        let mut workloads = strategies(workload::ENTRIES);
-        // The steps of a script only make sense together, sets are for other stores, and commands for a program's own types.
+        let mut workloads = strategy_kinds(workload::ENTRIES);
+        // These workloads cannot be drawn option by option. The steps of a script only make sense together, sets are for other stores,
+        // commands are for a program's own data types, and a trace needs a file.
         workloads
             .retain(|kind| !["commands", "script", "set", "trace"].contains(&kind.name.as_str()));
         // A protocol in Python needs a file, so only `--plan` reaches it.
-        let mut replications = strategies(replication::ENTRIES);
-        replications.extend(strategies(replication::SEAM.added()));
+        let mut replications = strategy_kinds(replication::ENTRIES);
+        replications.extend(strategy_kinds(replication::SEAM.added()));
         let parts = [
             ("replication", replications),
-            ("selection", strategies(selection::SEAM.entries())),
-            ("partitioner", strategies(partitioner::ENTRIES)),
-            ("versioning", strategies(versioning::SEAM.entries())),
-            ("membership", strategies(membership::ENTRIES)),
-            ("deletion", strategies(deletion::ENTRIES)),
-            ("storage", strategies(storage::ENTRIES)),
-            ("repair", strategies(repair::SEAM.entries())),
+            ("selection", strategy_kinds(selection::SEAM.entries())),
+            ("partitioner", strategy_kinds(partitioner::ENTRIES)),
+            ("versioning", strategy_kinds(versioning::SEAM.entries())),
+            ("membership", strategy_kinds(membership::ENTRIES)),
+            ("deletion", strategy_kinds(deletion::ENTRIES)),
+            ("storage", strategy_kinds(storage::ENTRIES)),
+            ("repair", strategy_kinds(repair::SEAM.entries())),
             ("workload", workloads),
-            (NETWORK, listed(&file, NETWORK)),
-            (FAULT, listed(&file, FAULT)),
+            (NETWORK, listed_kinds(&file, NETWORK)),
+            (FAULT, listed_kinds(&file, FAULT)),
         ];
         let part = |(name, kinds)| SchemaSection { name, kinds };
         Self {
@@ -66,43 +71,45 @@ impl PlanSchema {
         }
     }
 
-    /// The kinds of a part.
+    /// The kinds that can be drawn for the part of a plan with this name, such as `repair`. Empty if there is no such part.
     pub(super) fn kinds(&self, name: &str) -> &[WeightedKind] {
         let part = self.parts.iter().find(|part| part.name == name);
         part.map_or(&[], |part| &part.kinds)
     }
 }
 
-/// The strategies of a seam. Those that promise more are drawn more often.
-fn strategies<B>(entries: &[Entry<B>]) -> Vec<WeightedKind> {
+/// Converts the entries of a registry to kinds that can be drawn. A strategy that makes more promises gets a higher weight.
+fn strategy_kinds<B>(entries: &[Entry<B>]) -> Vec<WeightedKind> {
     let kind = |entry: &Entry<B>| WeightedKind {
         name: entry.name.to_owned(),
         weight: 1 + 2 * entry.promises.len().min(2),
-        form: (entry.schema)().to_value(),
+        schema: (entry.schema)().to_value(),
     };
     entries.iter().map(kind).collect()
 }
 
-/// The rules or faults that a list of the plan can hold. The first required key of each table is its kind.
-fn listed(file: &Value, list: &str) -> Vec<WeightedKind> {
-    let forms = file["properties"][list]["items"]["oneOf"].as_array();
-    let kind = |form: &Value| {
+/// The kinds of rules or faults that a plan's `network` or `fault` list can hold. `file` is the schema of plan files, in which the first
+/// required key of each alternative names its kind.
+fn listed_kinds(file: &Value, list: &str) -> Vec<WeightedKind> {
+    let alternatives = file["properties"][list]["items"]["oneOf"].as_array();
+    let kind = |schema: &Value| {
         Some(WeightedKind {
-            name: form["required"][0].as_str()?.to_owned(),
+            name: schema["required"][0].as_str()?.to_owned(),
             weight: 1,
-            form: form.clone(),
+            schema: schema.clone(),
         })
     };
-    let kinds = forms.into_iter().flatten().filter_map(kind);
+    let kinds = alternatives.into_iter().flatten().filter_map(kind);
     kinds
         .filter(|kind| kind.name != TCP && kind.name != FaultSpan::COMMAND)
         .collect()
 }
 
-/// The rule that is never drawn: promises must hold on links that lose and reorder messages, and it only takes that away.
+/// The name of a rule that is never drawn. Promises must hold on links that lose and reorder messages, and this rule only takes that away.
 const TCP: &str = "tcp";
-/// The list of network conditions outside faults.
+/// The key of a plan's list of permanent network rules.
 pub(super) const NETWORK: &str = "network";
+/// The key of a plan's list of faults.
 pub(super) const FAULT: &str = "fault";
 
 #[cfg(test)]
@@ -116,7 +123,7 @@ mod tests {
     #[test]
     fn every_rule_and_every_fault_is_known() {
         let names = |part| -> Vec<&str> {
-            let kinds = forms().kinds(part).iter();
+            let kinds = plan_schema().kinds(part).iter();
             kinds.map(|kind| kind.name.as_str()).collect()
         };
         let rules = rule::ENTRIES.iter().map(|entry| entry.name);

@@ -1,134 +1,179 @@
-//! Draws plans with the strategies that a program has registered.
+//! Draws plans that use a plugin: a strategy or a data type from another crate, which the program has registered.
 
 use super::faults::FaultContext;
-use super::levels::{SITES, lag, wander};
+use super::levels::{SITES, let_clients_move, make_replicas_lag};
 use super::logs;
 use super::options::OptionBias;
-use super::plan_schema::{FAULT, forms};
-use super::random::{RandomChoices, span};
+use super::plan_schema::{FAULT, plan_schema};
+use super::random::{RandomChoices, time_text};
 use serde_json::{Value, json};
 use std::time::Duration;
 use tidemark_replica::datatype::CustomType;
 use tidemark_replica::plugin::{DATA_TYPE, registered};
 use xxhash_rust::xxh3::xxh3_64;
 
-pub(super) fn exist() -> bool {
+/// A strategy or a data type that the program has registered.
+#[derive(Clone, Copy)]
+pub(super) struct Plugin {
+    /// The part of a plan in which the plugin is chosen, such as `replication`. For a data type, it is [`DATA_TYPE`].
+    pub(super) seam: &'static str,
+    pub(super) name: &'static str,
+}
+
+impl Plugin {
+    /// All plugins of this program.
+    pub(super) fn registered() -> Vec<Self> {
+        let plugins = registered().into_iter();
+        plugins.map(|(seam, name)| Self { seam, name }).collect()
+    }
+}
+
+/// True if this program has registered any plugin.
+pub(super) fn any_registered() -> bool {
     !registered().is_empty()
 }
 
-/// What tells this build of a program with strategies of its own from other builds of the same commit; empty without any.
+/// A space and a hash of the executable, if the program has plugins; otherwise an empty string. Plugins can change while Tidemark's commit
+/// stays the same, so the commit alone does not identify such a program.
 pub(super) fn build_identity() -> String {
-    let program = exist().then(|| std::fs::read(std::env::current_exe().ok()?).ok());
-    (program.flatten()).map_or_else(String::new, |bytes| format!(" {:x}", xxh3_64(&bytes)))
+    if !any_registered() {
+        return String::new();
+    }
+    match std::env::current_exe().and_then(std::fs::read) {
+        Ok(executable) => format!(" {:x}", xxh3_64(&executable)),
+        Err(_) => String::new(),
+    }
 }
 
-/// Puts one of them into a drawn plan with quorums. `beat` is the round-trip time.
-pub(super) fn convert(
-    dice: &mut RandomChoices,
+/// Makes a drawn plan with quorums use a plugin, with random options.
+pub(super) fn convert_to_plugin(
+    rng: &mut RandomChoices,
     plan: &mut Value,
-    (seam, name): (&str, &str),
-    mut scene: FaultContext,
-    beat: Duration,
+    Plugin { seam, name }: Plugin,
+    mut fault_context: FaultContext,
+    round_trip_time: Duration,
 ) {
     if seam == DATA_TYPE {
-        return with_type(dice, plan, name, &scene, beat);
+        return use_data_type(rng, plan, name, &fault_context, round_trip_time);
     }
-    let kind = forms().kinds(seam).iter().find(|kind| kind.name == name);
-    let habit = OptionBias {
-        share: dice.one_of(&[0.0, 0.5, 1.0]),
-        unit: beat,
-        nodes: scene.nodes,
+    let kind = plan_schema()
+        .kinds(seam)
+        .iter()
+        .find(|kind| kind.name == name);
+    let bias = OptionBias {
+        probability: rng.one_of(&[0.0, 0.5, 1.0]),
+        time_scale: round_trip_time,
+        nodes: fault_context.nodes,
     };
-    let choice = habit.choice(
-        dice,
+    let choice = bias.draw_strategy(
+        rng,
         std::slice::from_ref(kind.expect("the seam has it")),
         &json!({}),
     );
     match (seam, &mut plan[seam]) {
-        ("replication", _) => with_protocol(dice, plan, choice, &mut scene, beat),
+        ("replication", _) => use_protocol(rng, plan, choice, &mut fault_context, round_trip_time),
         (_, Value::Array(repairs)) => {
-            // Mostly alone, because another repair would cover its mistakes.
-            repairs.retain(|it| it["kind"] != name && dice.happens(0.3));
+            // Most other repairs are removed, because they would hide the plugin's mistakes.
+            repairs.retain(|repair| repair["kind"] != name && rng.with_probability(0.3));
             repairs.push(choice);
         }
         (_, place) => *place = choice,
     }
+    // A replica selection matters only if reads do not ask all replicas.
     if seam == "selection" {
-        plan["replication"]["read_set"] = dice.one_of(&["quorum", "digest", "speculative"]).into();
+        plan["replication"]["read_set"] = rng.one_of(&["quorum", "digest", "speculative"]).into();
     }
 }
 
-/// A type without a merge gets a log. A CRDT gets quorums that keep siblings, and mostly a partition that causes some.
-fn with_type(
-    dice: &mut RandomChoices,
+/// Makes a plan run commands on the custom data type `name`. A type without a merge needs a log to order its commands. A CRDT gets quorums.
+fn use_data_type(
+    rng: &mut RandomChoices,
     plan: &mut Value,
     name: &str,
-    scene: &FaultContext,
-    beat: Duration,
+    fault_context: &FaultContext,
+    round_trip_time: Duration,
 ) {
-    if CustomType::named(name).is_ok_and(|it| it.merge().is_none()) {
-        logs::convert(dice, plan, scene, beat);
+    let needs_log = CustomType::named(name).is_ok_and(|data_type| data_type.merge().is_none());
+    if needs_log {
+        logs::convert_to_log(rng, plan, fault_context, round_trip_time);
     } else {
-        let nodes = plan["cluster"]["nodes"].as_u64().unwrap_or(0).max(3);
-        plan["cluster"]["nodes"] = nodes.into();
-        plan["cluster"]["gateways"] = 0.into();
-        plan["replication"] = json!({
-            "kind": dice.one_of(&["strict", "sloppy"]), "n": 3, "r": dice.one_of(&[1, 1, 2]), "w": dice.one_of(&[1, 1, 2]),
-            "timeout": plan["replication"]["timeout"],
-        });
-        plan["versioning"] = json!({ "kind": dice.one_of(&["vector", "dotted"]) });
-        plan["deletion"] = json!({ "kind": "keep" });
-        plan["client"]["route"] = "random".into();
-        let operations = dice.between(60.0, 250.0);
-        plan["client"]["rate"] = (operations / scene.load.as_secs_f64()).ceil().into();
-        if let Value::Array(repairs) = &mut plan["repair"] {
-            repairs.retain(|it| it["kind"] == "read");
-            repairs.push(json!({ "kind": "anti-entropy", "period": span(beat.max(Duration::from_millis(300))) }));
-        }
-        if let Value::Array(faults) = &mut plan[FAULT]
-            && dice.happens(0.7)
-        {
-            let (at, length) = (span(scene.load * 2 / 5), span(scene.load * 2 / 5));
-            faults.push(
-                json!({ "name": "cut", "at": at, "for": length, "partition": { "isolate": "n1" } }),
-            );
-        }
+        use_quorums_with_siblings(rng, plan, fault_context, round_trip_time);
     }
     plan["workload"] = json!({
-        "kind": "commands", "type": name, "keys": dice.one_of(&[1, 1, 2, 5]), "reads": dice.one_of(&[0.2, 0.5]),
-        "values": dice.one_of(&[2, 5, 5, 100]),
+        "kind": "commands", "type": name, "keys": rng.one_of(&[1, 1, 2, 5]), "reads": rng.one_of(&[0.2, 0.5]),
+        "values": rng.one_of(&[2, 5, 5, 100]),
     });
 }
 
-pub(super) fn with_protocol(
-    dice: &mut RandomChoices,
+/// Sets up quorums that keep concurrent states as siblings. Most plans also get a partition, which causes such states.
+fn use_quorums_with_siblings(
+    rng: &mut RandomChoices,
+    plan: &mut Value,
+    fault_context: &FaultContext,
+    round_trip_time: Duration,
+) {
+    let nodes = plan["cluster"]["nodes"].as_u64().unwrap_or(0).max(3);
+    plan["cluster"]["nodes"] = nodes.into();
+    plan["cluster"]["gateways"] = 0.into();
+    plan["replication"] = json!({
+        "kind": rng.one_of(&["strict", "sloppy"]), "n": 3, "r": rng.one_of(&[1, 1, 2]), "w": rng.one_of(&[1, 1, 2]),
+        "timeout": plan["replication"]["timeout"],
+    });
+    plan["versioning"] = json!({ "kind": rng.one_of(&["vector", "dotted"]) });
+    plan["deletion"] = json!({ "kind": "keep" });
+    plan["client"]["route"] = "random".into();
+    let operations = rng.between(60.0, 250.0);
+    plan["client"]["rate"] = (operations / fault_context.load.as_secs_f64())
+        .ceil()
+        .into();
+    if let Value::Array(repairs) = &mut plan["repair"] {
+        repairs.retain(|repair| repair["kind"] == "read");
+        repairs.push(json!({ "kind": "anti-entropy", "period": time_text(round_trip_time.max(Duration::from_millis(300))) }));
+    }
+    if let Value::Array(faults) = &mut plan[FAULT]
+        && rng.with_probability(0.7)
+    {
+        let at = time_text(fault_context.load * 2 / 5);
+        let length = time_text(fault_context.load * 2 / 5);
+        faults.push(
+            json!({ "name": "cut", "at": at, "for": length, "partition": { "isolate": "n1" } }),
+        );
+    }
+}
+
+/// Makes a plan replicate with a custom protocol, whose `replication` table is `protocol`. It also draws a new cluster, and updates
+/// `fault_context` to match.
+pub(super) fn use_protocol(
+    rng: &mut RandomChoices,
     plan: &mut Value,
     protocol: Value,
-    scene: &mut FaultContext,
-    beat: Duration,
+    fault_context: &mut FaultContext,
+    round_trip_time: Duration,
 ) {
-    scene.nodes = dice.one_of(&[3, 3, 4, 6]);
-    let sites = &SITES[..dice.one_of(&[2, 3])];
-    plan["cluster"] = json!({ "nodes": scene.nodes });
-    if dice.happens(0.7) {
+    fault_context.nodes = rng.one_of(&[3, 3, 4, 6]);
+    let sites = &SITES[..rng.one_of(&[2, 3])];
+    plan["cluster"] = json!({ "nodes": fault_context.nodes });
+    if rng.with_probability(0.7) {
         plan["cluster"]["sites"] = sites.into();
     }
-    if dice.happens(0.9) {
+    if rng.with_probability(0.9) {
         plan["storage"] = json!({ "kind": "lsm" });
     }
     plan["replication"] = protocol;
     plan["repair"] = json!([]);
     plan["versioning"] = json!({ "kind": "vector" });
     plan["deletion"] = json!({ "kind": "keep" });
-    plan["settle"] = span(scene.load + 40 * beat).into();
-    let has_updates = ["conditional", "increments"].map(|kind| plan["workload"]["kind"] == kind);
-    let keys = dice.one_of(&[1, 2, 5]);
-    if dice.happens(0.3) {
+    plan["settle"] = time_text(fault_context.load + 40 * round_trip_time).into();
+    let has_updates = ["conditional", "increments"]
+        .iter()
+        .any(|kind| plan["workload"]["kind"] == *kind);
+    let keys = rng.one_of(&[1, 2, 5]);
+    if rng.with_probability(0.3) {
         plan["workload"] =
             json!({ "kind": "references", "keys": keys, "reads": 0.6, "value_bytes": 1 });
-    } else if has_updates.contains(&true) {
+    } else if has_updates {
         plan["workload"] = json!({ "kind": "uniform", "keys": keys, "reads": 0.5, "deletes": 0.1, "value_bytes": 1 });
     }
-    wander(dice, plan);
-    lag(dice, plan, scene, sites);
+    let_clients_move(rng, plan);
+    make_replicas_lag(rng, plan, fault_context, sites);
 }

@@ -1,6 +1,5 @@
-//! For each promise, the share of plans in which it was judged, of those to which it applies.
+//! Counts, for each promise, in how many plans of a search it held, was broken, or was not judged.
 
-use super::check_result::CheckResult;
 use super::findings::Findings;
 use super::guarantee::{Guarantee, StoredPromise};
 use serde::{Deserialize, Serialize};
@@ -12,59 +11,65 @@ use tidemark_verdict::{Chance, Chances, NotJudgedReason, ReasonKind, Status};
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct PromiseTallies(BTreeMap<StoredPromise, PromiseTally>);
 
-/// How a promise ended in the plans to which it applies.
+/// The number of plans in which one promise held, was broken, or was not judged.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct PromiseTally {
     held: u64,
     broken: u64,
     not_judged: BTreeMap<ReasonKind, u64>,
-    /// The first violation, with its seed.
+    /// A description of the first violation, with its seed.
     example: Option<String>,
-    /// The first obstacle.
+    /// The reason why the promise was not judged, from the first plan in which that happened.
     obstacle: Option<NotJudgedReason>,
+    /// The kind of opportunity that the promise needs in order to break.
     #[serde(default, skip_serializing_if = "is_default")]
     kind: Chance,
-    /// Of the plans in which it held. Empty in the shards of earlier releases.
+    /// The opportunities to break, summed over the plans in which the promise held. Empty in shards from earlier releases.
     #[serde(default, skip_serializing_if = "is_default")]
     chances: Chances,
 }
 
 impl PromiseTallies {
-    /// The shares of one plan.
+    /// The tallies of a single plan. `seed` is the seed of that plan.
     pub(super) fn of(seed: u64, findings: &Findings) -> Self {
-        let tally = |record: &CheckResult| {
-            let chances = findings.coverage.of(record.kind);
+        let mut tallies = BTreeMap::new();
+        for (promise, result) in &findings.promises {
+            let chances = findings.coverage.of(result.kind);
             let mut tally = PromiseTally {
-                kind: record.kind,
+                kind: result.kind,
                 ..PromiseTally::default()
             };
-            // Nodes need their chances over all plans together.
-            match record.status(Chances::new(chances.count, &chances.unit)) {
-                Status::Held { .. } => (tally.held, tally.chances) = (1, chances),
+            // One plan is judged only by its total count. Whether each node had its chances is decided over all plans together.
+            match result.status(Chances::new(chances.count, &chances.unit)) {
+                Status::Held { .. } => {
+                    tally.held = 1;
+                    tally.chances = chances;
+                }
                 Status::Broken { evidence } => {
-                    (tally.broken, tally.example) = (1, Some(format!("seed {seed}: {evidence}")))
+                    tally.broken = 1;
+                    tally.example = Some(format!("seed {seed}: {evidence}"));
                 }
                 Status::NotJudged(obstacle) => {
                     tally.not_judged.insert(obstacle.reason, 1);
                     tally.obstacle = Some(obstacle);
                 }
             }
-            tally
-        };
-        let all = findings.promises.iter();
-        Self(
-            all.map(|(promise, record)| (StoredPromise::Known(*promise), tally(record)))
-                .collect(),
-        )
+            tallies.insert(StoredPromise::Known(*promise), tally);
+        }
+        Self(tallies)
     }
 
-    /// The evidence of a search: its plans, unless a promise to clients was never judged although it applied to all of them, or to many.
+    /// The evidence for the claim that no promise is broken: the number of plans that ran.
+    ///
+    /// The evidence is withdrawn if some promise to clients was never judged, although it applied to all plans or to at least
+    /// [`MANY_PLANS`].
     pub(super) fn chances(&self) -> Chances {
         let plans = self.0.values().map(PromiseTally::plans).max().unwrap_or(0);
         let mut chances = Chances::new(plans, "plans");
         for (promise, tally) in self.0.iter().rev() {
-            if tally.kind != Chance::Event
-                && tally.plans() >= plans.min(MANY_PLANS)
+            let is_visible_to_clients = tally.kind != Chance::Event;
+            let applies_often = tally.plans() >= plans.min(MANY_PLANS);
+            if is_visible_to_clients && applies_often
                 && let Status::NotJudged(mut obstacle) = tally.status()
                 // A single plan may well leave the conditions of a promise.
                 && (plans > 1 || obstacle.reason != ReasonKind::OutsideConditions)
@@ -76,18 +81,19 @@ impl PromiseTallies {
         chances
     }
 
-    pub(super) fn add(&mut self, more: &Self) {
-        for (promise, more) in &more.0 {
+    /// Adds the tallies of further plans. The first example and the first obstacle of each promise are kept.
+    pub(super) fn add(&mut self, further: &Self) {
+        for (promise, added) in &further.0 {
             let tally = self.0.entry(promise.clone()).or_default();
-            tally.held += more.held;
-            tally.kind = tally.kind.max(more.kind);
-            tally.chances.add(&more.chances);
-            tally.broken += more.broken;
-            for (reason, plans) in &more.not_judged {
+            tally.held += added.held;
+            tally.kind = tally.kind.max(added.kind);
+            tally.chances.add(&added.chances);
+            tally.broken += added.broken;
+            for (reason, plans) in &added.not_judged {
                 *tally.not_judged.entry(*reason).or_default() += plans;
             }
-            tally.example = tally.example.take().or_else(|| more.example.clone());
-            tally.obstacle = tally.obstacle.take().or_else(|| more.obstacle.clone());
+            tally.example = tally.example.take().or_else(|| added.example.clone());
+            tally.obstacle = tally.obstacle.take().or_else(|| added.obstacle.clone());
         }
     }
 
@@ -109,6 +115,7 @@ impl PromiseTallies {
 }
 
 impl PromiseTally {
+    /// The number of plans in which the promise held or was broken.
     pub(super) fn judged(&self) -> u64 {
         self.held + self.broken
     }
@@ -118,11 +125,12 @@ impl PromiseTally {
         self.judged() + self.not_judged.values().sum::<u64>()
     }
 
-    /// The share of them in which it was judged, in per cent.
+    /// Of the plans to which the promise applies, the share in which it was judged, formatted as a percentage.
     pub(super) fn share(&self) -> String {
         percent(self.judged() as f64 / self.plans().max(1) as f64)
     }
 
+    /// The status of the promise over all plans: broken if any plan broke it, held if it held in any plan, and otherwise not judged.
     fn status(&self) -> Status {
         let plans = counted(self.plans(), "plans");
         match (&self.example, &self.obstacle) {
@@ -131,11 +139,12 @@ impl PromiseTally {
             }
             (None, Some(obstacle)) if self.held == 0 => Status::NotJudged(obstacle.clone()),
             (None, _) => {
-                let counted = Some(self.chances.clone()).filter(|it| it.count > 0);
-                Status::held(
-                    format!("judged in {} of {plans}", self.share()),
-                    counted.unwrap_or_else(|| Chances::new(self.held, "plans")),
-                )
+                let chances = if self.chances.count > 0 {
+                    self.chances.clone()
+                } else {
+                    Chances::new(self.held, "plans")
+                };
+                Status::held(format!("judged in {} of {plans}", self.share()), chances)
             }
         }
     }
@@ -145,4 +154,5 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
+/// If a promise to clients applies to this many plans and none of them judges it, the search as a whole is not judged.
 const MANY_PLANS: u64 = 20;

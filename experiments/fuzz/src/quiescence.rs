@@ -1,50 +1,68 @@
-//! Whether a cluster has come to rest by the middle of its quiet phase.
+//! Finds out whether a cluster has settled by the middle of its quiet phase.
 
-use super::convergence::quiet;
+use super::convergence::mid_quiet_phase;
 use super::network::round_trip;
 use super::trial_run::TrialRun;
 use tidemark_core::event::{Event, OperationKind};
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// How far a cluster is from having settled in the second half of its quiet phase. Later variants take precedence over earlier ones.
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Quiescence {
+    /// Nothing shows that the cluster is still busy.
     Reached,
     /// Replicas still store keys, or a stream may still have writes to send.
     CatchingUp,
-    /// A message that a fault delayed still arrives. The store cannot know of it before.
+    /// A message that a fault delayed arrives only now. The store could not have reacted to it any earlier.
     Delayed,
 }
 
 impl Quiescence {
+    /// Classifies a run by what still happens in the second half of its quiet phase.
     pub(super) fn of(trial: &TrialRun<'_>) -> Self {
-        let quiet = quiet(trial.plan);
-        let late = quiet..trial.plan.duration.0 + trial.plan.settle.0;
-        let signs = trial.events.iter().map(|event| match event {
-            Event::Stored(it) if it.at > quiet => Self::CatchingUp,
-            Event::Fate(it) if it.faulty && late.contains(&it.at.saturating_add(it.intended)) => {
-                Self::Delayed
+        let middle = mid_quiet_phase(trial.plan);
+        let second_half = middle..trial.plan.duration.0 + trial.plan.settle.0;
+        let mut quiescence = if may_have_backlog(trial) {
+            Self::CatchingUp
+        } else {
+            Self::Reached
+        };
+        for event in &trial.events {
+            match event {
+                Event::Stored(stored) if stored.at > middle => quiescence = Self::CatchingUp,
+                Event::Fate(message)
+                    if message.faulty
+                        && second_half.contains(&message.at.saturating_add(message.intended)) =>
+                {
+                    return Self::Delayed;
+                }
+                _ => {}
             }
-            _ => Self::Reached,
-        });
-        let backlog = may_have_backlog(trial).then_some(Self::CatchingUp);
-        signs.chain(backlog).max().unwrap_or(Self::Reached)
+        }
+        quiescence
     }
 }
 
-/// A stream may need two round trips for each batch. A write that is already superseded changes no replica, so no event shows the progress.
+/// True if the plan replicates by streams, and the quiet phase may be too short to send all writes of the run.
+///
+/// This is estimated because no event shows the progress of a stream: a write that is already superseded changes no replica.
 fn may_have_backlog(trial: &TrialRun<'_>) -> bool {
     let plan = trial.plan;
-    let has_streams = matches!(plan.replication.kind.as_str(), "causal" | "bounded");
-    let batch = plan
+    if !matches!(plan.replication.kind.as_str(), "causal" | "bounded") {
+        return false;
+    }
+    let Some(batch_size) = plan
         .replication
         .options
         .get("batch")
-        .and_then(|it| it.as_f64());
-    batch.filter(|_| has_streams).is_some_and(|batch| {
-        let writes = trial.events.iter().map(|event| match event {
-            Event::Returned(it) if it.kind != OperationKind::Get => f64::from(it.attempts),
-            _ => 0.0,
-        });
-        let batches = writes.sum::<f64>() / batch;
-        2.0 * batches * round_trip(plan, 0.9).as_secs_f64() > plan.settle.0.as_secs_f64()
-    })
+        .and_then(|batch| batch.as_f64())
+    else {
+        return false;
+    };
+    let writes = trial
+        .operations()
+        .filter(|operation| operation.kind != OperationKind::Get);
+    let attempts: f64 = writes.map(|write| f64::from(write.attempts)).sum();
+    let batches = attempts / batch_size;
+    // A stream may need two round trips for each batch.
+    2.0 * batches * round_trip(plan, 0.9).as_secs_f64() > plan.settle.0.as_secs_f64()
 }

@@ -1,4 +1,4 @@
-//! Random draws from a seed.
+//! The fuzzer's random generator, and the rounding that keeps drawn times readable.
 
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::time::Duration;
@@ -7,27 +7,31 @@ use tidemark_core::span::Span;
 use tidemark_core::time::nanoseconds;
 use tidemark_replica::random;
 
+/// A seeded random generator, with the kinds of draws that plans are made of.
 pub(super) struct RandomChoices(Xoshiro256PlusPlus);
 
 impl RandomChoices {
+    /// The generator from which the plan of a seed is drawn.
     pub(super) fn new(seed: u64) -> Self {
         Self::of(seed, "fuzz")
     }
 
-    /// A stream that no other purpose draws from.
+    /// A generator for one purpose. Generators with the same seed and different purposes are independent.
     pub(super) fn of(seed: u64, purpose: &str) -> Self {
         Self(random::stream(seed, purpose, NodeId::client(1)))
     }
 
-    /// Draws a number from 1 to `sides`.
-    pub(super) fn up_to(&mut self, sides: usize) -> usize {
-        1 + random::below(&mut self.0, sides)
+    /// Draws an integer from 1 to `max`, both included.
+    pub(super) fn up_to(&mut self, max: usize) -> usize {
+        1 + random::below(&mut self.0, max)
     }
 
-    pub(super) fn happens(&mut self, share: f64) -> bool {
-        self.unit() < share
+    /// Returns true with this probability.
+    pub(super) fn with_probability(&mut self, probability: f64) -> bool {
+        self.unit() < probability
     }
 
+    /// Draws one of the choices, each with the same probability. Panics if there are none.
     pub(super) fn one_of<T: Clone>(&mut self, choices: &[T]) -> T {
         choices[self.up_to(choices.len()) - 1].clone()
     }
@@ -37,7 +41,7 @@ impl RandomChoices {
         from * libm::pow(to / from, self.unit())
     }
 
-    /// Draws a moment in a period that begins at zero.
+    /// Draws a duration uniformly between zero and `period`.
     pub(super) fn within(&mut self, period: Duration) -> Duration {
         period.mul_f64(self.unit())
     }
@@ -48,12 +52,13 @@ impl RandomChoices {
     }
 }
 
-/// Formats a time as plans write it, rounded down to two digits for readers.
-pub(super) fn span(time: Duration) -> String {
-    Span(rounded(time)).to_string()
+/// Formats a duration as plans write it, like `1.2ms`. It is rounded down to two significant digits, so that drawn plans are easy to read.
+pub(super) fn time_text(time: Duration) -> String {
+    Span(round_down(time)).to_string()
 }
 
-pub(super) fn rounded(time: Duration) -> Duration {
+/// Rounds a duration down to two significant digits.
+pub(super) fn round_down(time: Duration) -> Duration {
     let length = nanoseconds(time);
     let digits = length.checked_ilog10().unwrap_or(0);
     let unit = 10_u64.pow(digits.saturating_sub(1));
@@ -74,7 +79,7 @@ mod tests {
             (1_234_567, "1.2ms"),
             (10_000_000_001, "10s"),
         ] {
-            assert_eq!(span(Duration::from_nanos(ns)), expected);
+            assert_eq!(time_text(Duration::from_nanos(ns)), expected);
         }
     }
 }

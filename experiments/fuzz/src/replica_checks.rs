@@ -1,4 +1,4 @@
-//! Checks what single replicas promise, by following everything that they held.
+//! Checks the promises about what a single replica holds, by following every change to every node's copy of every key.
 
 use super::check_result::CheckResult;
 use super::history::{Ancestry, ArrivedWrites, RetryMemory};
@@ -10,37 +10,40 @@ use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_core::registry::Promise;
 
-/// What the replicas of a run hold, event by event.
+/// What each node holds of each key, rebuilt from the events of a run. It also has the results of the checks that were made on the way.
 pub(super) struct ReplicaContents<'a> {
     ancestry: &'a Ancestry,
-    /// What keys remember of writes that clients may send again; `None` if nothing.
+    /// How long keys remember writes in order to recognize retries; `None` if they do not.
     memory: Option<RetryMemory>,
-    /// The keys of which a node applied a write again, because they no longer remembered it.
+    /// The keys on which a node applied a retry as a new write, because the key had forgotten the original.
     pub(super) forgetful_keys: BTreeSet<Bytes>,
-    /// The records of the promises about single replicas.
-    pub(super) records: BTreeMap<Promise, CheckResult>,
-    /// The record of [`Promise::SurvivesCrash`] without each node's last batch of writes. If syncs take time, that batch may be noted and
-    /// not synced yet. A node handles nothing else until it is.
+    /// The results of the promises about single replicas.
+    pub(super) results: BTreeMap<Promise, CheckResult>,
+    /// The result of [`Promise::SurvivesCrash`] if each node's last batch of writes before a crash is ignored. If syncs take time, that
+    /// batch may have been reported as stored and not yet be synced. Earlier batches are synced, because a node handles nothing else during
+    /// a sync.
     pub(super) synced_survive: CheckResult,
+    /// What each node holds.
     nodes: BTreeMap<NodeId, KeyStates>,
-    /// What crashed nodes held, until they report what they still hold.
+    /// What each crashed node held before its crash. The entry stays until the node has restarted and reported what it still holds.
     crashed: BTreeMap<NodeId, KeyStates>,
 }
 
 type KeyStates = BTreeMap<Bytes, KeyState>;
 
+/// One node's copy of a key.
 #[derive(Default)]
 struct KeyState {
     versions: Vec<OperationId>,
     digest: u64,
-    /// When it was stored.
+    /// When the copy was last stored.
     at: Duration,
     /// Every write that the node held since it last held nothing.
     reached: ArrivedWrites,
 }
 
 impl<'a> ReplicaContents<'a> {
-    /// Follows the replicas to the end of a run.
+    /// Replays the events of a run, and checks each change to a copy. The result has the contents of the replicas after the last event.
     pub(super) fn follow(
         events: &[Event],
         ancestry: &'a Ancestry,
@@ -50,17 +53,20 @@ impl<'a> ReplicaContents<'a> {
             ancestry,
             memory,
             forgetful_keys: BTreeSet::new(),
-            records: BTreeMap::new(),
+            results: BTreeMap::new(),
             synced_survive: CheckResult::default(),
             nodes: BTreeMap::new(),
             crashed: BTreeMap::new(),
         };
-        // The node that has just restarted and reports what it holds.
-        let mut telling = None;
+        // A node that has just restarted reports each key that it holds, in `Stored` events with the method `FetchReply`.
+        // The first other event ends that report.
+        let mut reporting_node = None;
         for event in events {
-            let is_told = |node: NodeId| matches!(event, Event::Stored(stored) if stored.node == node && stored.method == Method::FetchReply);
-            if let Some(node) = telling.take_if(|node| !is_told(*node)) {
-                replicas.compare(node);
+            if let Some(node) = reporting_node
+                && !matches!(event, Event::Stored(stored) if stored.node == node && stored.method == Method::FetchReply)
+            {
+                reporting_node = None;
+                replicas.check_survived_crash(node);
             }
             match event {
                 Event::Stored(stored) => replicas.store(stored),
@@ -73,7 +79,7 @@ impl<'a> ReplicaContents<'a> {
                         replicas.nodes.remove(node);
                     }
                     MachineChange::Restarted | MachineChange::RestartedEmpty => {
-                        telling = Some(*node);
+                        reporting_node = Some(*node);
                     }
                     _ => {}
                 },
@@ -85,16 +91,17 @@ impl<'a> ReplicaContents<'a> {
 
     /// The versions of a key that all nodes together hold, with duplicates.
     pub(super) fn versions(&self, key: &Bytes) -> Vec<OperationId> {
-        let held = self.nodes.values().filter_map(|keys| keys.get(key));
-        held.flat_map(|held| &held.versions).copied().collect()
+        let copies = self.nodes.values().filter_map(|keys| keys.get(key));
+        copies.flat_map(|copy| &copy.versions).copied().collect()
     }
 
-    /// A hash of what a node holds of a key; `None` if it holds nothing. It is equal exactly if replicas are.
+    /// A hash of a node's versions of a key; `None` if the node holds none. Two replicas are equal exactly if their digests are.
     pub(super) fn digest(&self, node: NodeId, key: &Bytes) -> Option<u64> {
-        let held = self.nodes.get(&node)?.get(key)?;
-        (!held.versions.is_empty()).then_some(held.digest)
+        let copy = self.nodes.get(&node)?.get(key)?;
+        (!copy.versions.is_empty()).then_some(copy.digest)
     }
 
+    /// Applies a store event to the node's copy of the key, and checks the promises about single replicas on the new versions.
     fn store(&mut self, stored: &StoreEvent) {
         let StoreEvent {
             at,
@@ -105,100 +112,129 @@ impl<'a> ReplicaContents<'a> {
             method,
             ..
         } = stored;
-        let held = self.nodes.entry(*node).or_default();
-        let held = held.entry(key.clone()).or_default();
+        let ancestry = self.ancestry;
+        let keys = self.nodes.entry(*node).or_default();
+        let copy = keys.entry(key.clone()).or_default();
         if versions.is_empty() {
             // The key moved to another node, or its tombstone was collected.
-            *held = KeyState {
+            *copy = KeyState {
                 at: *at,
                 ..KeyState::default()
             };
             return;
         }
-        let said = || {
-            let (versions, key) = (names(versions), String::from_utf8_lossy(key));
-            format!("{node} holds {versions} of {key} at {at:?}, by {method}")
-        };
-        let back = versions.iter().find(|version| {
-            held.reached.writes.contains(version) && !held.versions.contains(version)
-        });
-        // Of deletes that have superseded each other, one stays to keep the clock. No client can tell which.
-        let back =
-            back.filter(|back| versions.len() > 1 || !self.ancestry.is_repeated_delete(**back));
-        // A write also comes back to a replica that only ever held what replaced it.
-        let is_late = |version: &&OperationId| {
-            let was_read = |newer: &OperationId| self.ancestry.had_read(*newer, **version);
-            !held.versions.contains(version) && held.versions.iter().any(was_read)
-        };
+
+        let revived = copy.revived_version(versions, ancestry);
         if let Some(memory) = self.memory
-            && let Some(back) = back.or_else(|| versions.iter().find(is_late))
-            && self.ancestry.may_be_forgotten(*back, *at, memory)
+            && let Some(reapplied) = revived.or_else(|| copy.superseded_arrival(versions, ancestry))
+            && ancestry.may_be_forgotten(reapplied, *at, memory)
         {
             self.forgetful_keys.insert(key.clone());
         }
-        self.ancestry.reach(&mut held.reached, versions);
-        held.versions.clone_from(versions);
-        (held.digest, held.at) = (*digest, *at);
-        let ancestry = self.ancestry;
-        // The search for a fault is left out once a promise is broken.
-        let mut check = |promise, broken: &dyn Fn() -> Option<String>| {
-            let record = self.records.entry(promise).or_default();
-            record.add(|| broken().map(|broken| format!("{broken}: {}", said())));
+
+        ancestry.add_arrivals(&mut copy.reached, versions);
+        copy.versions.clone_from(versions);
+        copy.digest = *digest;
+        copy.at = *at;
+
+        let describe_copy = || {
+            let versions = names(versions);
+            let key = String::from_utf8_lossy(key);
+            format!("{node} holds {versions} of {key} at {at:?}, by {method}")
+        };
+        // Each violation is found by a closure, so that the search for it is skipped once its promise is broken.
+        let mut check = |promise, find_violation: &dyn Fn() -> Option<String>| {
+            let result = self.results.entry(promise).or_default();
+            result.add_check(|| {
+                find_violation().map(|violation| format!("{violation}: {}", describe_copy()))
+            });
         };
         check(Promise::DeletesForGood, &|| {
-            Some(format!("{} is back", back?))
+            revived.map(|version| format!("{version} is back"))
         });
         check(Promise::KeepsConcurrent, &|| {
-            let lost = ancestry.unexcused(&held.reached, versions)?;
+            let lost = ancestry.wrongly_dropped(&copy.reached, versions)?;
             Some(format!(
                 "{lost} was dropped, although no write superseded it"
             ))
         });
         check(Promise::SupersedesWhatWasRead, &|| {
-            let mut pairs = versions.iter().flat_map(|newer| {
-                let others = versions.iter();
-                others.map(move |older| (newer, older))
-            });
-            let (newer, older) =
-                pairs.find(|(newer, older)| ancestry.had_read(**newer, **older))?;
-            Some(format!("the writer of {newer} had read {older}"))
+            versions.iter().find_map(|newer| {
+                let older = versions
+                    .iter()
+                    .find(|older| ancestry.had_read(*newer, **older))?;
+                Some(format!("the writer of {newer} had read {older}"))
+            })
         });
         check(Promise::NoSiblings, &|| {
             (versions.len() > 1).then(|| "there are siblings".to_owned())
         });
     }
 
-    /// Compares what a node held before its crash with what it reports after it.
-    fn compare(&mut self, node: NodeId) {
+    /// Checks that a restarted node reports the same versions of each key as it held before its crash.
+    fn check_survived_crash(&mut self, node: NodeId) {
         let before = self.crashed.remove(&node).unwrap_or_default();
         let after = self.nodes.entry(node).or_default();
-        let record = self.records.entry(Promise::SurvivesCrash).or_default();
-        let last_batch = before.values().map(|held| held.at).max();
+        let result = self.results.entry(Promise::SurvivesCrash).or_default();
+        let last_batch = before.values().map(|copy| copy.at).max();
         for (key, before) in before {
             let after = after.entry(key.clone()).or_default();
-            let (was, is) = (names(&before.versions), names(&after.versions));
-            if was == is {
+            let versions_before = names(&before.versions);
+            let versions_after = names(&after.versions);
+            if versions_before == versions_after {
+                // The copy has survived, so the writes that had reached it before the crash still count.
                 self.ancestry
-                    .reach(&mut after.reached, &before.reached.writes);
+                    .add_arrivals(&mut after.reached, &before.reached.writes);
             }
-            let change = || {
+            let find_violation = || {
                 let key = String::from_utf8_lossy(&key);
-                (was != is).then(|| {
-                    format!("{key}: {node} held {was} before its crash and {is} afterwards")
+                (versions_before != versions_after).then(|| {
+                    format!("{key}: {node} held {versions_before} before its crash and {versions_after} afterwards")
                 })
             };
-            record.add(change);
+            result.add_check(find_violation);
             if Some(before.at) < last_batch {
-                self.synced_survive.add(change);
+                self.synced_survive.add_check(find_violation);
             }
         }
     }
 }
 
+impl KeyState {
+    /// Finds a version among `new_versions` that this copy had held and dropped before.
+    fn revived_version(
+        &self,
+        new_versions: &[OperationId],
+        ancestry: &Ancestry,
+    ) -> Option<OperationId> {
+        let was_dropped = |version: &OperationId| {
+            self.reached.writes.contains(version) && !self.versions.contains(version)
+        };
+        let revived = new_versions.iter().copied().find(was_dropped)?;
+        // Of deletes that have superseded each other, one stays to keep the clock. No client can tell which.
+        let is_harmless = new_versions.len() == 1 && ancestry.is_repeated_delete(revived);
+        (!is_harmless).then_some(revived)
+    }
+
+    /// Finds a version among `new_versions` that is new to this copy, although the copy already holds a write that superseded it.
+    fn superseded_arrival(
+        &self,
+        new_versions: &[OperationId],
+        ancestry: &Ancestry,
+    ) -> Option<OperationId> {
+        new_versions.iter().copied().find(|version| {
+            let supersedes_version = |newer: &OperationId| ancestry.had_read(*newer, *version);
+            !self.versions.contains(version) && self.versions.iter().any(supersedes_version)
+        })
+    }
+}
+
+/// Lists the ids of writes for the text of a violation.
 fn names(writes: &[OperationId]) -> String {
     let names: Vec<_> = writes.iter().map(ToString::to_string).collect();
-    match names.is_empty() {
-        true => "nothing".to_owned(),
-        false => names.join(" "),
+    if names.is_empty() {
+        "nothing".to_owned()
+    } else {
+        names.join(" ")
     }
 }

@@ -1,11 +1,12 @@
-//! Rounds: each has its own broken links, a few operations or none, and maybe a restart. One follows the other without a pause.
+//! Draws a schedule of *rounds*. Each round has its own broken links, a few operations or none, and sometimes a restart. One round follows
+//! the other without a pause.
 //!
-//! A mistake in an election or a view change needs two or three particular cuts in a row, each about as long as a failover. Steady load can
-//! hide it, because it repairs copies and keeps a node that is behind from being elected.
+//! A mistake in an election or a view change needs two or three particular partitions in a row, each about as long as a failover. A steady
+//! load can hide such a mistake, because it repairs copies and keeps a node that is behind from being elected.
 
 use super::assumptions;
 use super::plan_schema::FAULT;
-use super::random::{RandomChoices, rounded};
+use super::random::{RandomChoices, round_down};
 use super::triggers::{self, Moment, QUICK_RESTART, Trigger, TriggerTimes};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -14,124 +15,162 @@ use tidemark_core::span::Span;
 use tidemark_plan::Plan;
 use tidemark_replica::declaration::Assumption;
 
-/// Replaces the load and the faults in `table`. The times are the store's [`triggers::startup`] and [`triggers::failover`].
+/// Replaces the load and the faults in `table` by a schedule of rounds. `plan` is the validated form of `table`, and the faults stay within
+/// the `assumed` limits. `startup` and `failover` are the store's [`triggers::startup_time`] and [`triggers::failover_time`].
 pub(super) fn draw(
-    dice: &mut RandomChoices,
+    rng: &mut RandomChoices,
     table: &mut Value,
     plan: &Plan,
-    (startup, failover): (Duration, Duration),
+    startup: Duration,
+    failover: Duration,
     assumed: &[Assumption],
 ) {
     let is_slow = triggers::is_slow(failover);
+    let pace = if is_slow {
+        failover
+    } else {
+        Duration::from_secs_f64(rng.between(0.002, 0.2))
+    };
     let mut rounds = Rounds {
-        pace: match is_slow {
-            true => failover,
-            false => Duration::from_secs_f64(dice.between(0.002, 0.2)),
-        },
-        keys: dice.one_of(&[1, 1, 2, 4]),
-        idle: dice.one_of(&[0.0, 0.3, 0.6]),
-        held: dice.one_of(&[0.0, 0.3, 0.8]),
-        restarts: dice.one_of(&[0.0, 0.2, 0.6]),
-        deletes: dice.one_of(&[0.0, 0.0, 0.2]),
-        now: rounded(startup.mul_f64(1.3)),
+        pace,
+        keys: rng.one_of(&[1, 1, 2, 4]),
+        idle_probability: rng.one_of(&[0.0, 0.3, 0.6]),
+        delay_probability: rng.one_of(&[0.0, 0.3, 0.8]),
+        restart_probability: rng.one_of(&[0.0, 0.2, 0.6]),
+        delete_probability: rng.one_of(&[0.0, 0.0, 0.2]),
+        now: round_down(startup.mul_f64(1.3)),
         faults: Vec::new(),
         steps: Vec::new(),
-        dice,
+        rng,
         plan,
         assumed,
     };
-    // A probe changes what happens after it, so later ones miss their aim.
-    let has_probes = is_slow && rounds.dice.happens(0.6);
-    let most = if plan.replication.kind == "python" {
-        ROUNDS / 2
+    let has_probes = is_slow && rounds.rng.with_probability(0.6);
+    let max_rounds = if plan.replication.kind == "python" {
+        MAX_ROUNDS / 2
     } else {
-        ROUNDS
+        MAX_ROUNDS
     };
+    // A probe changes what happens after it, so later probes miss their aim. Schedules with probes are therefore often short.
     let count = if has_probes {
-        rounds.dice.one_of(&[3, 6, most])
+        rounds.rng.one_of(&[3, 6, max_rounds])
     } else {
-        most
+        max_rounds
     };
+    let shortest_round = if has_probes { 0.5 } else { 0.1 };
     for _ in 0..count {
-        let length = rounds.time(if has_probes { 0.5 } else { 0.1 }, 2.5);
+        let length = rounds.draw_duration(shortest_round, 2.5);
         rounds.add_faults(length);
         rounds.add_load(length);
         rounds.now += length;
     }
-    if count == most {
+    if count == max_rounds {
         rounds.add_noise();
     }
     if has_probes {
         rounds.add_probes();
     }
-    (table["duration"], table["workload"]) =
-        (json!(Span(rounds.now)), triggers::script(&rounds.steps));
+    table["duration"] = json!(Span(rounds.now));
+    table["workload"] = triggers::script_workload(&rounds.steps);
     table[FAULT] = rounds.faults.into();
     table["client"] = json!({ "count": plan.client.count, "route": "random" });
 }
 
+/// A schedule of rounds while it is being drawn.
 struct Rounds<'a> {
-    dice: &'a mut RandomChoices,
+    rng: &'a mut RandomChoices,
     plan: &'a Plan,
+    /// The assumptions of the protocol, which every fault must respect.
     assumed: &'a [Assumption],
     /// About how long the store needs to react to a fault.
     pace: Duration,
+    /// The number of keys that the operations use.
     keys: usize,
-    /// The shares of the rounds without operations, of those whose links delay messages instead of losing them, and of those with a restart.
-    idle: f64,
-    held: f64,
-    restarts: f64,
-    /// The share of the writes that are deletes.
-    deletes: f64,
-    /// When the next round begins.
+    /// The probability that a round has no operations.
+    idle_probability: f64,
+    /// The probability that the broken links of a round delay messages instead of losing them.
+    delay_probability: f64,
+    /// The probability that a node restarts in a round.
+    restart_probability: f64,
+    /// The probability that a write is a delete.
+    delete_probability: f64,
+    /// When the next round begins. After the last round, this is the length of the load.
     now: Duration,
     faults: Vec<Value>,
+    /// The steps of the script that becomes the workload.
     steps: Vec<Value>,
 }
 
+/// The two groups of nodes between which the links of a round break.
+struct Sides {
+    minority: Vec<NodeId>,
+    others: Vec<NodeId>,
+}
+
 impl Rounds<'_> {
+    /// Adds the faults of the round that begins now and lasts `length`: broken links, and sometimes a restart.
     fn add_faults(&mut self, length: Duration) {
-        let ([own, others], is_partial) = (self.sides(), self.dice.happens(0.2));
-        let pairs = own.iter().flat_map(|one| {
-            others
-                .iter()
-                .flat_map(move |other| [(one, other), (other, one)])
-        });
-        let links = pairs.filter(|_| !is_partial || self.dice.happens(0.4));
-        let links = Vec::from_iter(links.map(|(from, to)| format!("{from} -> {to}")));
+        let sides = self.draw_sides();
+        let links = self.draw_links(&sides);
         if !links.is_empty() {
             let mut rule = json!({ "for": Span(length), "links": links });
-            match self.dice.happens(self.held) {
-                true => rule["latency"] = json!({ "constant": Span(self.time(0.1, 4.0)) }),
-                false => rule["loss"] = 1.into(),
+            if self.rng.with_probability(self.delay_probability) {
+                rule["latency"] = json!({ "constant": Span(self.draw_duration(0.1, 4.0)) });
+            } else {
+                rule["loss"] = 1.into();
             }
             self.add_fault(self.now, rule);
-            if self
+
+            // If the protocol assumes a bound on drift, the two sides drift apart. `add_fault` reduces ±1 to that bound.
+            let bounds_drift = self
                 .assumed
                 .iter()
-                .any(|it| matches!(it, Assumption::MaxDrift(_)))
-            {
-                for (nodes, drift) in [(own, -1), (others, 1)] {
-                    self.add_fault(self.now, json!({ "for": Span(length), "clock": { "node": nodes, "steady_drift": drift } }));
+                .any(|assumption| matches!(assumption, Assumption::MaxDrift(_)));
+            if bounds_drift {
+                for (nodes, drift) in [(sides.minority, -1), (sides.others, 1)] {
+                    let clock = json!({ "node": nodes, "steady_drift": drift });
+                    self.add_fault(self.now, json!({ "for": Span(length), "clock": clock }));
                 }
             }
         }
-        if self.dice.happens(self.restarts) {
-            let (node, at) = (self.node(), self.moment(length / 2));
+        if self.rng.with_probability(self.restart_probability) {
+            let node = self.draw_node();
+            let at = self.draw_moment(length / 2);
+            let downtime = QUICK_RESTART.min(length / 4);
             self.add_fault(
                 at,
-                json!({ "crash": node, "restart_after": Span(QUICK_RESTART.min(length / 4)) }),
+                json!({ "crash": node, "restart_after": Span(downtime) }),
             );
         }
     }
 
+    /// Draws the links that break between two sides: mostly all of them in both directions, and sometimes a random part.
+    fn draw_links(&mut self, sides: &Sides) -> Vec<String> {
+        let is_partial = self.rng.with_probability(0.2);
+        let mut links = Vec::new();
+        for node in &sides.minority {
+            for peer in &sides.others {
+                for (from, to) in [(node, peer), (peer, node)] {
+                    if !is_partial || self.rng.with_probability(0.4) {
+                        links.push(format!("{from} -> {to}"));
+                    }
+                }
+            }
+        }
+        links
+    }
+
+    /// Adds the operations of the round that begins now and lasts `length`: up to three writes, and a few reads at each node.
+    /// A round may have no operations, unless the script is still empty.
     fn add_load(&mut self, length: Duration) {
-        if self.dice.happens(self.idle) && !self.steps.is_empty() {
+        if self.rng.with_probability(self.idle_probability) && !self.steps.is_empty() {
             return;
         }
-        for _ in 1..self.dice.up_to(4) {
-            let (node, at, key) = (self.node(), self.moment(length), self.dice.up_to(self.keys));
-            let kind = if self.dice.happens(self.deletes) {
+        for _ in 1..self.rng.up_to(4) {
+            let node = self.draw_node();
+            let at = self.draw_moment(length);
+            let key = self.rng.up_to(self.keys);
+            let kind = if self.rng.with_probability(self.delete_probability) {
                 "delete"
             } else {
                 "put"
@@ -139,9 +178,11 @@ impl Rounds<'_> {
             self.add_step(at, key, json!({ "do": kind, "node": node }));
         }
         for node in self.plan.nodes() {
-            let (times, key) = (self.dice.one_of(&[0, 1, 2, 6]), self.dice.up_to(self.keys));
-            if let Some(every) = length.checked_div(times).map(rounded) {
-                let at = self.now + rounded(self.dice.within(every));
+            let times = self.rng.one_of(&[0, 1, 2, 6]);
+            let key = self.rng.up_to(self.keys);
+            if times > 0 {
+                let every = round_down(length / times);
+                let at = self.now + round_down(self.rng.within(every));
                 self.add_step(
                     at,
                     key,
@@ -151,112 +192,133 @@ impl Rounds<'_> {
         }
     }
 
-    /// Disturbs single messages during all rounds. Duplicates come first, so that the other rules treat each copy by itself.
+    /// In most schedules, adds rules that delay, duplicate or lose single messages between nodes during all rounds.
     fn add_noise(&mut self) {
-        let (noise, loss, delay) = (
-            self.dice.up_to(6),
-            self.dice.one_of(&[0.1, 0.25]),
-            Span(self.time(0.2, 2.0)),
-        );
-        let rules = [
-            (noise == 6, json!({ "duplicate": 0.3 })),
-            (
-                noise >= 3,
-                json!({ "probability": 0.3, "latency": { "exponential": delay } }),
-            ),
-            (noise == 5, json!({ "loss": loss })),
-        ];
-        for (_, mut rule) in rules.into_iter().filter(|it| it.0) {
-            (rule["links"], rule["for"]) = ("peers".into(), json!(Span(self.now)));
+        let variant = self.rng.up_to(6);
+        let loss = self.rng.one_of(&[0.1, 0.25]);
+        let delay = Span(self.draw_duration(0.2, 2.0));
+        let mut rules = Vec::new();
+        // Duplication comes first, so that the other rules treat each copy by itself.
+        if variant == 6 {
+            rules.push(json!({ "duplicate": 0.3 }));
+        }
+        if variant >= 3 {
+            rules.push(json!({ "probability": 0.3, "latency": { "exponential": delay } }));
+        }
+        if variant == 5 {
+            rules.push(json!({ "loss": loss }));
+        }
+        for mut rule in rules {
+            rule["links"] = "peers".into();
+            rule["for"] = json!(Span(self.now));
             self.add_fault(Duration::ZERO, rule);
         }
     }
 
-    /// Writes wherever a rare message is sent or received, which often belongs to a change of leader. Then reads at every node as soon as a
-    /// write is acknowledged.
+    /// Adds *probes*: operations that are timed to follow certain events of a trial run.
     fn add_probes(&mut self) {
-        let sent = self
-            .trial()
-            .into_iter()
-            .filter(|it| matches!(it.0, Trigger::Send(_)));
-        let mut kinds = Vec::from_iter(sent.map(|it| it.1));
-        kinds.sort_by_key(Vec::len);
-        let rare = kinds.get(self.dice.up_to(2) - 1).into_iter().flatten();
-        for Moment { at, node, peer } in rare.take(ROUNDS) {
-            let node = self.dice.one_of(&[node, peer, peer]);
-            self.add_step(*at + SOON, 1, json!({ "do": "put", "node": node }));
+        // Write at the sender or the receiver of each message of a rare kind. Such messages often belong to a change of leader.
+        let mut sends_by_method = Vec::new();
+        for (trigger, moments) in self.trial_moments() {
+            if matches!(trigger, Trigger::Send(_)) {
+                sends_by_method.push(moments);
+            }
         }
-        let acknowledged = self.trial().remove(&Trigger::Acknowledgement);
-        for Moment { at, .. } in acknowledged.into_iter().flatten() {
+        sends_by_method.sort_by_key(Vec::len);
+        let rarest_or_second = self.rng.up_to(2) - 1;
+        let rare_sends = sends_by_method.get(rarest_or_second).into_iter().flatten();
+        for Moment { at, node, peer } in rare_sends.take(MAX_ROUNDS) {
+            let node = self.rng.one_of(&[node, peer, peer]);
+            self.add_step(*at + PROBE_DELAY, 1, json!({ "do": "put", "node": node }));
+        }
+
+        // In a second trial run, which has those writes, read at every node as soon as any write is acknowledged.
+        let acknowledgements = self.trial_moments().remove(&Trigger::Acknowledgement);
+        for Moment { at, .. } in acknowledgements.into_iter().flatten() {
             for node in self.plan.nodes() {
-                self.add_step(at + SOON, 1, json!({ "do": "get", "node": node }));
+                self.add_step(at + PROBE_DELAY, 1, json!({ "do": "get", "node": node }));
             }
         }
     }
 
-    /// The events after which a step still fits into the run.
-    fn trial(&self) -> TriggerTimes {
-        let mut times = triggers::find(
-            &triggers::with_script(self.plan, &self.steps, self.now),
-            &self.faults,
-        );
-        times
-            .values_mut()
-            .for_each(|all| all.retain(|it| it.at + SOON < self.now));
-        times
-    }
-
-    /// The two ends of the links that break: a minority and the rest, two nodes, or none.
-    fn sides(&mut self) -> [Vec<NodeId>; 2] {
-        let (mut own, mut others) = (vec![self.node()], self.plan.nodes());
-        let most = others.len() / 2;
-        others.retain(|it| *it != own[0]);
-        match self.dice.up_to(10) {
-            _ if others.is_empty() => {}
-            1 => others.clear(),
-            2 | 3 => others = vec![self.dice.one_of(&others)],
-            4 | 5 => {}
-            _ => own.extend((1..most).map(|_| others.remove(self.dice.up_to(others.len()) - 1))),
+    /// Simulates the schedule so far, and returns the moments of its events. Moments that are too late for a probe are left out.
+    fn trial_moments(&self) -> TriggerTimes {
+        let plan = triggers::with_script(self.plan, &self.steps, self.now);
+        let mut times = triggers::find_moments(&plan, &self.faults);
+        for moments in times.values_mut() {
+            moments.retain(|moment| moment.at + PROBE_DELAY < self.now);
         }
-        [own, others]
+        times
     }
 
-    /// Each fault has a name, so that its random draws stay the same when others are removed.
+    /// Draws the two groups of nodes between which the links of a round break.
+    fn draw_sides(&mut self) -> Sides {
+        let first = self.draw_node();
+        let mut minority = vec![first];
+        let mut others = self.plan.nodes();
+        let max_minority = others.len() / 2;
+        others.retain(|node| *node != first);
+        match self.rng.up_to(10) {
+            _ if others.is_empty() => {}
+            // No link breaks.
+            1 => others.clear(),
+            // Only the link between two nodes breaks.
+            2 | 3 => others = vec![self.rng.one_of(&others)],
+            // One node is cut off.
+            4 | 5 => {}
+            // Up to half of the nodes are cut off.
+            _ => {
+                for _ in 1..max_minority {
+                    minority.push(others.remove(self.rng.up_to(others.len()) - 1));
+                }
+            }
+        }
+        Sides { minority, others }
+    }
+
+    /// Adds a fault that begins at `at`. The protocol's assumptions may weaken the fault, or rule it out.
     fn add_fault(&mut self, at: Duration, mut fault: Value) {
-        (fault["name"], fault["at"]) = (
-            format!("fault {}", self.faults.len() + 1).into(),
-            json!(Span(at)),
-        );
+        // With a name, the fault's random draws stay the same when the shrinker removes other faults.
+        fault["name"] = format!("fault {}", self.faults.len() + 1).into();
+        fault["at"] = json!(Span(at));
+        // Assumptions are imposed on whole plans, so the fault is wrapped in one.
         let mut table = json!({ FAULT: [fault] });
-        self.assumed
-            .iter()
-            .for_each(|it| assumptions::impose(*it, &mut table));
-        self.faults.extend(table[FAULT].get(0).cloned());
+        for assumption in self.assumed {
+            assumptions::impose(*assumption, &mut table);
+        }
+        if let Some(allowed) = table[FAULT].get(0) {
+            self.faults.push(allowed.clone());
+        }
     }
 
+    /// Adds a step to the script, in which a random client uses the key with the number `key` at the time `at`.
     fn add_step(&mut self, at: Duration, key: usize, mut step: Value) {
-        (step["at"], step["key"]) = (json!(Span(at)), format!("k{key}").into());
-        step["client"] = json!(self.dice.one_of(&self.plan.clients()));
+        step["at"] = json!(Span(at));
+        step["key"] = format!("k{key}").into();
+        step["client"] = json!(self.rng.one_of(&self.plan.clients()));
         self.steps.push(step);
     }
 
-    /// A moment in the first `length` of the round, often its beginning.
-    fn moment(&mut self, length: Duration) -> Duration {
-        match self.dice.happens(0.3) {
-            true => self.now,
-            false => self.now + rounded(self.dice.within(length)),
+    /// Draws a time within `length` from the start of the current round. Three times in ten, it is exactly the start.
+    fn draw_moment(&mut self, length: Duration) -> Duration {
+        if self.rng.with_probability(0.3) {
+            self.now
+        } else {
+            self.now + round_down(self.rng.within(length))
         }
     }
 
-    fn node(&mut self) -> NodeId {
-        self.dice.one_of(&self.plan.nodes())
+    fn draw_node(&mut self) -> NodeId {
+        self.rng.one_of(&self.plan.nodes())
     }
 
-    /// A time between these multiples of the pace.
-    fn time(&mut self, from: f64, to: f64) -> Duration {
-        rounded(self.pace.mul_f64(self.dice.between(from, to)))
+    /// Draws a duration between `from` and `to` times the pace.
+    fn draw_duration(&mut self, from: f64, to: f64) -> Duration {
+        round_down(self.pace.mul_f64(self.rng.between(from, to)))
     }
 }
 
-const ROUNDS: usize = 20;
-const SOON: Duration = Duration::from_micros(1);
+/// The largest number of rounds in a schedule, and of the writes among its probes.
+const MAX_ROUNDS: usize = 20;
+/// The time from an event to the probe that is aimed at it.
+const PROBE_DELAY: Duration = Duration::from_micros(1);

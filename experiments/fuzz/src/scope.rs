@@ -1,18 +1,19 @@
 //! What a search is limited to, and the plan that it tries for each seed.
 
-use super::candidate::CandidatePlan;
+use super::candidate::{CandidatePlan, ValidPlan};
 use super::draw::{BasePlan, draw};
-use super::plan_schema::{FAULT, forms};
+use super::plan_schema::{FAULT, plan_schema};
+use super::plugins::Plugin;
 use super::random::RandomChoices;
-use super::{assumptions, plugins, ranges, rounds, storm, triggers};
+use super::{assumptions, ranges, rounds, storm, triggers};
 use anyhow::{anyhow, bail};
 use serde_json::Value;
+use std::time::Duration;
 use tidemark_plan::{Plan, UnresolvedPlan, with_settings, workload};
 use tidemark_replica::declaration::Assumption;
-use tidemark_replica::plugin::registered;
 use tidemark_replica::replication::log::PartitionBy;
 
-/// By default, a search has no limits.
+/// The limits that the user has put on a search, such as one strategy or certain kinds of faults. The default has no limits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SearchScope {
     /// The name of a strategy that every plan has, or the file of a protocol in Python.
@@ -21,16 +22,21 @@ pub struct SearchScope {
     pub sets: Vec<String>,
     /// The only kinds of faults to draw; empty for all.
     pub faults: Vec<String>,
+    /// True if no plan may have a crash, a power loss or a wipe.
     pub spares_crashes: bool,
+    /// True if no plan may become a storm, which is a short run with faults all the time.
     pub spares_storms: bool,
 }
 
 /// The kinds of faults that the simulator's search draws.
 pub fn fault_kinds() -> impl Iterator<Item = &'static str> {
-    forms().kinds(FAULT).iter().map(|it| it.name.as_str())
+    plan_schema()
+        .kinds(FAULT)
+        .iter()
+        .map(|kind| kind.name.as_str())
 }
 
-/// Whether a file imports what a protocol in Python needs.
+/// True if `file` is the path of a Python file that imports Tidemark's `protocol` module.
 #[must_use]
 pub fn is_python_protocol(file: &str) -> bool {
     let imports = [
@@ -42,32 +48,32 @@ pub fn is_python_protocol(file: &str) -> bool {
         && std::fs::read(file).is_ok_and(|bytes| {
             imports
                 .iter()
-                .any(|it| String::from_utf8_lossy(&bytes).contains(it))
+                .any(|import| String::from_utf8_lossy(&bytes).contains(import))
         })
 }
 
 impl SearchScope {
-    /// What plans with its strategy are drawn from; `None` for a built-in one.
+    /// The base from which plans with the scope's strategy are drawn. Returns `None` if the scope names a built-in strategy, or none at all.
+    /// Fails if the strategy does not exist.
     pub(super) fn base(&self) -> anyhow::Result<Option<BasePlan>> {
         let Some(name) = &self.strategy else {
             return Ok(None);
         };
-        if let Some((seam, name)) = registered().into_iter().find(|it| it.1 == name) {
-            return Ok(Some(BasePlan::Plugin(seam, name)));
+        let plugins = Plugin::registered();
+        if let Some(plugin) = plugins.iter().find(|plugin| plugin.name == name) {
+            return Ok(Some(BasePlan::Plugin(*plugin)));
         }
         if name.ends_with(".py") {
             let file = std::fs::canonicalize(name)
                 .map_err(|error| anyhow!("{name} cannot be read: {error}"))?;
             return Ok(Some(BasePlan::Python(file.display().to_string())));
         }
-        let known = match plugins::exist() {
-            true => Vec::from_iter(registered().into_iter().map(|it| it.1)),
-            false => Vec::from_iter(
-                SEAMS
-                    .iter()
-                    .flat_map(|it| forms().kinds(it))
-                    .map(|it| it.name.as_str()),
-            ),
+        // In a program with plugins, every plan has one of them, so only they can be asked for.
+        let known: Vec<&str> = if plugins.is_empty() {
+            let built_in = SEAMS.iter().flat_map(|seam| plan_schema().kinds(seam));
+            built_in.map(|kind| kind.name.as_str()).collect()
+        } else {
+            plugins.iter().map(|plugin| plugin.name).collect()
         };
         if !known.contains(&name.as_str()) {
             bail!(
@@ -78,173 +84,225 @@ impl SearchScope {
         Ok(None)
     }
 
-    /// Refuses settings that fit none of the first plans.
+    /// Validates the scope before a search.
+    /// Fails if it names an unknown kind of fault, or if its strategy and settings fit none of the plans of the first 30 seeds.
     pub(super) fn check(&self, base: Option<&BasePlan>) -> anyhow::Result<()> {
-        if let Some(kind) = self
-            .faults
-            .iter()
-            .find(|name| fault_kinds().all(|it| it != *name))
-        {
+        let is_unknown = |name: &&String| fault_kinds().all(|kind| kind != *name);
+        if let Some(kind) = self.faults.iter().find(is_unknown) {
             bail!(
                 "the simulator draws no fault {kind:?}; choose among: {}",
                 Vec::from_iter(fault_kinds()).join(", ")
             );
         }
-        let mut checked = Ok(());
-        for seed in (1..=30).filter(|_| self.strategy.is_some() || !self.sets.is_empty()) {
-            let text = self
-                .varied(seed, base)
-                .map(|it| it.0.text())
-                .map_err(anyhow::Error::msg);
-            checked = text.and_then(|it| {
-                Ok(UnresolvedPlan::inner("a random plan", &it, &self.sets)?
-                    .plan("sim")
-                    .map(drop)?)
-            });
-            if checked.is_ok() {
+        if self.strategy.is_none() && self.sets.is_empty() {
+            return Ok(());
+        }
+        let mut outcome = Ok(());
+        for seed in 1..=30 {
+            outcome = self.check_settings_fit(seed, base);
+            if outcome.is_ok() {
                 break;
             }
         }
-        checked
+        outcome
     }
 
-    /// The plan of a seed. Returns why if there is no valid one.
-    pub(super) fn draw(
-        &self,
-        seed: u64,
-        base: Option<&BasePlan>,
-    ) -> Result<(CandidatePlan, Plan), String> {
+    /// Checks that the plan of one seed is valid with the scope's settings.
+    fn check_settings_fit(&self, seed: u64, base: Option<&BasePlan>) -> anyhow::Result<()> {
+        let drawn = self
+            .draw_with_strategy(seed, base)
+            .map_err(anyhow::Error::msg)?;
+        let text = drawn.candidate.text();
+        UnresolvedPlan::inner("a random plan", &text, &self.sets)?.plan("sim")?;
+        Ok(())
+    }
+
+    /// Draws the plan that a search with this scope tries for a seed. The error says why the seed gives no valid plan.
+    pub(super) fn draw(&self, seed: u64, base: Option<&BasePlan>) -> Result<ValidPlan, String> {
         let drawn = self.with_faults(seed, base)?;
-        let dice = &mut RandomChoices::of(seed, "fuzz ranges");
-        let has_ranges = |plan: &Plan| {
-            plan.log()
-                .is_some_and(|it| it.partition_by == PartitionBy::Range)
-        };
-        let is_free = drawn.1.log().is_some() && !matches!(base, Some(BasePlan::Plan { .. }));
-        // If a setting asks for ranges, they still need something that splits and scans them.
-        if !is_free || !dice.happens(ranges::SHARE) && !has_ranges(&drawn.1) {
+        if drawn.plan.log().is_none() || is_users_plan(base) {
             return Ok(drawn);
         }
-        let mut candidate = drawn.0.clone();
-        ranges::convert(dice, &mut candidate.0);
-        let converted = self.complete(dice, candidate, &[]).ok();
-        Ok(converted.filter(|it| has_ranges(&it.1)).unwrap_or(drawn))
-    }
 
-    /// A plan with a storm, or with a few faults.
-    fn with_faults(
-        &self,
-        seed: u64,
-        base: Option<&BasePlan>,
-    ) -> Result<(CandidatePlan, Plan), String> {
-        let (mut candidate, mut plan) = self.varied(seed, base)?;
-        let (is_protocol, is_given) = (
-            plan.replication.is_protocol(),
-            matches!(base, Some(BasePlan::Plan { .. })),
-        );
-        let is_storm = !self.spares_storms
-            && match (is_protocol, is_given) {
-                _ if !self.faults.is_empty() => true,
-                (true, false) => seed % 8 != 7,
-                (true, true) => seed % 8 != 2,
-                (false, _) => seed % 4 == 3,
-            };
-        let dice = &mut RandomChoices::new(seed.rotate_left(32));
-        if !self.sets.is_empty() && !is_given {
-            (candidate, plan) = self.complete(dice, candidate, &[])?;
-        }
-        let mut assumed = assumptions::of(&plan);
-        assumed.extend(self.spares_crashes.then_some(Assumption::NoCrashes));
-        let scope = Self {
-            sets: if is_given {
-                Vec::new()
-            } else {
-                self.sets.clone()
-            },
-            ..self.clone()
+        // Some logs are converted to ranges of keys. So is a log that a setting has given ranges, which still needs splits and scans.
+        let has_ranges = |plan: &Plan| {
+            plan.log()
+                .is_some_and(|log| log.partition_by == PartitionBy::Range)
         };
-        if is_storm {
-            let startup = triggers::startup(&plan);
-            storm::prepare(dice, &mut candidate.0, &plan, startup, is_given);
-            (candidate, plan) = scope.complete(dice, candidate, &assumed)?;
-            // Rounds have a load and faults of their own.
-            let is_free = !is_given
-                && workload::data_type(&plan.workload).is_none()
-                && self.faults.is_empty()
-                && self.sets.iter().all(|it| {
-                    ["replication.", "cluster."]
-                        .iter()
-                        .any(|table| it.starts_with(table))
-                });
-            // Half of the storms have rounds if a failover takes time, and otherwise a fifth.
-            let [if_slow, if_quick] = [2, 5].map(|one_in| is_free && seed / 8 % one_in == 1);
-            let failover = (if_slow || if_quick).then(|| triggers::failover(&plan, startup));
-            if let Some(failover) = failover.filter(|it| {
-                if triggers::is_slow(*it) {
-                    if_slow
-                } else {
-                    if_quick
-                }
-            }) {
-                rounds::draw(dice, &mut candidate.0, &plan, (startup, failover), &assumed);
-            } else {
-                candidate.0[FAULT] = storm::faults(dice, &plan, &self.faults).into();
-            }
-        } else if assumed.is_empty() {
-            return Ok((candidate, plan));
+        let rng = &mut RandomChoices::of(seed, "fuzz ranges");
+        let gets_ranges = rng.with_probability(ranges::PROBABILITY) || has_ranges(&drawn.plan);
+        if !gets_ranges {
+            return Ok(drawn);
         }
-        scope.complete(dice, candidate, &assumed)
+        let mut candidate = drawn.candidate.clone();
+        ranges::convert_to_ranges(rng, &mut candidate.table);
+        match finalize(rng, candidate, &self.sets, &[]) {
+            Ok(converted) if has_ranges(&converted.plan) => Ok(converted),
+            _ => Ok(drawn),
+        }
     }
 
-    /// A plan with few faults. For a built-in strategy, it draws until a plan has that.
-    fn varied(&self, seed: u64, base: Option<&BasePlan>) -> Result<(CandidatePlan, Plan), String> {
-        let Some(name) = self.strategy.as_ref().filter(|_| base.is_none()) else {
+    /// Draws the plan of a seed with its final faults: either the few that it was drawn with, or a storm.
+    fn with_faults(&self, seed: u64, base: Option<&BasePlan>) -> Result<ValidPlan, String> {
+        let mut drawn = self.draw_with_strategy(seed, base)?;
+        let is_users_plan = is_users_plan(base);
+        let is_storm = self.is_storm(seed, drawn.plan.replication.is_protocol(), is_users_plan);
+        let rng = &mut RandomChoices::new(seed.rotate_left(32));
+
+        // A user's plan got the settings when it was loaded.
+        let sets = if is_users_plan { &[][..] } else { &self.sets };
+        if !sets.is_empty() {
+            drawn = finalize(rng, drawn.candidate, sets, &[])?;
+        }
+        let mut assumed = assumptions::declared(&drawn.plan);
+        if self.spares_crashes {
+            assumed.push(Assumption::NoCrashes);
+        }
+        if !is_storm {
+            if assumed.is_empty() {
+                return Ok(drawn);
+            }
+            return finalize(rng, drawn.candidate, sets, &assumed);
+        }
+
+        let startup = triggers::startup_time(&drawn.plan);
+        storm::prepare(
+            rng,
+            &mut drawn.candidate.table,
+            &drawn.plan,
+            startup,
+            is_users_plan,
+        );
+        let ValidPlan {
+            mut candidate,
+            plan,
+        } = finalize(rng, drawn.candidate, sets, &assumed)?;
+        if !is_users_plan
+            && self.allows_rounds(&plan)
+            && let Some(failover) = failover_for_rounds(seed, &plan, startup)
+        {
+            rounds::draw(
+                rng,
+                &mut candidate.table,
+                &plan,
+                startup,
+                failover,
+                &assumed,
+            );
+        } else {
+            candidate.table[FAULT] = storm::faults(rng, &plan, &self.faults).into();
+        }
+        finalize(rng, candidate, sets, &assumed)
+    }
+
+    /// True if the plan of this seed becomes a storm. That is seven seeds in eight for a custom protocol, and one in four for other stores.
+    fn is_storm(&self, seed: u64, is_protocol: bool, is_users_plan: bool) -> bool {
+        if self.spares_storms {
+            return false;
+        }
+        // Only a storm can be limited to certain kinds of faults.
+        if !self.faults.is_empty() {
+            return true;
+        }
+        if !is_protocol {
+            return seed % 4 == 3;
+        }
+        let calm_remainder = if is_users_plan { 2 } else { 7 };
+        seed % 8 != calm_remainder
+    }
+
+    /// True if a schedule of rounds may replace the load and the faults of this plan, because neither the scope nor a data type constrains
+    /// them.
+    fn allows_rounds(&self, plan: &Plan) -> bool {
+        let is_about_store = |setting: &String| {
+            setting.starts_with("replication.") || setting.starts_with("cluster.")
+        };
+        workload::data_type(&plan.workload).is_none()
+            && self.faults.is_empty()
+            && self.sets.iter().all(is_about_store)
+    }
+
+    /// Draws a plan with a few faults that has the scope's strategy. For a built-in strategy, it draws plans until one happens to have it.
+    fn draw_with_strategy(&self, seed: u64, base: Option<&BasePlan>) -> Result<ValidPlan, String> {
+        let (Some(name), None) = (&self.strategy, base) else {
             return draw(seed, base);
         };
-        let has_it = |place: &Value| {
-            place
-                .as_array()
-                .into_iter()
-                .flatten()
-                .chain([place])
-                .any(|it| it["kind"] == *name)
-        };
-        let mut plans = (0..MOST_DRAWS).filter_map(|turn| draw(seed ^ turn << 40, None).ok());
-        plans
-            .find(|it| SEAMS.iter().any(|seam| has_it(&it.0.0[seam])))
-            .ok_or_else(|| format!("no plan has {name}"))
-    }
-
-    fn complete(
-        &self,
-        dice: &mut RandomChoices,
-        mut candidate: CandidatePlan,
-        assumed: &[Assumption],
-    ) -> Result<(CandidatePlan, Plan), String> {
-        assumed
-            .iter()
-            .for_each(|it| assumptions::impose(*it, &mut candidate.0));
-        let set = |candidate: &CandidatePlan| {
-            if self.sets.is_empty() {
-                return Ok(candidate.clone());
+        for attempt in 0..MAX_DRAWS {
+            // The attempt goes into the high bits, so that different seeds do not try the same plans.
+            if let Ok(drawn) = draw(seed ^ (attempt << 40), None)
+                && has_strategy(&drawn.candidate.table, name)
+            {
+                return Ok(drawn);
             }
-            let changed = || {
-                anyhow::Ok(serde_json::to_value(with_settings(
-                    toml::Table::try_from(&candidate.0)?,
-                    &self.sets,
-                )?)?)
-            };
-            changed()
-                .map(CandidatePlan)
-                .map_err(|error| error.to_string())
-        };
-        let (candidate, plan) = set(&candidate)?.accepted(dice)?;
-        (set(&candidate)? == candidate)
-            .then_some((candidate, plan))
-            .ok_or_else(|| "the settings do not fit it".to_owned())
+        }
+        Err(format!("no plan has {name}"))
     }
 }
 
+/// True if the search varies only the faults of a plan that the user supplied.
+fn is_users_plan(base: Option<&BasePlan>) -> bool {
+    matches!(base, Some(BasePlan::Plan { .. }))
+}
+
+/// True if a plan's table chooses the strategy `name` in any of its seams.
+fn has_strategy(table: &Value, name: &str) -> bool {
+    SEAMS.iter().any(|seam| match &table[seam] {
+        Value::Array(choices) => choices.iter().any(|choice| choice["kind"] == name),
+        choice => choice["kind"] == name,
+    })
+}
+
+/// Decides whether the storm of this seed is a schedule of rounds. If so, returns the store's failover time, which sets their pace.
+///
+/// Half of the storms have rounds if a failover is slow, and a fifth otherwise.
+fn failover_for_rounds(seed: u64, plan: &Plan, startup: Duration) -> Option<Duration> {
+    // The remainder of the seed by 8 has already decided that this is a storm.
+    let storm_number = seed / 8;
+    let has_rounds_if_slow = storm_number % 2 == 1;
+    let has_rounds_if_quick = storm_number % 5 == 1;
+    // Measuring the failover takes two trial runs, so it is skipped if the answer does not matter.
+    if !has_rounds_if_slow && !has_rounds_if_quick {
+        return None;
+    }
+    let failover = triggers::failover_time(plan, startup);
+    let has_rounds = if triggers::is_slow(failover) {
+        has_rounds_if_slow
+    } else {
+        has_rounds_if_quick
+    };
+    has_rounds.then_some(failover)
+}
+
+/// Imposes the `assumed` limits and the user's settings on a candidate, and edits it until it is valid. Fails if those edits undo a setting.
+fn finalize(
+    rng: &mut RandomChoices,
+    mut candidate: CandidatePlan,
+    sets: &[String],
+    assumed: &[Assumption],
+) -> Result<ValidPlan, String> {
+    for assumption in assumed {
+        assumptions::impose(*assumption, &mut candidate.table);
+    }
+    let apply = |candidate: &CandidatePlan| {
+        apply_settings(candidate, sets).map_err(|error| error.to_string())
+    };
+    let valid = apply(&candidate)?.make_valid(rng)?;
+    if apply(&valid.candidate)? != valid.candidate {
+        return Err("the settings do not fit it".to_owned());
+    }
+    Ok(valid)
+}
+
+/// A copy of the candidate with the settings applied. `sets` are written as `--set` takes them.
+fn apply_settings(candidate: &CandidatePlan, sets: &[String]) -> anyhow::Result<CandidatePlan> {
+    if sets.is_empty() {
+        return Ok(candidate.clone());
+    }
+    let table = with_settings(toml::Table::try_from(&candidate.table)?, sets)?;
+    Ok(CandidatePlan::new(serde_json::to_value(table)?))
+}
+
+/// The parts of a plan in which it chooses a strategy.
 const SEAMS: [&str; 8] = [
     "replication",
     "repair",
@@ -255,7 +313,8 @@ const SEAMS: [&str; 8] = [
     "deletion",
     "storage",
 ];
-const MOST_DRAWS: u64 = 200;
+/// How many plans are drawn for one seed to find one that has the built-in strategy of the scope.
+const MAX_DRAWS: u64 = 200;
 
 #[cfg(test)]
 mod tests {
@@ -264,15 +323,17 @@ mod tests {
     /// If this fails, the search tries no ranges, or drawing them changes the rest of a seed's plan.
     #[test]
     fn some_logs_get_ranges_and_keep_their_faults() {
-        let (scope, base) = (SearchScope::default(), Some(&BasePlan::Log));
+        let scope = SearchScope::default();
+        let base = Some(&BasePlan::Log);
         let mut with_ranges = 0;
         for seed in 1..=30 {
             let plans = [scope.with_faults(seed, base), scope.draw(seed, base)];
-            let [mut before, mut after] = plans.map(|it| it.unwrap().0.0);
+            let [mut before, mut after] = plans.map(|drawn| drawn.unwrap().candidate.table);
             if after["replication"]["partition_by"] == "range" {
                 with_ranges += 1;
                 for key in ["replication", "workload"] {
-                    (before[key], after[key]) = (Value::Null, Value::Null);
+                    before[key] = Value::Null;
+                    after[key] = Value::Null;
                 }
             }
             assert_eq!(before, after, "seed {seed}");

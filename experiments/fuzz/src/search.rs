@@ -1,40 +1,42 @@
 //! Tries seed after seed on all cores, and keeps the plans that break a promise.
 
-use super::candidate::CandidatePlan;
+mod failing_seed;
+mod subject;
+
+pub use failing_seed::FailingSeed;
+pub use subject::SearchSubject;
+
+use super::candidate::{CandidatePlan, ValidPlan};
 use super::corpus::Corpus;
 use super::counterexample::explain;
-use super::draw::{BasePlan, draw};
-use super::findings::{DeterminismCheck, Findings, by_sentence, find, violation};
+use super::draw::BasePlan;
+use super::findings::{DeterminismCheck, Findings, run_and_check, violation};
 use super::folder::SearchDir;
 use super::guarantee::Guarantee;
 use super::scope::SearchScope;
 use super::shrink::shrink;
-use super::trial_run::caught;
+use super::trial_run::catch_panic;
 use super::{PlanMutation, plugins};
 use anyhow::anyhow;
+use failing_seed::BrokenPlan;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroUsize;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 use tidemark_harness::backend::{Progress, jobs};
-use tidemark_plan::{load, to_toml};
 use tidemark_stats::words::counted;
-use tidemark_store::system::OWN;
-use tidemark_support::bundle;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
-use tidemark_support::program::{program, quoted};
 use tidemark_support::terminal::escaped;
-use xxhash_rust::xxh3::xxh3_64;
 
-/// What to try, and for how long.
+/// The options of a search: which plans to try, how many, and where to put the results.
 #[derive(Clone)]
 pub struct FuzzOptions {
-    /// A plan that stays as it is, except for its seed and its faults; `None` to draw whole plans.
+    /// The name or path of a plan that stays as it is, except for its seed and its faults; `None` to draw whole plans.
     pub plan: Option<String>,
-    /// Whether to draw only plans with a log strategy.
+    /// True to draw only plans that replicate with a log.
     pub logs: bool,
     /// How many seeds to try.
     pub seeds: u64,
@@ -42,72 +44,29 @@ pub struct FuzzOptions {
     pub from: Option<u64>,
     /// How many plans run at a time; `None` for one per core.
     pub jobs: Option<NonZeroUsize>,
-    /// When to stop, even if seeds are left.
+    /// The time after which no further seed is begun; `None` for no limit.
     pub time: Option<Duration>,
     /// The folder for results.
     pub out: PathBuf,
-    /// Changes every plan right before it runs.
+    /// A change that is made to every plan just before it runs. Tests use it to plant bugs.
     pub plant: PlanMutation,
+    /// The strategy, settings and kinds of faults to which the search is limited.
     pub scope: SearchScope,
-    /// Whether no seed begins after the first finding.
+    /// True if no further seed is begun once a plan has broken a promise.
     pub stops_at_first: bool,
 }
 
-/// A seed whose plan breaks a promise.
-#[derive(Clone, Debug)]
-pub struct FailingSeed {
-    /// The seed.
-    pub seed: u64,
-    /// The promises that the plan in `path` breaks, each with an example.
-    pub broken: BTreeMap<&'static str, String>,
-    /// The smallest plan that was found to fail as the drawn one does.
-    pub path: PathBuf,
-}
-
-impl FailingSeed {
-    /// Says what is broken, and how to see it again.
-    #[must_use]
-    pub fn text(&self) -> String {
-        let broken = self.broken.iter();
-        let broken = broken.map(|(promise, example)| format!("broken: {promise}: {example}\n"));
-        format!(
-            "\nseed {}\n{}replay  {} run {}\n",
-            self.seed,
-            broken.collect::<String>(),
-            program(),
-            quoted(&self.path.display().to_string())
-        )
-    }
-}
-
-/// A plan that breaks promises. When the search ends, it becomes a [`FailingSeed`], which has the promises as sentences.
-struct BrokenPlan {
-    seed: u64,
-    /// The promises that the plan in `path` breaks, each with an example.
-    broken: BTreeMap<Guarantee, String>,
-    path: PathBuf,
-}
-
-impl BrokenPlan {
-    fn into_failing_seed(self) -> FailingSeed {
-        FailingSeed {
-            seed: self.seed,
-            broken: by_sentence(self.broken),
-            path: self.path,
-        }
-    }
-}
-
-/// Tries seeds until none is left, the time is over, or it is asked to stop. Returns everything that was tried so far, and what was
-/// found this time.
+/// Runs a search. It tries seeds until the requested number is reached, the time is over, or `progress` is stopped.
+///
+/// Returns the corpus, which also counts the seeds of earlier calls, and the seeds that broke a promise in this call.
 pub fn fuzz(
     request: &FuzzOptions,
     progress: &Progress,
 ) -> anyhow::Result<(Corpus, Vec<FailingSeed>)> {
-    hunt_among(SearchSubject::of(request)?, request, progress)
+    resume_search(SearchSubject::of(request)?, request, progress)
 }
 
-/// The same with only plans that have a consistency level.
+/// Runs a search like [`fuzz`], but draws only plans that have a consistency level.
 pub fn fuzz_levels(
     request: &FuzzOptions,
     progress: &Progress,
@@ -117,20 +76,22 @@ pub fn fuzz_levels(
         base: Some(BasePlan::Level),
         ..SearchSubject::of(request)?
     };
-    hunt_among(subject, request, progress)
+    resume_search(subject, request, progress)
 }
 
-/// Keeps the threads of a search, which alone have no name, from printing panics. A panic in a run is reported with its plan.
+/// Installs a panic hook that prints nothing for the worker threads of a search, because a panic in a run is reported with its plan.
+/// The workers are recognized as the only threads without a name.
 pub fn hide_panics() {
-    let report = std::panic::take_hook();
+    let previous_hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         if std::thread::current().name().is_some() {
-            report(panic);
+            previous_hook(panic);
         }
     }));
 }
 
-fn hunt_among(
+/// Opens the subject's folder under `request.out`, and continues the search that it holds.
+fn resume_search(
     subject: SearchSubject,
     request: &FuzzOptions,
     progress: &Progress,
@@ -140,72 +101,7 @@ fn hunt_among(
     search(request, progress, subject, (folder, corpus))
 }
 
-/// What a search draws its plans from.
-pub struct SearchSubject {
-    /// The name of its folder.
-    pub name: String,
-    /// The plan that gets random faults. Empty if the whole plan is random.
-    pub plan_toml: String,
-    /// Changes with that plan, and with the version of the program.
-    pub identity: String,
-    base: Option<BasePlan>,
-}
-
-impl SearchSubject {
-    pub fn of(request: &FuzzOptions) -> anyhow::Result<Self> {
-        let (scope, mut commit) = (
-            &request.scope,
-            format!("{}{}", bundle::commit(), plugins::build_identity()),
-        );
-        if *scope != SearchScope::default() {
-            commit += &format!(" {:x}", xxh3_64(format!("{scope:?}").as_bytes()));
-        }
-        let Some(plan) = &request.plan else {
-            let base = scope
-                .base()
-                .class(ErrorClass::Usage)?
-                .or(request.logs.then_some(BasePlan::Log));
-            scope.check(base.as_ref()).class(ErrorClass::Plan)?;
-            if let Some(BasePlan::Python(_)) = base {
-                let mut plans = (1..30).filter_map(|seed| draw(seed, base.as_ref()).ok());
-                commit.extend(plans.find_map(|it| it.1.replication.declaration()?.source_hash));
-            }
-            let name = scope
-                .strategy
-                .as_ref()
-                .and_then(|it| Path::new(it).file_stem()?.to_str());
-            return Ok(Self {
-                name: name
-                    .unwrap_or(if request.logs { "logs" } else { "random" })
-                    .to_owned(),
-                plan_toml: String::new(),
-                identity: commit,
-                base,
-            });
-        };
-        SearchScope {
-            sets: Vec::new(),
-            ..scope.clone()
-        }
-        .check(None)
-        .class(ErrorClass::Plan)?;
-        let (name, plan) = load(plan, "sim", &scope.sets)?;
-        let system = &plan.system.kind;
-        if system != OWN {
-            let error = anyhow!("system.kind is {system:?}, but only {OWN:?} can be tested");
-            return Err(error).class(ErrorClass::Plan);
-        }
-        let plan_toml = to_toml(&plan)?;
-        Ok(Self {
-            name,
-            identity: format!("{commit} {:x}", xxh3_64(plan_toml.as_bytes())),
-            plan_toml,
-            base: Some(BasePlan::new(&plan)?),
-        })
-    }
-}
-
-/// Continues the search that a folder holds.
+/// Continues a search from `corpus`, and writes the new corpus and the failing plans to `folder`. It returns the same as [`fuzz`].
 pub fn search(
     request: &FuzzOptions,
     progress: &Progress,
@@ -217,34 +113,35 @@ pub fn search(
         .scope
         .faults
         .iter()
-        .map(|it| (it.clone(), 0))
+        .map(|kind| (kind.clone(), 0))
         .collect();
     corpus.is_narrow =
-        plugins::exist() || request.scope.strategy.is_some() || request.plan.is_some();
+        plugins::any_registered() || request.scope.strategy.is_some() || request.plan.is_some();
     let state = SearchState {
         next: request.from.unwrap_or(corpus.next),
         corpus,
         begun: 0,
         running: BTreeSet::new(),
-        turns: VecDeque::new(),
-        tried: Vec::new(),
+        uncounted: VecDeque::new(),
+        finished: Vec::new(),
         found: Vec::new(),
         failing: 0,
         news: Vec::new(),
         is_over: false,
         failed: None,
     };
-    let hunt = Search {
+    let search = Search {
         request,
         progress,
         base,
         folder,
         state: Mutex::new(state),
     };
-    hunt.execute();
-    let state = hunt.state.into_inner();
+    search.execute();
+    let state = search.state.into_inner();
     let state = state.unwrap_or_else(PoisonError::into_inner);
-    hunt.folder
+    search
+        .folder
         .write_corpus(&state.corpus)
         .class(ErrorClass::File)?;
     match state.failed {
@@ -260,6 +157,7 @@ pub fn search(
     }
 }
 
+/// A search in progress. Its worker threads share it.
 struct Search<'a> {
     request: &'a FuzzOptions,
     progress: &'a Progress,
@@ -268,38 +166,67 @@ struct Search<'a> {
     state: Mutex<SearchState>,
 }
 
+/// The part of a search that its threads change.
 struct SearchState {
+    /// The next seed that has never been tried.
     next: u64,
     corpus: Corpus,
-    /// How many seeds were begun this time.
+    /// How many seeds were begun in this call.
     begun: u64,
     running: BTreeSet<u64>,
-    /// The seeds that are not in the corpus yet. Each has the seed to continue with after it. They enter the corpus in the order
-    /// in which they began, so a killed search leaves no gaps.
-    turns: VecDeque<(u64, u64)>,
-    /// The results that wait for their turn; `None` for a seed without a valid plan.
-    tried: Vec<(u64, Option<(CandidatePlan, Findings)>)>,
+    /// The seeds that were begun and are not in the corpus yet.
+    /// They enter the corpus in the order in which they began, so that a search that is killed leaves no gaps.
+    uncounted: VecDeque<BegunSeed>,
+    /// The seeds that have finished, and wait for earlier ones before they can enter the corpus.
+    finished: Vec<FinishedSeed>,
     found: Vec<BrokenPlan>,
-    /// How many plans broke a promise, with those that are still being shrunk.
+    /// How many plans broke a promise, including those that are still being shrunk.
     failing: u64,
-    /// Lines that the user has not seen yet.
+    /// Messages from the workers that have not been printed yet.
     news: Vec<String>,
-    /// Whether no further seed begins.
+    /// True if no further seed may be begun.
     is_over: bool,
     /// The first error, which ends the search.
     failed: Option<anyhow::Error>,
 }
 
+/// A seed that a worker has begun.
+#[derive(Clone, Copy)]
+struct BegunSeed {
+    seed: u64,
+    /// The seed with which a later search continues, once this seed is in the corpus.
+    resume_at: u64,
+}
+
+/// A seed that a worker has finished.
+struct FinishedSeed {
+    seed: u64,
+    /// `None` if the seed gave no valid plan.
+    tried: Option<TriedPlan>,
+}
+
+/// A drawn plan, with what its run showed.
+struct TriedPlan {
+    candidate: CandidatePlan,
+    findings: Findings,
+}
+
 impl SearchState {
-    fn file(&mut self, seed: u64, tried: Option<(CandidatePlan, Findings)>) {
-        self.tried.push((seed, tried));
-        while let Some((seed, next)) = self.turns.front().copied()
-            && let Some(index) = self.tried.iter().position(|(tried, _)| *tried == seed)
+    /// Records that a seed has finished. Then adds every finished seed to the corpus that no longer waits for an earlier one.
+    fn finish(&mut self, seed: u64, tried: Option<TriedPlan>) {
+        self.finished.push(FinishedSeed { seed, tried });
+        while let Some(oldest) = self.uncounted.front().copied()
+            && let Some(index) = self
+                .finished
+                .iter()
+                .position(|finished| finished.seed == oldest.seed)
         {
-            self.turns.pop_front();
-            self.corpus.next = self.corpus.next.max(next);
-            match self.tried.swap_remove(index).1 {
-                Some((plan, findings)) => self.corpus.add(seed, &plan, &findings),
+            self.uncounted.pop_front();
+            self.corpus.next = self.corpus.next.max(oldest.resume_at);
+            match self.finished.swap_remove(index).tried {
+                Some(tried) => self
+                    .corpus
+                    .add(oldest.seed, &tried.candidate, &tried.findings),
                 None => self.corpus.refused += 1,
             }
         }
@@ -307,17 +234,18 @@ impl SearchState {
 }
 
 impl Search<'_> {
-    /// Has one thread per job try seeds, and shows how far they are.
+    /// Starts the worker threads, and waits for them.
+    /// Meanwhile it enforces the time limit, shows the progress, and saves the corpus now and then.
     fn execute(&self) {
-        let shown = self.bar();
-        let mut next_line = LINE_EVERY;
+        let bar = self.bar();
+        let mut next_save = SAVE_EVERY;
         thread::scope(|scope| {
             let mut threads = Vec::new();
             for _ in 0..jobs("sim", self.request.jobs) {
                 threads.push(scope.spawn(|| self.work()));
             }
             while threads.iter().any(|thread| !thread.is_finished()) {
-                let elapsed = shown.elapsed();
+                let elapsed = bar.elapsed();
                 if self.request.time.is_some_and(|time| elapsed >= time) {
                     // However short the time is, one seed is tried.
                     let mut state = self.state();
@@ -325,36 +253,37 @@ impl Search<'_> {
                 }
                 let news = std::mem::take(&mut self.state().news);
                 for line in news {
-                    shown.suspend(|| eprintln!("fuzz: {line}"));
+                    bar.suspend(|| eprintln!("fuzz: {line}"));
                 }
-                let progress = self.show(&shown);
-                if elapsed >= next_line {
-                    next_line += LINE_EVERY;
+                let progress = self.show(&bar);
+                if elapsed >= next_save {
+                    next_save += SAVE_EVERY;
                     self.save();
                     // Without a terminal, such as in CI, lines take the bar's place.
-                    if shown.is_hidden() {
+                    if bar.is_hidden() {
                         eprintln!("fuzz: {progress}");
                     }
                 }
-                thread::park_timeout(SHOWN_EVERY);
+                thread::park_timeout(REFRESH_EVERY);
             }
         });
-        shown.finish_and_clear();
+        bar.finish_and_clear();
     }
 
+    /// The loop of a worker thread: tries one seed after another until the search is over.
     fn work(&self) {
         while let Some(seed) = self.next_seed() {
             // Without this, a panic while a plan is drawn or made smaller would end the program.
-            let tried = caught(|| self.try_seed(seed));
+            let tried = catch_panic(|| self.try_seed(seed));
             let tried = tried.unwrap_or_else(|panic| Err(anyhow!("seed {seed}: {panic}")));
             let mut state = self.state();
             state.running.remove(&seed);
             match tried {
-                Ok(Some((plan, findings, found))) => {
-                    state.found.extend(found);
-                    state.file(seed, Some((plan, findings)));
+                Ok(Some((tried, broken_plan))) => {
+                    state.found.extend(broken_plan);
+                    state.finish(seed, Some(tried));
                 }
-                Ok(None) => state.file(seed, None),
+                Ok(None) => state.finish(seed, None),
                 Err(error) => {
                     state.is_over = true;
                     state.failed.get_or_insert(error);
@@ -363,7 +292,7 @@ impl Search<'_> {
         }
     }
 
-    /// The next seed, unless it is time to stop.
+    /// Claims the next seed for a worker. Returns `None` if the search is over.
     fn next_seed(&self) -> Option<u64> {
         let mut state = self.state();
         let is_over = state.is_over || state.begun == self.request.seeds;
@@ -371,96 +300,125 @@ impl Search<'_> {
             return None;
         }
         state.begun += 1;
-        let again = match self.request.from {
-            Some(_) => None,
-            None => state.corpus.again.pop(),
+        // Seeds that were useful for an earlier version come first, unless the user has chosen where to start.
+        let retried_seed = if self.request.from.is_none() {
+            state.corpus.again.pop()
+        } else {
+            None
         };
-        let seed = again.unwrap_or(state.next);
-        state.next += u64::from(again.is_none());
+        let seed = retried_seed.unwrap_or(state.next);
+        if retried_seed.is_none() {
+            state.next += 1;
+        }
         state.running.insert(seed);
-        let turn = (seed, state.next);
-        state.turns.push_back(turn);
+        let resume_at = state.next;
+        state.uncounted.push_back(BegunSeed { seed, resume_at });
         Some(seed)
     }
 
-    /// Runs the plan of a seed; `None` if there is no valid one.
-    fn try_seed(
-        &self,
-        seed: u64,
-    ) -> anyhow::Result<Option<(CandidatePlan, Findings, Option<BrokenPlan>)>> {
-        let Ok((candidate, plan)) = self.request.scope.draw(seed, self.base.as_ref()) else {
+    /// Draws, runs and checks the plan of a seed. If that plan breaks a promise, the result also has the plan that was saved for it.
+    /// Returns `None` if the seed gives no valid plan.
+    fn try_seed(&self, seed: u64) -> anyhow::Result<Option<(TriedPlan, Option<BrokenPlan>)>> {
+        let Ok(ValidPlan { candidate, plan }) = self.request.scope.draw(seed, self.base.as_ref())
+        else {
             return Ok(None);
         };
-        let findings = find(&plan, self.request.plant, DeterminismCheck::Sample);
-        let mut broken = findings.broken();
-        let Some(first) = Guarantee::clearest(broken.keys().copied()) else {
-            return Ok(Some((candidate, findings, None)));
+        let findings = run_and_check(&plan, self.request.plant, DeterminismCheck::Sample);
+        let broken_plan = self.save_and_shrink(seed, &candidate, findings.broken())?;
+        Ok(Some((
+            TriedPlan {
+                candidate,
+                findings,
+            },
+            broken_plan,
+        )))
+    }
+
+    /// Saves a plan that breaks the promises in `broken`, and then replaces the file by a smaller plan that fails in the same way.
+    /// Returns `None` if no promise is broken.
+    fn save_and_shrink(
+        &self,
+        seed: u64,
+        candidate: &CandidatePlan,
+        mut broken: BTreeMap<Guarantee, String>,
+    ) -> anyhow::Result<Option<BrokenPlan>> {
+        let Some(promise) = Guarantee::clearest(broken.keys().copied()) else {
+            return Ok(None);
         };
-        let keep = |plan: &CandidatePlan, broken: &BTreeMap<Guarantee, String>| {
-            let promise = Guarantee::clearest(broken.keys().copied()).unwrap_or(first);
-            let head = format!("Breaks a promise: {promise}\n{}", broken[&promise]);
-            let head = escaped(&head).replace('\n', "\n# ");
-            let text = format!("# {head}\n\n{}", plan.text());
+        let save = |plan: &CandidatePlan, broken: &BTreeMap<Guarantee, String>| {
+            let clearest = Guarantee::clearest(broken.keys().copied()).unwrap_or(promise);
+            let comment = format!("Breaks a promise: {clearest}\n{}", broken[&clearest]);
+            let comment = escaped(&comment).replace('\n', "\n# ");
+            let text = format!("# {comment}\n\n{}", plan.text());
             self.folder.write_found(seed, &text).class(ErrorClass::File)
         };
-        // Shrinking can take minutes, and the search may be killed in that time.
-        let path = keep(&candidate, &broken)?;
+        // The plan is saved first, because shrinking can take minutes and the search may be killed in that time.
+        let path = save(candidate, &broken)?;
+
         let mut state = self.state();
         state.failing += 1;
         state.is_over |= self.request.stops_at_first;
-        let is_new = state
+        let alike = state
             .found
             .iter()
-            .filter(|found| found.broken.contains_key(&first))
-            .count()
-            < MOST_ALIKE;
-        if is_new {
+            .filter(|found| found.broken.contains_key(&promise));
+        let is_worth_shrinking = alike.count() < MAX_ALIKE;
+        if is_worth_shrinking {
             let path = path.display();
             state
                 .news
                 .push(format!("seed {seed} breaks a promise; shrinking {path}"));
         }
         drop(state);
-        if is_new {
-            let smallest = self.smallest(&candidate, first);
-            broken = self.explained(&smallest, first).unwrap_or(broken);
-            keep(&smallest, &broken)?;
+
+        if is_worth_shrinking {
+            let smallest = self.smallest(candidate, promise);
+            broken = self.explained(&smallest, promise).unwrap_or(broken);
+            save(&smallest, &broken)?;
         }
-        let found = BrokenPlan { seed, broken, path };
-        Ok(Some((candidate, findings, Some(found))))
+        Ok(Some(BrokenPlan { seed, broken, path }))
     }
 
+    /// Shrinks a plan as long as it still breaks `promise`. If the search is stopped, this returns the smallest plan so far.
     fn smallest(&self, candidate: &CandidatePlan, promise: Guarantee) -> CandidatePlan {
         shrink(candidate, |candidate| {
-            let plan = candidate
-                .plan()
-                .ok()
-                .filter(|_| !self.progress.is_stopped());
-            plan.is_some_and(|plan| violation(&plan, self.request.plant, promise).is_some())
+            candidate.plan().is_ok_and(|plan| {
+                !self.progress.is_stopped()
+                    && violation(&plan, self.request.plant, promise).is_some()
+            })
         })
     }
 
-    /// All promises that a plan breaks, which include `promise`. The one that `run` explains has that explanation.
+    /// Runs a shrunk plan, and returns all promises that it breaks, each with an example. The example of the clearest promise includes its
+    /// counterexample. Returns `None` if the search was stopped, or if the plan does not break `promise`.
     fn explained(
         &self,
         candidate: &CandidatePlan,
         promise: Guarantee,
     ) -> Option<BTreeMap<Guarantee, String>> {
-        let plan = candidate
-            .plan()
-            .ok()
-            .filter(|_| !self.progress.is_stopped())?;
-        let mut broken = find(&plan, self.request.plant, DeterminismCheck::Sample).broken();
-        let first = Guarantee::clearest(broken.keys().copied())
-            .filter(|_| broken.contains_key(&promise))?;
-        let found = explain(&plan, self.request.plant, first);
+        let plan = candidate.plan().ok()?;
+        if self.progress.is_stopped() {
+            return None;
+        }
+        let mut broken =
+            run_and_check(&plan, self.request.plant, DeterminismCheck::Sample).broken();
+        if !broken.contains_key(&promise) {
+            return None;
+        }
+        let clearest = Guarantee::clearest(broken.keys().copied())?;
+        let counterexample = explain(&plan, self.request.plant, clearest);
         broken.insert(
-            first,
-            format!("{}\n{}", found.violation, found.summary().trim_end()),
+            clearest,
+            format!(
+                "{}\n{}",
+                counterexample.violation,
+                counterexample.summary().trim_end()
+            ),
         );
         Some(broken)
     }
 
+    /// Creates the progress bar. With a time limit, the number of seeds is not known in advance, so only the message is shown.
     fn bar(&self) -> ProgressBar {
         let (bar, template) = match self.request.time {
             Some(_) => (ProgressBar::no_length(), "fuzz · {msg}"),
@@ -475,23 +433,23 @@ impl Search<'_> {
         bar
     }
 
-    /// Shows the progress, and returns it as text.
-    fn show(&self, shown: &ProgressBar) -> String {
+    /// Updates the progress bar, and returns its message.
+    fn show(&self, bar: &ProgressBar) -> String {
         let state = self.state();
         let tried = state.begun - state.running.len() as u64;
         let found = counted(state.failing, "findings");
-        // A run that does not end is soon the one with the lowest seed.
+        // The lowest running seed is shown, because a run that does not end soon becomes that one.
         let lowest = state.running.first().copied().unwrap_or(state.next);
         let text = format!("{}, {found}, at seed {lowest}", counted(tried, "seeds"));
-        shown.set_position(tried);
-        shown.set_message(text.clone());
+        bar.set_position(tried);
+        bar.set_message(text.clone());
         text
     }
 
-    /// Saves what was tried, in case the process is killed.
+    /// Saves the corpus, so that little is lost if the process is killed.
     fn save(&self) {
         let corpus = self.state().corpus.clone();
-        // If this fails, so will the last attempt, which reports it.
+        // An error is ignored here. The save at the end of the search will fail too, and report it.
         let _ = self.folder.write_corpus(&corpus);
     }
 
@@ -500,7 +458,9 @@ impl Search<'_> {
     }
 }
 
-/// After this many plans that break the same promise, further ones are not made smaller.
-const MOST_ALIKE: usize = 3;
-const SHOWN_EVERY: Duration = Duration::from_millis(100);
-const LINE_EVERY: Duration = Duration::from_secs(30);
+/// Once this many plans have broken the same promise, further ones are saved without being shrunk.
+const MAX_ALIKE: usize = 3;
+/// How often the progress bar is updated.
+const REFRESH_EVERY: Duration = Duration::from_millis(100);
+/// How often the corpus is saved. Without a terminal, a line of progress is printed as often.
+const SAVE_EVERY: Duration = Duration::from_secs(30);

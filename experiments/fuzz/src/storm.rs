@@ -1,8 +1,8 @@
-//! Storms: short runs on few keys, with faults all the time. Each leaves most families of faults out, and has its own pace.
+//! Draws *storms*: short runs on few keys, with faults all the time. Each storm leaves most families of faults out, and has its own pace.
 
-use super::faults::{FaultContext, fault};
-use super::plan_schema::{FAULT, NETWORK, forms};
-use super::random::{RandomChoices, rounded, span};
+use super::faults::{FaultContext, draw_fault};
+use super::plan_schema::{FAULT, NETWORK, plan_schema};
+use super::random::{RandomChoices, round_down, time_text};
 use super::triggers::{self, Moment, QUICK_RESTART, Trigger, TriggerTimes};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -10,350 +10,455 @@ use tidemark_core::id::NodeId;
 use tidemark_core::span::Span;
 use tidemark_plan::{Plan, workload};
 
-/// Gives a plan the load of a storm. A user's plan keeps its load, but that of a protocol gets shorter and has fewer keys.
+/// Gives `table` the load of a storm, and removes its faults. `plan` is the validated form of `table`, and `startup` is the store's
+/// [`triggers::startup_time`].
+///
+/// A plan that the user supplied keeps its cluster and its load. Only a uniform load on a custom protocol gets shorter and has fewer keys.
 pub(super) fn prepare(
-    dice: &mut RandomChoices,
+    rng: &mut RandomChoices,
     table: &mut Value,
     plan: &Plan,
     startup: Duration,
-    is_given: bool,
+    is_users_plan: bool,
 ) {
-    let (is_protocol, keys) = (
-        plan.replication.is_protocol(),
-        dice.one_of(&[1, 1, 1, 2, 2, 3, 5, 20]),
-    );
-    let size = if plan.replication.kind == "python" {
+    let keys = rng.one_of(&[1, 1, 1, 2, 2, 3, 5, 20]);
+    let scale = if plan.replication.kind == "python" {
         0.4
     } else {
         1.0
     };
-    let (seconds, operations) = match triggers::is_slow(startup) {
-        true => (
-            startup.as_secs_f64() * dice.between(6.0, 20.0),
-            dice.between(100.0, 800.0),
-        ),
-        false => (size * dice.between(0.15, 8.0), dice.between(40.0, 300.0)),
+    // A store that waits for elections needs a run that is several elections long.
+    let is_slow = triggers::is_slow(startup);
+    let seconds = if is_slow {
+        startup.as_secs_f64() * rng.between(6.0, 20.0)
+    } else {
+        scale * rng.between(0.15, 8.0)
     };
-    let (load, operations) = (rounded(Duration::from_secs_f64(seconds)), size * operations);
-    let rate = (operations / load.as_secs_f64()).ceil();
-    if !is_given {
-        let place = table.as_object_mut().expect("a plan is a table");
-        place.retain(|key, _| !["sim", "limits", "admission"].contains(&key.as_str()));
-        if is_protocol {
-            place.retain(|key, _| key != "membership" || dice.happens(0.1));
-            table["cluster"]["nodes"] = dice.one_of(&[3, 3, 3, 3, 4, 5, 5, 5, 6, 7]).into();
-            table["settle"] = "1s".into();
-        }
-        table["storage"] = json!({ "kind": "lsm" });
-        table[NETWORK] = json!([{ "links": "peers", "latency": { "constant": dice.one_of(&["1ms", "1ms", "5ms"]) } }]);
-        let uniform = json!({
-            "kind": "uniform", "keys": keys, "reads": dice.one_of(&[0.5, 0.7, 0.85]), "deletes": dice.one_of(&[0.0, 0.0, 0.03, 0.1]), "value_bytes": 1,
-        });
-        if workload::data_type(&plan.workload).is_none() {
-            table["workload"] = uniform;
-        }
-        table["client"] = json!({
-            "count": dice.one_of(&[2, 3, 5, 8]), "route": dice.one_of(&["random", "random", "sticky"]), "update": dice.one_of(&["blind", "remembered", "remembered"]),
-            "timeout": dice.one_of(&["300ms", "1s"]), "retries": dice.one_of(&[0, 0, 0, 2]),
-        });
+    let operations = if is_slow {
+        rng.between(100.0, 800.0)
+    } else {
+        rng.between(40.0, 300.0)
+    };
+    let load = round_down(Duration::from_secs_f64(seconds));
+    let rate = (scale * operations / load.as_secs_f64()).ceil();
+
+    if !is_users_plan {
+        simplify_plan(rng, table, plan, keys);
     }
-    if !is_given || is_protocol && plan.workload.kind == "uniform" {
-        (table["duration"], table["warmup"]) = (span(load).into(), "0s".into());
-        (table["client"]["rate"], table["workload"]["keys"]) = (rate.into(), keys.into());
+    if !is_users_plan || (plan.replication.is_protocol() && plan.workload.kind == "uniform") {
+        table["duration"] = time_text(load).into();
+        table["warmup"] = "0s".into();
+        table["client"]["rate"] = rate.into();
+        table["workload"]["keys"] = keys.into();
     }
-    (table["sim"]["draw_by_time"], table[FAULT]) = (true.into(), json!([]));
+    // The fate of a message then depends on its time, so the shrinker can remove operations without changing the fates of the rest.
+    table["sim"]["draw_by_time"] = true.into();
+    table[FAULT] = json!([]);
 }
 
-/// Draws the faults of a storm. If there are `kinds`, only of those.
-pub(super) fn faults(dice: &mut RandomChoices, plan: &Plan, kinds: &[String]) -> Vec<Value> {
-    let (nodes, load) = (plan.nodes(), plan.duration.0);
-    // A store with a leader must get its work done between two cuts, so half of the long storms have little else.
+/// Replaces the drawn limits, storage, network, workload and clients in `table` by plain ones. The workload gets `keys` keys.
+fn simplify_plan(rng: &mut RandomChoices, table: &mut Value, plan: &Plan, keys: i32) {
+    let entries = table.as_object_mut().expect("a plan is a table");
+    entries.retain(|key, _| !["sim", "limits", "admission"].contains(&key.as_str()));
+    if plan.replication.is_protocol() {
+        if entries.contains_key("membership") && !rng.with_probability(0.1) {
+            entries.shift_remove("membership");
+        }
+        table["cluster"]["nodes"] = rng.one_of(&[3, 3, 3, 3, 4, 5, 5, 5, 6, 7]).into();
+        table["settle"] = "1s".into();
+    }
+    table["storage"] = json!({ "kind": "lsm" });
+    let latency = rng.one_of(&["1ms", "1ms", "5ms"]);
+    table[NETWORK] = json!([{ "links": "peers", "latency": { "constant": latency } }]);
+    let uniform = json!({
+        "kind": "uniform",
+        "keys": keys,
+        "reads": rng.one_of(&[0.5, 0.7, 0.85]),
+        "deletes": rng.one_of(&[0.0, 0.0, 0.03, 0.1]),
+        "value_bytes": 1,
+    });
+    // A workload of commands stays, because the search is about its data type.
+    if workload::data_type(&plan.workload).is_none() {
+        table["workload"] = uniform;
+    }
+    table["client"] = json!({
+        "count": rng.one_of(&[2, 3, 5, 8]),
+        "route": rng.one_of(&["random", "random", "sticky"]),
+        "update": rng.one_of(&["blind", "remembered", "remembered"]),
+        "timeout": rng.one_of(&["300ms", "1s"]),
+        "retries": rng.one_of(&[0, 0, 0, 2]),
+    });
+}
+
+/// Draws the faults of a storm. If `kinds` is not empty, only faults of those kinds are drawn.
+pub(super) fn faults(rng: &mut RandomChoices, plan: &Plan, kinds: &[String]) -> Vec<Value> {
+    let nodes = plan.nodes();
+    let load = plan.duration.0;
+    // A store with a leader must get its work done between two partitions, so half of the long storms have few other faults.
     let is_mild = load > Duration::from_secs(4) && plan.seed % 8 < 4;
-    let share = match kinds {
+    let family_probability = match kinds {
         [] if is_mild => 0.08,
-        [] => dice.one_of(&[0.15, 0.3, 0.5]),
+        [] => rng.one_of(&[0.15, 0.3, 0.5]),
         _ => 0.6,
     };
-    let is_wanted = |kind: &str| kinds.is_empty() || kinds.iter().any(|it| it == kind);
+    let is_wanted = |kind: &str| kinds.is_empty() || kinds.iter().any(|wanted| wanted == kind);
+    let pace = load.div_f64(rng.between(4.0, 40.0));
+    let victim = rng.with_probability(0.3).then(|| rng.one_of(&nodes));
+    let mut companion = None;
+    if is_mild {
+        let kind = rng.one_of(&["clock", "clock", "crash"]);
+        if is_wanted(kind) && rng.with_probability(0.6) {
+            companion = Some(kind);
+        }
+    }
     let mut storm = Storm {
-        pace: load.div_f64(dice.between(4.0, 40.0)),
-        victim: dice.happens(0.3).then(|| dice.one_of(&nodes)),
-        companion: is_mild
-            .then(|| dice.one_of(&["clock", "clock", "crash"]))
-            .filter(|kind| is_wanted(kind) && dice.happens(0.6)),
-        faults: Vec::new(),
-        moments: None,
-        dice,
+        rng,
         plan,
         nodes,
         load,
+        pace,
+        victim,
+        companion,
+        faults: Vec::new(),
+        moments: None,
     };
-    for (kind, add) in FAMILIES {
-        if is_wanted(kind)
-            && storm.dice.happens(if is_mild && kind == "partition" {
-                0.7
-            } else {
-                share
-            })
-        {
-            add(&mut storm, kind);
+
+    for (kind, family) in FAMILIES {
+        let probability = if is_mild && kind == "partition" {
+            0.7
+        } else {
+            family_probability
+        };
+        if is_wanted(kind) && storm.rng.with_probability(probability) {
+            storm.add_family(kind, family);
         }
     }
-    let others = forms()
-        .kinds(FAULT)
-        .iter()
-        .filter(|it| kinds.contains(&it.name) && FAMILIES.iter().all(|family| family.0 != it.name));
-    for kind in others {
-        if storm.dice.happens(share) {
-            storm
-                .faults
-                .push(fault(storm.dice, &FaultContext::of(plan), kind, 1));
+    // A kind that the user asked for and that has no family is drawn from its schema.
+    for kind in plan_schema().kinds(FAULT) {
+        let has_family = FAMILIES.iter().any(|(name, _)| *name == kind.name);
+        if kinds.contains(&kind.name)
+            && !has_family
+            && storm.rng.with_probability(family_probability)
+        {
+            let fault = draw_fault(storm.rng, &FaultContext::of(plan), kind, 1);
+            storm.faults.push(fault);
         }
     }
     storm.faults
 }
 
+/// The faults of a storm while they are being drawn.
 struct Storm<'a> {
-    dice: &'a mut RandomChoices,
+    rng: &'a mut RandomChoices,
     plan: &'a Plan,
     nodes: Vec<NodeId>,
     load: Duration,
     /// About how long a fault lasts, and how often one begins.
     pace: Duration,
-    /// The node on which the faults gather.
+    /// The node that most faults strike; `None` if each fault picks its own.
     victim: Option<NodeId>,
-    /// The kind of fault that comes with every cut.
+    /// The kind of fault that comes with every partition, `clock` or `crash`; `None` if partitions come alone.
     companion: Option<&'static str>,
     faults: Vec<Value>,
-    /// When and where each kind of event happened in the trial run.
+    /// When and where each kind of event happened in a trial run. That run is made when a fault first needs it.
     moments: Option<TriggerTimes>,
 }
 
-/// A kind of fault, and what adds such faults.
-type FaultFamily = (&'static str, fn(&mut Storm<'_>, &str));
+/// A pattern in which a storm uses one kind of fault.
+#[derive(Clone, Copy)]
+enum Family {
+    /// A rule hits each message between nodes with one of these probabilities, during the whole load.
+    RandomMessages(&'static [f64]),
+    /// Some messages on all links between nodes are delayed, during the whole load.
+    SlowNetwork,
+    /// Many messages to or from one node are delayed, during the whole load.
+    SlowLinks,
+    /// One partition follows another.
+    Partitions,
+    /// Nodes crash, lose power or pause again and again.
+    Outages,
+    /// The clocks of two groups of nodes differ during the whole load.
+    WrongClocks,
+    /// The disk of one node syncs slowly.
+    SlowDisk,
+    /// Most messages of one method are lost or delayed.
+    OneMethod,
+    /// Faults strike just after events of one kind.
+    Aimed,
+}
 
-/// Duplicates come first, so that the other rules treat each copy by itself. Those that need the trial run come last.
-const FAMILIES: [FaultFamily; 16] = [
-    ("duplicate", |it, kind| it.add_share(kind, &[0.1, 0.5])),
-    ("latency", |it, _| {
-        it.add_delay(json!({ "links": "peers" }), &[0.1, 0.3, 0.6])
-    }),
-    ("latency", |it, _| {
-        let links = it.links();
-        it.add_delay(json!({ "links": links }), &[0.5, 1.0])
-    }),
-    ("loss", |it, kind| it.add_share(kind, &[0.05, 0.2, 0.5])),
-    ("partition", |it, _| it.add_cuts()),
-    ("crash", |it, kind| it.add_outages(kind)),
-    ("power_loss", |it, kind| it.add_outages(kind)),
-    ("pause", |it, kind| it.add_outages(kind)),
-    ("clock", |it, _| {
-        if it.faults.iter().all(|fault| fault.get("clock").is_none()) {
-            let node = it.node();
-            it.add_clocks(Duration::ZERO, it.load, node);
-            it.companion.take_if(|kind| *kind == "clock");
-        }
-    }),
-    ("slow_sync", |it, _| {
-        let slow = json!({ "node": it.node(), "by": it.time(0.01, 0.3) });
-        if it.dice.happens(0.3) {
-            it.add_throughout(json!({ "slow_sync": slow }));
-        }
-    }),
-    ("latency", |it, kind| it.hold_method(kind)),
-    ("loss", |it, kind| it.hold_method(kind)),
-    ("crash", |it, kind| it.add_aimed(kind)),
-    ("pause", |it, kind| it.add_aimed(kind)),
-    ("partition", |it, kind| it.add_aimed(kind)),
-    ("loss", |it, kind| it.add_aimed(kind)),
+/// Two groups that together hold all nodes.
+struct Sides {
+    /// At most half of the nodes, but at least one.
+    minority: Vec<NodeId>,
+    others: Vec<NodeId>,
+}
+
+/// The families of faults that a storm can have, each with its kind of fault, in the order in which they are drawn.
+///
+/// Duplication comes first, so that the other rules treat each copy by itself. The families that need a trial run come last, so that the
+/// trial run includes the other faults.
+const FAMILIES: [(&str, Family); 16] = [
+    ("duplicate", Family::RandomMessages(&[0.1, 0.5])),
+    ("latency", Family::SlowNetwork),
+    ("latency", Family::SlowLinks),
+    ("loss", Family::RandomMessages(&[0.05, 0.2, 0.5])),
+    ("partition", Family::Partitions),
+    ("crash", Family::Outages),
+    ("power_loss", Family::Outages),
+    ("pause", Family::Outages),
+    ("clock", Family::WrongClocks),
+    ("slow_sync", Family::SlowDisk),
+    ("latency", Family::OneMethod),
+    ("loss", Family::OneMethod),
+    ("crash", Family::Aimed),
+    ("pause", Family::Aimed),
+    ("partition", Family::Aimed),
+    ("loss", Family::Aimed),
 ];
 
 impl Storm<'_> {
-    /// Each fault has a name, so that its random draws stay the same when others are removed.
-    fn add(&mut self, at: Duration, length: Duration, mut fault: Value) {
-        let is_restarted = fault.get("crash").or(fault.get("power_loss")).is_some();
-        (fault["name"], fault["at"]) = (
-            format!("fault {}", self.faults.len() + 1).into(),
-            json!(Span(at)),
-        );
-        fault[if is_restarted { "restart_after" } else { "for" }] =
-            span(length.min(self.load.saturating_sub(at))).into();
-        self.faults.extend((at < self.load).then_some(fault));
+    /// Adds the faults of one family. `kind` is the kind of fault that the family uses.
+    fn add_family(&mut self, kind: &str, family: Family) {
+        match family {
+            Family::RandomMessages(probabilities) => {
+                let rule = json!({ "links": "peers", kind: self.rng.one_of(probabilities) });
+                self.add_throughout(rule);
+            }
+            Family::SlowNetwork => self.add_delay(json!({ "links": "peers" }), &[0.1, 0.3, 0.6]),
+            Family::SlowLinks => {
+                let links = self.draw_links();
+                self.add_delay(json!({ "links": links }), &[0.5, 1.0]);
+            }
+            Family::Partitions => self.add_partitions(),
+            Family::Outages => self.add_outages(kind),
+            Family::WrongClocks => self.add_lasting_clock_faults(),
+            Family::SlowDisk => {
+                let slow_sync =
+                    json!({ "node": self.draw_node(), "by": Span(self.draw_duration(0.01, 0.3)) });
+                if self.rng.with_probability(0.3) {
+                    self.add_throughout(json!({ "slow_sync": slow_sync }));
+                }
+            }
+            Family::OneMethod => self.disturb_one_method(kind),
+            Family::Aimed => self.add_aimed(kind),
+        }
     }
 
+    /// Adds a fault that begins at `at` and lasts `length`, but at most until the load ends. A fault that would begin later is left out.
+    fn add(&mut self, at: Duration, length: Duration, mut fault: Value) {
+        if at >= self.load {
+            return;
+        }
+        let kills_node = fault.get("crash").is_some() || fault.get("power_loss").is_some();
+        let length_key = if kills_node { "restart_after" } else { "for" };
+        // With a name, the fault's random draws stay the same when the shrinker removes other faults.
+        fault["name"] = format!("fault {}", self.faults.len() + 1).into();
+        fault["at"] = json!(Span(at));
+        fault[length_key] = time_text(length.min(self.load - at)).into();
+        self.faults.push(fault);
+    }
+
+    /// Adds a fault that lasts as long as the load.
     fn add_throughout(&mut self, fault: Value) {
         self.add(Duration::ZERO, self.load, fault);
     }
 
-    fn add_share(&mut self, kind: &str, shares: &[f64]) {
-        let rule = json!({ "links": "peers", kind: self.dice.one_of(shares) });
+    /// Delays the messages that `rule` selects during the whole load, each with a probability that is drawn from `probabilities`.
+    fn add_delay(&mut self, mut rule: Value, probabilities: &[f64]) {
+        rule["probability"] = self.rng.one_of(probabilities).into();
+        rule["latency"] = json!({ "exponential": Span(self.draw_duration(0.1, 3.0)) });
         self.add_throughout(rule);
     }
 
-    fn add_delay(&mut self, mut rule: Value, shares: &[f64]) {
-        (rule["probability"], rule["latency"]) = (
-            self.dice.one_of(shares).into(),
-            json!({ "exponential": self.time(0.1, 3.0) }),
-        );
-        self.add_throughout(rule);
-    }
-
-    /// One cut follows another, mostly at once.
-    fn add_cuts(&mut self) {
-        let mut at = self.time(0.1, 2.0).0;
-        for _ in 0..MOST_OCCURRENCES {
-            let (node, Span(length)) = (self.node(), self.time(0.7, 4.0));
-            self.add_cut(at, length, node);
-            at += length * self.dice.one_of(&[1, 1, 2]);
+    /// Adds a series of partitions. Most begin as soon as the previous one ends.
+    fn add_partitions(&mut self) {
+        let mut at = self.draw_duration(0.1, 2.0);
+        for _ in 0..MAX_OCCURRENCES {
+            let node = self.draw_node();
+            let length = self.draw_duration(0.7, 4.0);
+            self.add_partition(at, length, node);
+            at += length * self.rng.one_of(&[1, 1, 2]);
         }
     }
 
-    fn add_cut(&mut self, at: Duration, length: Duration, node: NodeId) {
-        let cut = self.cut(node);
-        self.add(at, length, cut);
+    /// Adds a partition that cuts `node` off, together with the storm's companion fault if it has one.
+    fn add_partition(&mut self, at: Duration, length: Duration, node: NodeId) {
+        let partition = self.draw_partition(node);
+        self.add(at, length, partition);
         match self.companion {
-            Some("clock") => self.add_clocks(at, length, node),
+            Some("clock") => self.add_clock_faults(at, length, node),
             Some(kind) => {
-                let ([_, others], delay) = (self.sides(node), self.dice.within(length / 3));
+                let others = self.draw_sides(node).others;
+                let delay = self.rng.within(length / 3);
                 self.add(at + delay, QUICK_RESTART, json!({ kind: others }));
             }
             None => {}
         }
     }
 
+    /// Adds a crash, a power loss or a pause that repeats at roughly regular intervals.
     fn add_outages(&mut self, kind: &str) {
-        let nodes = self.victim.map_or_else(
-            || json!(self.dice.one_of(&["any", "any", "some", "all"])),
-            |it| json!(it),
-        );
-        let (every, length) = (self.time(1.0, 4.0), self.outage(kind));
-        let at = self.time(0.2, 1.0).0;
-        self.add(
-            at,
-            length.min(every.0 / 2),
-            json!({ kind: nodes, "every": every, "jitter": Span(every.0 / 3) }),
-        );
+        let nodes = match self.victim {
+            Some(victim) => json!(victim),
+            None => json!(self.rng.one_of(&["any", "any", "some", "all"])),
+        };
+        let every = self.draw_duration(1.0, 4.0);
+        let length = self.draw_outage_length(kind);
+        let at = self.draw_duration(0.2, 1.0);
+        let fault = json!({ kind: nodes, "every": Span(every), "jitter": Span(every / 3) });
+        self.add(at, length.min(every / 2), fault);
     }
 
-    /// The clocks of this node and a few others are behind or slow, and the rest ahead or fast.
-    fn add_clocks(&mut self, at: Duration, length: Duration, node: NodeId) {
-        let (is_drift, by) = (self.dice.happens(0.6), self.time(0.3, 10.0));
-        for (nodes, (sign, drift)) in self.sides(node).into_iter().zip([("-", -0.3), ("", 0.3)]) {
-            self.add(
-                at,
-                length,
-                match is_drift {
-                    true => json!({ "clock": { "node": nodes, "steady_drift": drift } }),
-                    false => json!({ "clock": { "node": nodes, "offset": format!("{sign}{by}") } }),
-                },
-            );
+    /// Makes the clocks wrong during the whole load, unless the storm already has clock faults. Later partitions then get none of their own.
+    fn add_lasting_clock_faults(&mut self) {
+        if self.faults.iter().any(|fault| fault.get("clock").is_some()) {
+            return;
+        }
+        let node = self.draw_node();
+        self.add_clock_faults(Duration::ZERO, self.load, node);
+        if self.companion == Some("clock") {
+            self.companion = None;
         }
     }
 
-    /// Loses or delays most messages of one type.
-    fn hold_method(&mut self, kind: &str) {
-        if let Some((Trigger::Send(method), _)) = self.trigger(|it| matches!(it, Trigger::Send(_)))
-        {
-            let mut rule = json!({ "links": "peers", "methods": [method] });
-            if kind == "latency" {
-                return self.add_delay(rule, &[0.5, 0.8]);
-            }
-            rule[kind] = self.dice.one_of(&[0.5, 0.8]).into();
+    /// Makes the clocks of a minority that includes `node` slow or behind, and the clocks of all other nodes fast or ahead.
+    fn add_clock_faults(&mut self, at: Duration, length: Duration, node: NodeId) {
+        let is_drift = self.rng.with_probability(0.6);
+        let offset = Span(self.draw_duration(0.3, 10.0));
+        let sides = self.draw_sides(node);
+        for (nodes, sign, drift) in [(sides.minority, "-", -0.3), (sides.others, "", 0.3)] {
+            let clock = if is_drift {
+                json!({ "node": nodes, "steady_drift": drift })
+            } else {
+                json!({ "node": nodes, "offset": format!("{sign}{offset}") })
+            };
+            self.add(at, length, json!({ "clock": clock }));
+        }
+    }
+
+    /// Loses or delays most messages of one method, during the whole load. `kind` is `loss` or `latency`.
+    fn disturb_one_method(&mut self, kind: &str) {
+        let is_send = |trigger| matches!(trigger, Trigger::Send(_));
+        let Some((Trigger::Send(method), _)) = self.draw_trigger(is_send) else {
+            return;
+        };
+        let mut rule = json!({ "links": "peers", "methods": [method] });
+        if kind == "latency" {
+            self.add_delay(rule, &[0.5, 0.8]);
+        } else {
+            rule[kind] = self.rng.one_of(&[0.5, 0.8]).into();
             self.add_throughout(rule);
         }
     }
 
-    /// Strikes nodes just after events of one kind. A loss begins with the event, so that a broadcast reaches only some.
+    /// Draws a kind of event, and adds a series of faults that each strike a node just after such an event happened on it.
     fn add_aimed(&mut self, kind: &str) {
-        let (mut free, moments) = (
-            self.dice.within(self.load / 4),
-            self.trigger(|_| true).map(|it| it.1).unwrap_or_default(),
-        );
-        for _ in 0..MOST_OCCURRENCES {
-            let Some(&Moment { at, node, .. }) = moments.iter().find(|it| it.at >= free) else {
+        let mut earliest = self.rng.within(self.load / 4);
+        let Some((_, moments)) = self.draw_trigger(|_| true) else {
+            return;
+        };
+        for _ in 0..MAX_OCCURRENCES {
+            let Some(&Moment { at, node, .. }) =
+                moments.iter().find(|moment| moment.at >= earliest)
+            else {
                 return;
             };
-            let (length, soon) = (self.outage(kind), at + Duration::from_micros(1));
+            let length = self.draw_outage_length(kind);
+            let just_after = at + Duration::from_micros(1);
             match kind {
-                "partition" => self.add_cut(soon, length, node),
+                "partition" => self.add_partition(just_after, length, node),
+                // A loss begins with the event itself, so that a broadcast reaches only some nodes.
                 "loss" => {
-                    let links = Vec::from_iter(
-                        self.sides(node)[1]
-                            .iter()
-                            .map(|to| format!("{node} -> {to}")),
-                    );
+                    let others = self.draw_sides(node).others;
+                    let links = Vec::from_iter(others.iter().map(|to| format!("{node} -> {to}")));
                     self.add(at, length, json!({ "loss": 1, "links": links }));
                 }
-                "crash" if self.dice.happens(0.3) => {
-                    self.add(soon, length, json!({ kind: self.nodes }))
+                // Sometimes the whole cluster crashes.
+                "crash" if self.rng.with_probability(0.3) => {
+                    self.add(just_after, length, json!({ kind: self.nodes }))
                 }
-                _ => self.add(soon, length, json!({ kind: node })),
+                _ => self.add(just_after, length, json!({ kind: node })),
             }
-            free = at + length + self.time(0.1, 3.0).0;
+            earliest = at + length + self.draw_duration(0.1, 3.0);
         }
     }
 
-    /// Draws a kind of event of the trial run. Rare kinds are as likely as common ones.
-    fn trigger(&mut self, fits: fn(Trigger) -> bool) -> Option<(Trigger, Vec<Moment>)> {
-        let moments = self
+    /// Draws one of the kinds of events that happened in the trial run and for which `is_wanted` is true, and returns it with its moments.
+    /// Rare kinds are as likely as common ones. Returns `None` if there is no such kind.
+    fn draw_trigger(&mut self, is_wanted: fn(Trigger) -> bool) -> Option<(Trigger, Vec<Moment>)> {
+        let times = self
             .moments
-            .get_or_insert_with(|| triggers::find(self.plan, &self.faults));
-        let all = Vec::from_iter(moments.iter().filter(|it| fits(*it.0)));
-        (!all.is_empty())
-            .then(|| self.dice.one_of(&all))
-            .map(|it| (*it.0, it.1.clone()))
+            .get_or_insert_with(|| triggers::find_moments(self.plan, &self.faults));
+        let candidates = Vec::from_iter(times.iter().filter(|(trigger, _)| is_wanted(**trigger)));
+        if candidates.is_empty() {
+            return None;
+        }
+        let (trigger, moments) = self.rng.one_of(&candidates);
+        Some((*trigger, moments.clone()))
     }
 
-    fn cut(&mut self, node: NodeId) -> Value {
-        json!({ "partition": match self.dice.up_to(6) {
+    /// Draws a partition that cuts `node` off: in one direction, from some of the nodes, or together with a minority.
+    fn draw_partition(&mut self, node: NodeId) -> Value {
+        let partition = match self.rng.up_to(6) {
             1 => json!({ "one_way": [format!("{node} -> n*")] }),
             2 => json!({ "one_way": [format!("n* -> {node}")] }),
-            3 => json!({ "groups": [[node], self.sides(node)[1]] }),
-            _ => json!({ "groups": self.sides(node) }),
-        } })
+            3 => json!({ "groups": [[node], self.draw_sides(node).others] }),
+            _ => {
+                let Sides { minority, others } = self.draw_sides(node);
+                json!({ "groups": [minority, others] })
+            }
+        };
+        json!({ "partition": partition })
     }
 
-    /// At most half of the nodes, with this one, and the others.
-    fn sides(&mut self, node: NodeId) -> [Vec<NodeId>; 2] {
-        let (mut own, mut others): (Vec<_>, Vec<_>) =
-            self.nodes.iter().partition(|it| **it == node);
-        for _ in 1..self.dice.up_to((self.nodes.len() / 2).max(1)) {
-            own.push(others.remove(self.dice.up_to(others.len()) - 1));
+    /// Splits the nodes at random into a minority that includes `node`, and the rest.
+    fn draw_sides(&mut self, node: NodeId) -> Sides {
+        let (mut minority, mut others): (Vec<_>, Vec<_>) =
+            self.nodes.iter().partition(|member| **member == node);
+        let minority_size = self.rng.up_to((self.nodes.len() / 2).max(1));
+        for _ in 1..minority_size {
+            minority.push(others.remove(self.rng.up_to(others.len()) - 1));
         }
-        [own, others]
+        Sides { minority, others }
     }
 
-    fn links(&mut self) -> Vec<String> {
-        let node = self.node();
-        let ([_, others], is_out) = (self.sides(node), self.dice.happens(0.5));
-        let some = &others[self.dice.up_to(others.len().max(1)) - 1..];
-        some.iter()
-            .map(|it| {
-                if is_out {
-                    format!("{node} -> {it}")
-                } else {
-                    format!("{it} -> {node}")
-                }
-            })
-            .collect()
+    /// Draws some links that all lead from one node, or all lead to it.
+    fn draw_links(&mut self) -> Vec<String> {
+        let node = self.draw_node();
+        let others = self.draw_sides(node).others;
+        let is_outgoing = self.rng.with_probability(0.5);
+        let skipped = self.rng.up_to(others.len().max(1)) - 1;
+        let link = |peer: &NodeId| {
+            if is_outgoing {
+                format!("{node} -> {peer}")
+            } else {
+                format!("{peer} -> {node}")
+            }
+        };
+        others[skipped..].iter().map(link).collect()
     }
 
-    fn outage(&mut self, kind: &str) -> Duration {
-        match ["crash", "power_loss"].contains(&kind) && self.dice.happens(0.6) {
-            true => QUICK_RESTART,
-            false => self.time(0.3, 3.0).0,
+    /// Draws the length of a fault of this kind. Most crashes and power losses are followed by a very quick restart.
+    fn draw_outage_length(&mut self, kind: &str) -> Duration {
+        let kills_node = ["crash", "power_loss"].contains(&kind);
+        if kills_node && self.rng.with_probability(0.6) {
+            QUICK_RESTART
+        } else {
+            self.draw_duration(0.3, 3.0)
         }
     }
 
-    fn node(&mut self) -> NodeId {
-        self.victim.unwrap_or_else(|| self.dice.one_of(&self.nodes))
+    /// The storm's victim, or a random node if it has none.
+    fn draw_node(&mut self) -> NodeId {
+        self.victim.unwrap_or_else(|| self.rng.one_of(&self.nodes))
     }
 
-    /// A time between these multiples of the pace.
-    fn time(&mut self, from: f64, to: f64) -> Span {
-        Span(rounded(self.pace.mul_f64(self.dice.between(from, to))))
+    /// Draws a duration between `from` and `to` times the pace.
+    fn draw_duration(&mut self, from: f64, to: f64) -> Duration {
+        round_down(self.pace.mul_f64(self.rng.between(from, to)))
     }
 }
 
-/// A network takes 64 rules.
-const MOST_OCCURRENCES: usize = 12;
+/// The largest number of faults in one series. It keeps a storm within the 64 rules that a network can have.
+const MAX_OCCURRENCES: usize = 12;

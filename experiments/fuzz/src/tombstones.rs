@@ -1,7 +1,7 @@
-//! How long repair must be watched if tombstones have a grace period: equal replicas differ again when one of them collects.
+//! How tombstones with a grace period affect the check of convergence: equal replicas differ again when one of them collects a tombstone.
 
-use super::check_result::{CheckResult, outside, unsettled};
-use super::features::time;
+use super::check_result::{CheckResult, not_settled, outside_conditions};
+use super::features::duration_option;
 use super::trial_run::TrialRun;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,20 +12,24 @@ use tidemark_core::span::Span;
 use tidemark_plan::Plan;
 use tidemark_verdict::NotJudgedReason;
 
-/// The grace period, with the two scans that begin and end it. `None` if there is none, or if it outlasts the run.
+/// The longest time from storing a tombstone to collecting it: the grace period, plus the two scans that begin and end it.
+/// Returns `None` if the plan has no grace period, or if that period outlasts the run.
 pub(super) fn grace_cycle(plan: &Plan) -> Option<Duration> {
     let pace = plan.deletion.options.get("pace")?;
     let Span(scan) = pace.get("every")?.as_str()?.parse().ok()?;
-    let grace = time(&plan.deletion, "after")?;
+    let grace = duration_option(&plan.deletion, "after")?;
     (grace <= plan.duration.0 + plan.settle.0).then(|| grace + 2 * scan)
 }
 
-/// Qualifies the finding that repair was quiet for the time `watched`, if tombstones circulate or still wait for collection.
-pub(super) fn qualify(record: &mut CheckResult, trial: &TrialRun<'_>, watched: Duration) {
+/// Adjusts the result of the convergence check for tombstones with a grace period. `watched` is how long repair was seen to be quiet.
+///
+/// A tombstone that circulates between replicas breaks the promise. If tombstones are left and `watched` is shorter than their grace period,
+/// the promise is not judged, because repair may start again when they are collected.
+pub(super) fn qualify(result: &mut CheckResult, trial: &TrialRun<'_>, watched: Duration) {
     if trial.plan.deletion.kind != "grace" {
         return;
     }
-    record.broken = circulation(trial).or(record.broken.take());
+    result.broken = circulation(trial).or(result.broken.take());
     if !has_tombstones_at_end(trial) {
         return;
     }
@@ -34,49 +38,70 @@ pub(super) fn qualify(record: &mut CheckResult, trial: &TrialRun<'_>, watched: D
         Some(_) => {
             let cause =
                 "tombstones are left, and repair was quiet for less than their grace period";
-            record.obstacle.get_or_insert_with(|| unsettled(cause));
+            result.obstacle.get_or_insert_with(|| not_settled(cause));
         }
-        None => record.caveat = Some("before the grace period of any tombstone ended".to_owned()),
+        None => result.caveat = Some("before the grace period of any tombstone ended".to_owned()),
     }
 }
 
-/// Whether more tombstones were collected than a node remembers.
+/// Returns an obstacle if more tombstones were collected than a node can remember. A node may then take one back from another replica.
 pub(super) fn forgets_tombstones(trial: &TrialRun<'_>) -> Option<NotJudgedReason> {
     let limit = trial.plan.deletion.options.get("remember")?.as_u64()?;
     let collected = trial.events.iter().filter_map(|event| match event {
-        Event::Upkeep(it) if it.kind == MaintenanceKind::Collected => Some(it.operation),
+        Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::Collected => {
+            Some(upkeep.operation)
+        }
         _ => None,
     });
     let cause = "nodes forget which tombstones they have collected, and take them back";
     (collected.collect::<BTreeSet<_>>().len() as u64 > limit)
-        .then(|| outside(cause, "raise `deletion.remember`"))
+        .then(|| outside_conditions(cause, "raise `deletion.remember`"))
 }
 
-/// Describes the first tombstone that repair brings back twice to a node that has collected it. Such a circle may end by chance, so a
-/// longer run would hide it.
+/// What has happened to one node's copy of a key since its contents last changed.
+#[derive(Default)]
+struct CopyHistory {
+    /// The digest of the contents that the node stored last.
+    digest: u64,
+    /// True if the node has collected those contents as a tombstone.
+    is_collected: bool,
+    /// How often repair brought the same contents back after they were collected.
+    returns: u32,
+}
+
+/// Describes the first tombstone that repair brought back twice to a node that had collected it.
+///
+/// Such a cycle may end by luck, so the state at the end of a longer run would not show it.
 fn circulation(trial: &TrialRun<'_>) -> Option<String> {
-    // For each copy: its last digest, whether that was collected, and how often it came back.
-    let mut copies: BTreeMap<_, (u64, bool, u32)> = BTreeMap::new();
+    let mut copies: BTreeMap<_, CopyHistory> = BTreeMap::new();
     for event in &trial.events {
         match event {
-            Event::Stored(it) => {
-                let copy = copies.entry((it.node, &it.key)).or_default();
-                *copy = match (it.method, *copy) {
-                    (Method::Collect, (digest, _, returns)) => (digest, true, returns),
-                    (Method::Repair, (digest, true, returns)) if digest == it.digest => {
-                        (digest, false, returns + 1)
-                    }
-                    _ => (it.digest, false, 0),
-                };
-                if copy.2 == 2 {
-                    let (node, key) = (it.node, String::from_utf8_lossy(&it.key));
+            Event::Stored(stored) => {
+                let copy = copies.entry((stored.node, &stored.key)).or_default();
+                if stored.method == Method::Collect {
+                    copy.is_collected = true;
+                } else if stored.method == Method::Repair
+                    && copy.is_collected
+                    && copy.digest == stored.digest
+                {
+                    copy.is_collected = false;
+                    copy.returns += 1;
+                } else {
+                    *copy = CopyHistory {
+                        digest: stored.digest,
+                        ..CopyHistory::default()
+                    };
+                }
+                if copy.returns == 2 {
+                    let node = stored.node;
+                    let key = String::from_utf8_lossy(&stored.key);
                     return Some(format!(
                         "{node} collected the tombstone of {key} twice, and repair brought it back each time"
                     ));
                 }
             }
             Event::Machine { node, change, .. } if change.is_death() => {
-                copies.retain(|(holder, _), _| holder != node)
+                copies.retain(|(holder, _), _| holder != node);
             }
             _ => {}
         }
@@ -84,28 +109,31 @@ fn circulation(trial: &TrialRun<'_>) -> Option<String> {
     None
 }
 
+/// True if, at the end of the run, some node holds a copy of a key that has versions but no put among them.
 fn has_tombstones_at_end(trial: &TrialRun<'_>) -> bool {
-    let (mut puts, mut held) = (BTreeSet::new(), BTreeSet::new());
+    let mut puts = BTreeSet::new();
+    let mut tombstones = BTreeSet::new();
     for event in &trial.events {
         match event {
             Event::Invoked(write) if write.kind == OperationKind::Put => {
                 puts.insert(write.id);
             }
-            Event::Stored(it)
-                if it.versions.is_empty() || it.versions.iter().any(|id| puts.contains(id)) =>
+            Event::Stored(stored)
+                if stored.versions.is_empty()
+                    || stored.versions.iter().any(|id| puts.contains(id)) =>
             {
-                held.remove(&(it.node, &it.key));
+                tombstones.remove(&(stored.node, &stored.key));
             }
-            Event::Stored(it) => {
-                held.insert((it.node, &it.key));
+            Event::Stored(stored) => {
+                tombstones.insert((stored.node, &stored.key));
             }
             Event::Machine {
                 node,
                 change: MachineChange::Restarted | MachineChange::RestartedEmpty,
                 ..
-            } => held.retain(|(holder, _)| holder != node),
+            } => tombstones.retain(|(holder, _)| holder != node),
             _ => {}
         }
     }
-    !held.is_empty()
+    !tombstones.is_empty()
 }

@@ -1,4 +1,4 @@
-//! A plan that was run in the simulator, with what happened.
+//! Simulates a plan for the checks, and keeps its events and the state of its cluster after the run.
 
 use super::{PlanMutation, drill};
 use bytes::Bytes;
@@ -15,70 +15,72 @@ use tidemark_plan::{Plan, workload};
 use tidemark_replica::invariants::panic_message;
 use tidemark_sim::{ConcurrentStates, EventCount, MessageFilter, Remarks, Simulation};
 
+/// One run of a plan, as the checks see it: the plan, the events, and the state of the cluster afterwards.
 pub(super) struct TrialRun<'a> {
     pub(super) plan: &'a Plan,
-    /// All events if the trial is [thorough](Self::is_thorough), otherwise only those that checks look at.
+    /// The events of the run. Unless the trial is [thorough](Self::is_thorough), most messages that no check looks at are left out.
     pub(super) events: Vec<Event>,
-    /// `None` if there is only a history.
-    pub(super) aftermath: Option<FinalState>,
+    /// What the simulator found in the cluster after the run. `None` if only the events are known, as for a run on real processes.
+    pub(super) final_state: Option<FinalState>,
 }
 
 /// What the simulator shows of a cluster after the end of its run.
 #[derive(Default)]
 pub(super) struct FinalState {
-    /// The copies that were damaged at the end.
+    /// The copies that were damaged at the end, each as its node and its key.
     pub(super) damaged: Vec<(NodeId, Bytes)>,
     /// When `bit_rot` first damaged something.
     pub(super) first_damage: Option<Duration>,
     /// The states of the workload's data type that replicas held as siblings during the run.
     pub(super) concurrent_states: ConcurrentStates,
-    /// How often a client could read a key and write it back.
+    /// How many of the final requests succeeded. In each, a client reads a key and writes it back.
     pub(super) successes: u64,
-    /// The last try of the first client that could not.
+    /// The last attempt of the first final request that kept failing; `None` if all succeeded.
     pub(super) failure: Option<Operation>,
-    /// How the store did in the [drill](super::drill), if there was one.
+    /// The outcome of the [drill](super::drill); `None` if there was no drill. An error describes how the store failed it.
     pub(super) drill: Option<Result<(), String>>,
 }
 
 impl<'a> TrialRun<'a> {
     /// A run of which only these events are known.
     pub(super) fn of(plan: &'a Plan, events: Vec<Event>) -> Self {
-        let aftermath = None;
         Self {
             plan,
             events,
-            aftermath,
+            final_state: None,
         }
     }
 
-    /// Runs a plan. Returns why if the run does not reach its end.
-    pub(super) fn run(plan: &'a Plan, plant: PlanMutation) -> Result<Self, String> {
-        let run = context(plan, plant);
+    /// Simulates a plan to its end, and then examines its cluster. The error says why the run did not reach its end.
+    pub(super) fn run(plan: &'a Plan, mutation: PlanMutation) -> Result<Self, String> {
+        let run = run_context(plan, mutation);
         let mut trial = Self::of(plan, Vec::new());
         let ended = trial.simulate(&run);
         match ended {
             Ok(Milestone::Ended) => Ok(trial),
-            Ok(other) => Err(format!("it ended as {other:?}")),
+            Ok(milestone) => Err(format!("it ended as {milestone:?}")),
             Err(error) => Err(format!("{error:#}")),
         }
     }
 
-    /// Runs a plan as far as it goes, also up to a panic, and keeps every event. It collects remarks if it gets a place for them.
+    /// Simulates a plan as far as it goes, and keeps every event, even if a node panics. The cluster is not examined afterwards.
+    /// If `remarks` is given, it receives the simulator's notes on the run.
     pub(super) fn trace(
         plan: &'a Plan,
-        plant: PlanMutation,
+        mutation: PlanMutation,
         remarks: Option<&mut Remarks>,
     ) -> Self {
-        let (mut trial, mut run) = (Self::of(plan, Vec::new()), context(plan, plant));
+        let mut trial = Self::of(plan, Vec::new());
+        let mut run = run_context(plan, mutation);
         run.plan.events = DetailLevel::All;
-        if let Ok(Ok(mut simulation)) = caught(|| Simulation::new(&run, MessageFilter::All)) {
+        if let Ok(Ok(mut simulation)) = catch_panic(|| Simulation::new(&run, MessageFilter::All)) {
             if remarks.is_some() {
                 simulation.collect_remarks();
             }
-            // The checks report why a run does not end.
-            _ = caught(|| trial.advance(&mut simulation, MOST_TRACED));
-            let (collected, rest) = simulation.into_remarks();
-            trial.events.extend(rest);
+            // An error or a panic only ends the trace. Reporting it is left to the checks.
+            let _ = catch_panic(|| trial.advance(&mut simulation, MAX_TRACED));
+            let (collected, remaining_events) = simulation.into_remarks();
+            trial.events.extend(remaining_events);
             if let Some(remarks) = remarks {
                 *remarks = collected;
             }
@@ -86,13 +88,15 @@ impl<'a> TrialRun<'a> {
         trial
     }
 
+    /// Runs the simulation, and returns how it ended. If it reached its planned end, this also fills in `final_state`.
     fn simulate(&mut self, run: &RunContext) -> anyhow::Result<Milestone> {
-        let messages = match self.is_thorough() {
-            true => MessageFilter::All,
-            false => MessageFilter::Few {
+        let messages = if self.is_thorough() {
+            MessageFilter::All
+        } else {
+            MessageFilter::Few {
                 is_reported: is_followed,
-                late: LONG,
-            },
+                late: LONG_DELAY,
+            }
         };
         let mut simulation = Simulation::new(run, messages)?;
         if workload::data_type(&self.plan.workload).is_some() {
@@ -101,18 +105,24 @@ impl<'a> TrialRun<'a> {
         let ended = self.advance(&mut simulation, usize::MAX)?;
         if ended == Milestone::Ended {
             let plan = self.plan.clone().scaled();
-            let mut aftermath = self.examine(&mut simulation);
+            let mut final_state = self.examine(&mut simulation);
             // The drill destroys nodes, so it comes last.
-            aftermath.drill = drill::run(&plan, &mut simulation, self.operations());
-            self.aftermath = Some(aftermath);
+            final_state.drill = drill::run(&plan, &mut simulation, self.operations());
+            self.final_state = Some(final_state);
         }
         Ok(ended)
     }
 
-    fn advance(&mut self, simulation: &mut Simulation, most: usize) -> anyhow::Result<Milestone> {
-        let (mut pace, mut events) = (EventCount::default(), Vec::new());
-        while self.events.len() < most {
-            let ended = simulation.advance(&mut pace, &mut events)?;
+    /// Advances the simulation until it ends, and appends its events. Returns [`Milestone::Aborted`] once there are `max_events` events.
+    fn advance(
+        &mut self,
+        simulation: &mut Simulation,
+        max_events: usize,
+    ) -> anyhow::Result<Milestone> {
+        let mut event_count = EventCount::default();
+        let mut events = Vec::new();
+        while self.events.len() < max_events {
+            let ended = simulation.advance(&mut event_count, &mut events)?;
             self.events.append(&mut events);
             if let Some(ended) = ended {
                 return Ok(ended);
@@ -121,45 +131,68 @@ impl<'a> TrialRun<'a> {
         Ok(Milestone::Aborted)
     }
 
-    /// Looks at the disks, then uses every key and every client once more. A session can be stuck on one key, so with sessions each client
-    /// uses all of its keys.
+    /// Inspects the disks after the run, and then makes the final requests, which show whether the store has recovered from its faults.
     fn examine(&self, simulation: &mut Simulation) -> FinalState {
-        let mut aftermath = FinalState {
+        let mut final_state = FinalState {
             damaged: simulation.damaged_copies(),
             first_damage: simulation.first_damage(),
             concurrent_states: simulation.take_states(),
             ..FinalState::default()
         };
-        let has_sessions = self.plan.replication.has_sessions();
-        let (mut clients, mut keys, mut pairs) =
-            (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
-        let uses = self.operations().map(|it| (it.id.issuer(), &it.key));
-        let mut uses: Vec<_> = uses
-            .filter(|(client, key)| {
-                let is_new = clients.insert(*client) | keys.insert(*key);
-                is_new | (has_sessions && pairs.insert((*client, *key)))
-            })
-            .collect();
-        let damaged: BTreeSet<_> = aftermath.damaged.iter().map(|(_, key)| key).collect();
-        uses.sort_by_key(|(_, key)| !damaged.contains(key));
-        for (client, key) in uses.into_iter().take(MOST_FINAL_REQUESTS) {
-            for _ in 0..MOST_TRIES {
-                // The workload may add operations of its own after the read and the write.
-                let operations = simulation.read_and_write(client, key.clone());
-                aftermath.failure = operations
-                    .into_iter()
-                    .find(|it| it.key == key && !it.is_served());
-                if aftermath.failure.is_none() {
-                    break;
-                }
-                simulation.wait(self.plan.settle.0 / 20);
-            }
-            if aftermath.failure.is_some() {
+        // Damaged keys go first, so that the limit on requests does not leave them out.
+        let damaged_keys: BTreeSet<_> = final_state.damaged.iter().map(|(_, key)| key).collect();
+        let mut requests = self.final_requests();
+        requests.sort_by_key(|(_, key)| !damaged_keys.contains(key));
+        for (client, key) in requests.into_iter().take(MAX_FINAL_REQUESTS) {
+            final_state.failure = self.persistent_failure(simulation, client, key);
+            if final_state.failure.is_some() {
                 break;
             }
-            aftermath.successes += 1;
+            final_state.successes += 1;
         }
-        aftermath
+        final_state
+    }
+
+    /// Chooses the client and the key of each final request, so that every client and every key of the run occurs at least once.
+    /// A session can be stuck on a single key, so with sessions each client gets all the keys that it has used.
+    fn final_requests(&self) -> Vec<(NodeId, &Bytes)> {
+        let has_sessions = self.plan.replication.has_sessions();
+        let mut clients = BTreeSet::new();
+        let mut keys = BTreeSet::new();
+        let mut pairs = BTreeSet::new();
+        let mut requests = Vec::new();
+        for operation in self.operations() {
+            let client = operation.id.issuer();
+            let key = &operation.key;
+            let is_new_client = clients.insert(client);
+            let is_new_key = keys.insert(key);
+            let is_new_in_session = has_sessions && pairs.insert((client, key));
+            if is_new_client || is_new_key || is_new_in_session {
+                requests.push((client, key));
+            }
+        }
+        requests
+    }
+
+    /// Has a client read a key and write it back, with up to [`MAX_TRIES`] attempts.
+    /// If all fail, returns the failed operation of the last one.
+    fn persistent_failure(
+        &self,
+        simulation: &mut Simulation,
+        client: NodeId,
+        key: &Bytes,
+    ) -> Option<Operation> {
+        let mut failure = None;
+        for _ in 0..MAX_TRIES {
+            // The workload may add operations on other keys after the read and the write.
+            let mut operations = simulation.read_and_write(client, key.clone()).into_iter();
+            failure = operations.find(|operation| operation.key == key && !operation.is_served());
+            if failure.is_none() {
+                break;
+            }
+            simulation.wait(self.plan.settle.0 / 20);
+        }
+        failure
     }
 
     /// The operations of the run, in the order in which they ended.
@@ -170,54 +203,57 @@ impl<'a> TrialRun<'a> {
         })
     }
 
-    /// Whether checks that take long are made. The seed decides.
+    /// True for one seed in [`THOROUGH_EVERY`].
+    /// Such a trial records every message, and is run twice to check that the simulator is deterministic.
     pub(super) fn is_thorough(&self) -> bool {
-        self.plan.seed.is_multiple_of(THOROUGH)
+        self.plan.seed.is_multiple_of(THOROUGH_EVERY)
     }
 }
 
-/// Checks the invariants of nodes, and returns the message of a panic as an error.
-pub(super) fn caught<T>(work: impl FnOnce() -> T) -> Result<T, String> {
+/// Runs `work` with the nodes' invariant checks turned on. If it panics, the error is the panic's message.
+pub(super) fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     tidemark_replica::invariants::check();
     catch_unwind(AssertUnwindSafe(work)).map_err(|panic| panic_message(&*panic).to_owned())
 }
 
-/// The plan as the simulator gets it, with a limit on its events.
-fn context(plan: &Plan, plant: PlanMutation) -> RunContext {
+/// Prepares a plan for the simulator: applies the mutation, limits the number of events so that an endless run is noticed, and scales the
+/// times.
+fn run_context(plan: &Plan, mutation: PlanMutation) -> RunContext {
     let mut changed = plan.clone();
-    plant(&mut changed);
-    let most = &mut changed.sim.happenings;
-    let enough = (10.0 * estimated(plan)) as u64;
-    // Nothing tells how often the timers of a plugin are due.
-    let is_plugin = plan
+    mutation(&mut changed);
+    // The estimate cannot know how often the timers of a plugin are due, so plugins get a higher floor.
+    let mut strategies = plan
         .repair
         .iter()
         .chain(&plan.selection)
-        .chain([&plan.replication])
-        .any(|it| it.declaration().is_some());
-    let least = MOST_EVENTS * if is_plugin { 25 } else { 1 };
-    *most = least.max(enough).min(*most);
+        .chain([&plan.replication]);
+    let has_plugin = strategies.any(|strategy| strategy.declaration().is_some());
+    let floor = MAX_EVENTS * if has_plugin { 25 } else { 1 };
+    let ample_events = floor.max((10.0 * estimated(plan)) as u64);
+    changed.sim.happenings = changed.sim.happenings.min(ample_events);
     RunContext {
         plan: changed.scaled(),
         progress: Arc::new(Progress::default()),
     }
 }
 
-/// Whether a check looks at an event. Most messages arrive, and most are only gossip or comparisons of hashes.
+/// True if some check looks at this event.
+/// Most events of a run are about gossip, comparisons of hashes or normal deliveries, which no check needs.
 pub(super) fn is_checked(event: &Event) -> bool {
     match event {
-        Event::Fate(message_record) => {
+        Event::Fate(message) => {
             matches!(
-                message_record.verdict,
+                message.verdict,
                 DeliveryOutcome::Lost | DeliveryOutcome::Duplicated
-            ) || message_record.from.role() == Role::Client
-                || message_record.intended > LONG
+            ) || message.from.role() == Role::Client
+                || message.intended > LONG_DELAY
         }
         Event::Sent { method, .. } | Event::Received { method, .. } => is_followed(*method),
         _ => true,
     }
 }
 
+/// True if the checks follow messages with this method. They ignore log replication, gossip, anti-entropy and the messages of plugins.
 fn is_followed(method: Method) -> bool {
     let is_of_log = matches!(
         method,
@@ -226,18 +262,21 @@ fn is_followed(method: Method) -> bool {
     !is_of_log && !matches!(method, Method::Gossip | Method::Sweep | Method::Custom(_))
 }
 
-/// A shorter delay ends long before the middle of a quiet phase of a minute.
-const LONG: Duration = Duration::from_secs(1);
+/// The checks are told of every message that is delayed by more than this.
+/// A shorter delay ends long before the middle of a one-minute quiet phase.
+const LONG_DELAY: Duration = Duration::from_secs(1);
 
-/// How many keys are used after the run, and how often each is tried.
-const MOST_FINAL_REQUESTS: usize = 2_000;
-const MOST_TRIES: usize = 10;
+/// The largest number of requests that are made after a run to see whether the store has recovered.
+const MAX_FINAL_REQUESTS: usize = 2_000;
+/// How often a request after the run is tried before it counts as failed.
+const MAX_TRIES: usize = 10;
 
 /// One plan in this many is checked thoroughly.
-const THOROUGH: u64 = 16;
+const THOROUGH_EVERY: u64 = 16;
 
-/// About 300 MB of events.
-const MOST_TRACED: usize = 3_000_000;
+/// The largest number of events in a trace. They take about 300 MB.
+const MAX_TRACED: usize = 3_000_000;
 
-/// Far more simulator events than a drawn plan needs. A user's plan may need more.
-const MOST_EVENTS: u64 = 2_000_000;
+/// The number of simulator events after which a run counts as endless, unless its plan is estimated to need more.
+/// Drawn plans need far fewer.
+const MAX_EVENTS: u64 = 2_000_000;

@@ -1,4 +1,6 @@
-//! The events at which faults are aimed. A trial run finds their times, so the result is an ordinary plan.
+//! Short trial runs that tell the fuzzer when to strike: when certain events happen, and how long the store needs to start and to fail over.
+//!
+//! The times are written into the drawn plan, so the result is an ordinary plan with faults at fixed times.
 
 use super::trial_run::TrialRun;
 use serde_json::{Value, json};
@@ -9,11 +11,14 @@ use tidemark_core::id::{NodeId, Role};
 use tidemark_core::span::Span;
 use tidemark_plan::Plan;
 
+/// A kind of event at which a fault or an operation can be aimed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Trigger {
+    /// A node stores a key.
     Store,
+    /// A client gets the acknowledgement of a write.
     Acknowledgement,
-    /// Of a message with this method.
+    /// A node sends a message with this method.
     Send(&'static str),
 }
 
@@ -22,19 +27,20 @@ pub(super) enum Trigger {
 pub(super) struct Moment {
     pub(super) at: Duration,
     pub(super) node: NodeId,
-    /// The node to which it sent a message; otherwise the node itself.
+    /// The receiver, if the event is a message to another node. Otherwise the same as `node`.
     pub(super) peer: NodeId,
 }
 
+/// For each kind of trigger, the moments at which it happened in a trial run, in the order of the run.
 pub(super) type TriggerTimes = BTreeMap<Trigger, Vec<Moment>>;
 
-/// Whether a store with this [`startup`] waits for timers, as it does to elect a leader. It needs as long to get over a fault.
-pub(super) fn is_slow(startup: Duration) -> bool {
-    startup >= Duration::from_millis(100)
+/// True if a store's startup or failover time is so long that the store must be waiting for timers, as it does to elect a leader.
+pub(super) fn is_slow(reaction_time: Duration) -> bool {
+    reaction_time >= Duration::from_millis(100)
 }
 
-/// How long a calm cluster takes to acknowledge its first write; zero if it never does.
-pub(super) fn startup(plan: &Plan) -> Duration {
+/// Measures how long the plan's cluster takes to acknowledge its first write, without faults or network delays. Zero if it never does.
+pub(super) fn startup_time(plan: &Plan) -> Duration {
     let calm = Plan {
         fault: Vec::new(),
         network: Vec::new(),
@@ -42,75 +48,83 @@ pub(super) fn startup(plan: &Plan) -> Duration {
         warmup: Span::default(),
         ..plan.clone()
     };
-    let first = [50, 1_500, 6_000].into_iter().find_map(|ms| {
-        let step =
-            json!({ "at": "0s", "client": "c1", "do": "put", "times": ms / 50, "every": "50ms" });
-        let mut plan = with_script(&calm, &[step], Duration::from_millis(ms));
-        plan.client.retries = calm.client.retries;
-        TrialRun::trace(&plan, &|_| {}, None)
-            .operations()
-            .find(|it| it.is_served())
-            .map(|it| it.returned)
-    });
-    first.unwrap_or_default()
+    // Try a write every 50 ms, in longer and longer runs.
+    for run_ms in [50, 1_500, 6_000] {
+        let step = json!({ "at": "0s", "client": "c1", "do": "put", "times": run_ms / 50, "every": "50ms" });
+        let mut probe = with_script(&calm, &[step], Duration::from_millis(run_ms));
+        probe.client.retries = calm.client.retries;
+        let trial = TrialRun::trace(&probe, &|_| {}, None);
+        if let Some(write) = trial.operations().find(|write| write.is_served()) {
+            return write.returned;
+        }
+    }
+    Duration::ZERO
 }
 
-/// How long the others take to acknowledge a write once the busiest node is cut off, or the `startup` if that is longer or they never do.
-pub(super) fn failover(plan: &Plan, startup: Duration) -> Duration {
+/// Measures how long the other nodes take to acknowledge a write after the busiest node (the leader, if there is one) is cut off.
+/// Returns `startup` instead if that is longer, or if they never acknowledge one.
+pub(super) fn failover_time(plan: &Plan, startup: Duration) -> Duration {
     let put = |at: Duration, node: &NodeId| json!({ "at": Span(at), "client": "c1", "do": "put", "node": node });
-    let (nodes, cut_at) = (plan.nodes(), startup + Duration::from_millis(200));
+    let nodes = plan.nodes();
+    let cut_at = startup + Duration::from_millis(200);
+
+    // The first run writes once at every node, and finds the node that sends the most messages.
     let steps = Vec::from_iter(nodes.iter().map(|node| put(startup, node)));
-    let calm = find(&with_script(plan, &steps, cut_at), &[]);
-    let sent = |node: &&NodeId| {
-        calm.values()
-            .flatten()
-            .filter(|it| it.node == **node && it.peer != it.node)
+    let calm_moments = find_moments(&with_script(plan, &steps, cut_at), &[]);
+    let messages_sent = |node: &&NodeId| {
+        let moments = calm_moments.values().flatten();
+        moments
+            .filter(|moment| moment.node == **node && moment.peer != moment.node)
             .count()
     };
-    let busiest = nodes.iter().max_by_key(sent).expect("a cluster has a node");
-    let others = Vec::from_iter(nodes.iter().filter(|it| *it != busiest));
-    // One early write may need just that node, even if the store has no leader.
-    let delays = [5, 10, 15, 100, 200, 350, 550, 800, 1_200, 2_000].map(Duration::from_millis);
-    let steps = Vec::from_iter(
-        delays
-            .iter()
-            .zip(others.iter().cycle())
-            .map(|(delay, node)| put(cut_at + *delay, node)),
-    );
-    if steps.is_empty() {
+    let busiest = nodes
+        .iter()
+        .max_by_key(messages_sent)
+        .expect("a cluster has a node");
+    let others = Vec::from_iter(nodes.iter().filter(|node| *node != busiest));
+    if others.is_empty() {
         return startup;
     }
+
+    // The second run cuts that node off, and writes at the others in turn. There are several early writes, because a single one may need
+    // just that node even if the store has no leader.
+    let delays = [5, 10, 15, 100, 200, 350, 550, 800, 1_200, 2_000].map(Duration::from_millis);
+    let writes = delays.iter().zip(others.iter().cycle());
+    let steps = Vec::from_iter(writes.map(|(delay, node)| put(cut_at + *delay, node)));
     let length = Duration::from_millis(2_200);
     let cut = json!({ "at": Span(cut_at), "for": Span(length), "partition": { "groups": [[busiest], others] } });
-    let moments = find(&with_script(plan, &steps, cut_at + length), &[cut]);
-    let first = moments
+    let moments = find_moments(&with_script(plan, &steps, cut_at + length), &[cut]);
+    let first_acknowledgement = moments
         .get(&Trigger::Acknowledgement)
-        .and_then(|it| it.first());
-    let first = first.map(|it| it.at.saturating_sub(cut_at));
-    startup.max(first.filter(|it| *it < length).unwrap_or_default())
+        .and_then(|moments| moments.first());
+    match first_acknowledgement.map(|moment| moment.at.saturating_sub(cut_at)) {
+        Some(failover) if failover < length => failover.max(startup),
+        _ => startup,
+    }
 }
 
-/// The workload with these steps.
-pub(super) fn script(steps: &[Value]) -> Value {
+/// The `workload` table of a script with these steps.
+pub(super) fn script_workload(steps: &[Value]) -> Value {
     json!({ "kind": "script", "keys": 1, "value_bytes": 1, "step": steps })
 }
 
-/// The plan with only these steps as its load. Clients wait for a second, and do not retry.
+/// A copy of the plan whose load is a script with these steps, and lasts `duration`. Its clients time out after a second, and do not retry.
 pub(super) fn with_script(plan: &Plan, steps: &[Value], duration: Duration) -> Plan {
     let mut plan = Plan {
-        workload: serde_json::from_value(script(steps)).expect("it has a kind"),
+        workload: serde_json::from_value(script_workload(steps)).expect("it has a kind"),
         duration: Span(duration),
         ..plan.clone()
     };
-    (plan.client.retries, plan.client.timeout) = (0, Span(Duration::from_secs(1)));
+    plan.client.retries = 0;
+    plan.client.timeout = Span(Duration::from_secs(1));
     plan
 }
 
-/// Runs a plan with these faults in place of its own.
-pub(super) fn find(plan: &Plan, faults: &[Value]) -> TriggerTimes {
+/// Simulates the load of a plan with `faults` in place of the plan's own, and returns when and where each kind of trigger happened.
+pub(super) fn find_moments(plan: &Plan, faults: &[Value]) -> TriggerTimes {
     let fault = faults
         .iter()
-        .filter_map(|it| serde_json::from_value(it.clone()).ok())
+        .filter_map(|fault| serde_json::from_value(fault.clone()).ok())
         .collect();
     let plan = Plan {
         fault,
@@ -120,9 +134,11 @@ pub(super) fn find(plan: &Plan, faults: &[Value]) -> TriggerTimes {
     let mut moments = BTreeMap::<_, Vec<_>>::new();
     for event in TrialRun::trace(&plan, &|_| {}, None).events {
         let (trigger, node) = match &event {
-            Event::Stored(it) => (Trigger::Store, it.node),
-            Event::Returned(it) if it.kind != OperationKind::Get && it.is_served() => {
-                (Trigger::Acknowledgement, it.asked)
+            Event::Stored(stored) => (Trigger::Store, stored.node),
+            Event::Returned(operation)
+                if operation.kind != OperationKind::Get && operation.is_served() =>
+            {
+                (Trigger::Acknowledgement, operation.asked)
             }
             Event::Sent { from, method, .. } if from.role() == Role::Node => {
                 (Trigger::Send(method.name()), *from)
@@ -142,5 +158,5 @@ pub(super) fn find(plan: &Plan, faults: &[Value]) -> TriggerTimes {
     moments
 }
 
-/// Messages that were sent before such a restart arrive after it.
+/// The length of a very short crash. Messages that were sent to the node before the crash still arrive after its restart.
 pub(super) const QUICK_RESTART: Duration = Duration::from_micros(500);

@@ -1,11 +1,12 @@
-//! Whether a write that no node holds has lost to a concurrent one, in the order of a plugin without siblings.
+//! Decides whether an acknowledged write that no node holds was rightly replaced by a concurrent write, in a store without siblings.
 //!
-//! The judge orders writes by real time. A plugin may order them by a logical clock, so an earlier write can win. It must not win over a
-//! write whose client or node already knew it.
+//! The staleness judge orders writes by real time. A plugin may order them by a logical clock, so a write that was earlier in real time can
+//! win. It must not win over a write whose client or node already knew it.
 //!
 //! Reference: Lamport, Time, clocks, and the ordering of events in a distributed system, CACM 1978 (happened before).
 
-use super::exclusions::{repeated_writes, restamped_writes, wrong_timestamps};
+use super::exclusions::{restamped_writes, wrong_timestamps};
+use super::message_faults::repeated_writes;
 use super::trial_run::TrialRun;
 use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::event::{Event, Operation, Outcome};
@@ -14,68 +15,118 @@ use tidemark_core::message::Method;
 use tidemark_metrics::judge::ConflictModel;
 use tidemark_verdict::{NotJudgedReason, ReasonKind};
 
-/// Whether one of the `held` writes has rightly replaced `write`. Fails if the history cannot tell.
+/// True if `write`, which no node holds any more, has rightly lost to one of `survivors`, the versions of its key that nodes hold at the
+/// end. The error is an obstacle: the history cannot tell, or a fault may explain the loss.
 pub(super) fn is_replaced(
     trial: &TrialRun<'_>,
     write: OperationId,
-    held: &[OperationId],
+    survivors: &[OperationId],
 ) -> Result<bool, NotJudgedReason> {
     let has_own_order = trial.plan.view() == ConflictModel::OneValue && trial.plan.log().is_none();
-    let write = trial.operations().find(|it| it.id == write);
-    let Some(write) = write.filter(|_| has_own_order && !held.is_empty()) else {
+    if !has_own_order || survivors.is_empty() {
+        return Ok(false);
+    }
+    let Some(write) = trial.operations().find(|operation| operation.id == write) else {
         return Ok(false);
     };
-    let mut known = known_to_client(trial, write);
-    let (mut was_stored, mut was_replaced) = (false, false);
-    let mut copies = BTreeMap::<_, Vec<OperationId>>::new();
-    for event in &trial.events {
-        if let Event::Stored(it) = event
-            && it.key == write.key
-        {
-            let earlier = copies.entry(it.node).or_default();
-            if it.versions.contains(&write.id) {
-                was_stored = true;
-                known.extend(earlier.iter());
-            } else if Some(it.node) == write.coordinator && it.at < write.invoked {
-                known.extend(&it.versions);
-            } else if earlier.last() == Some(&write.id) {
-                was_replaced |= !it.versions.is_empty() && it.method != Method::FetchReply;
-            }
-            earlier.push(it.versions.first().copied().unwrap_or(OperationId::NONE));
-        }
+
+    let trace = WriteTrace::of(trial, write);
+    let has_concurrent_survivor = survivors
+        .iter()
+        .any(|survivor| !trace.predecessors.contains(survivor));
+    if has_concurrent_survivor && trace.was_overwritten {
+        return Ok(true);
     }
-    let is_concurrent = held.iter().any(|it| !known.contains(it));
-    let excuse = match (is_concurrent, was_stored, was_replaced) {
-        (true, _, true) => return Ok(true),
-        (_, true, false) => None,
-        (true, false, _) => {
-            let cause = format!(
-                "no node stored {}, which may have lost to a concurrent write",
-                write.id
-            );
-            let remedy =
-                "let the coordinator store each write, or set client.update = \"read-first\"";
-            return Err(NotJudgedReason::new(
-                ReasonKind::MissingEvents,
-                cause,
-                remedy,
-            ));
-        }
-        _ if repeated_writes(trial).any(|it| held.contains(&it.id)) => restamped_writes(trial),
-        _ => wrong_timestamps(trial)
-            .filter(|it| it.covers(&Event::Returned(Box::new(write.clone())))),
+    // The write vanished from the nodes that had it, and no other write took its place there.
+    if trace.was_stored && !trace.was_overwritten {
+        return Ok(false);
+    }
+    if has_concurrent_survivor {
+        let cause = format!(
+            "no node stored {}, which may have lost to a concurrent write",
+            write.id
+        );
+        let remedy = "let the coordinator store each write, or set client.update = \"read-first\"";
+        return Err(NotJudgedReason::new(
+            ReasonKind::MissingEvents,
+            cause,
+            remedy,
+        ));
+    }
+
+    // The write lost to one that happened before it. Only a second timestamp for a retry, or a wrong clock, excuses that.
+    let excuse = if repeated_writes(trial).any(|repeated| survivors.contains(&repeated.id)) {
+        restamped_writes(trial)
+    } else {
+        wrong_timestamps(trial)
+            .filter(|exclusion| exclusion.covers(&Event::Returned(Box::new(write.clone()))))
     };
-    excuse.map_or(Ok(false), |it| Err(it.obstacle))
+    match excuse {
+        Some(exclusion) => Err(exclusion.obstacle),
+        None => Ok(false),
+    }
 }
 
-/// What the client of a write had written or read before it.
+/// What the history shows of one write's way through the replicas.
+struct WriteTrace {
+    /// The writes that happened before this one: its client, its coordinator or a node that stored it already knew them.
+    predecessors: BTreeSet<OperationId>,
+    /// True if some node stored the write.
+    was_stored: bool,
+    /// True if some node that held the write then stored another write in its place.
+    was_overwritten: bool,
+}
+
+impl WriteTrace {
+    /// Follows a write through the store events of its key.
+    fn of(trial: &TrialRun<'_>, write: &Operation) -> Self {
+        let mut trace = Self {
+            predecessors: known_to_client(trial, write),
+            was_stored: false,
+            was_overwritten: false,
+        };
+        // For each node, the versions of the key that it has held so far, in order.
+        let mut versions_by_node = BTreeMap::<_, Vec<OperationId>>::new();
+        for event in &trial.events {
+            let Event::Stored(stored) = event else {
+                continue;
+            };
+            if stored.key != write.key {
+                continue;
+            }
+            let earlier = versions_by_node.entry(stored.node).or_default();
+            if stored.versions.contains(&write.id) {
+                trace.was_stored = true;
+                trace.predecessors.extend(earlier.iter());
+            } else if Some(stored.node) == write.coordinator && stored.at < write.invoked {
+                trace.predecessors.extend(&stored.versions);
+            } else if earlier.last() == Some(&write.id) {
+                // With the method `FetchReply`, a restarted node only reports what its disk has kept.
+                trace.was_overwritten |=
+                    !stored.versions.is_empty() && stored.method != Method::FetchReply;
+            }
+            earlier.push(
+                stored
+                    .versions
+                    .first()
+                    .copied()
+                    .unwrap_or(OperationId::NONE),
+            );
+        }
+        trace
+    }
+}
+
+/// The ids of the successful operations on the same key that the client of `write` had finished before it, and of the versions that they
+/// returned.
 fn known_to_client(trial: &TrialRun<'_>, write: &Operation) -> BTreeSet<OperationId> {
-    let own = trial
-        .operations()
-        .filter(|it| it.id.issuer() == write.id.issuer() && it.outcome == Outcome::Ok);
-    let earlier = own.filter(|it| it.key == write.key && it.returned <= write.invoked);
+    let of_client = trial.operations().filter(|operation| {
+        operation.id.issuer() == write.id.issuer() && operation.outcome == Outcome::Ok
+    });
+    let earlier = of_client
+        .filter(|operation| operation.key == write.key && operation.returned <= write.invoked);
     earlier
-        .flat_map(|it| it.versions.iter().chain([&it.id]))
+        .flat_map(|operation| operation.versions.iter().chain([&operation.id]))
         .copied()
         .collect()
 }

@@ -9,6 +9,7 @@ use tidemark_replica::config::partitioner_of;
 use tidemark_replica::membership_config::ChangePhase;
 use tidemark_replica::partitioner::{MemberList, MembershipChange};
 
+/// The script of one drill: a membership change, and the nodes that die before or during it.
 pub(super) struct Scenario {
     pub(super) change: MembershipChange,
     /// The nodes that die for good.
@@ -16,7 +17,7 @@ pub(super) struct Scenario {
     pub(super) death: Death,
 }
 
-/// When the victims die.
+/// When the victims of a drill die, relative to its membership change.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Death {
     Before,
@@ -24,20 +25,25 @@ pub(super) enum Death {
 }
 
 impl Scenario {
-    /// Returns `None` if no change is possible, or no member would be left.
-    pub(super) fn draw(plan: &Plan, roster: &MemberList, dice: &mut RandomChoices) -> Option<Self> {
-        let mut changes = possible_changes(plan, roster);
+    /// Draws a change and its victims. Returns `None` if no change is possible, or if no member would survive it.
+    pub(super) fn draw(
+        plan: &Plan,
+        member_list: &MemberList,
+        rng: &mut RandomChoices,
+    ) -> Option<Self> {
+        let mut changes = possible_changes(plan, member_list);
         // Most possible changes are replacements, which move the fewest keys.
         let is_replacement =
             |change: &MembershipChange| matches!(change, MembershipChange::Replace { .. });
-        if !changes.iter().all(is_replacement) && dice.happens(0.7) {
+        if !changes.iter().all(is_replacement) && rng.with_probability(0.7) {
             changes.retain(|change| !is_replacement(change));
         }
         if changes.is_empty() {
             return None;
         }
-        let change = dice.one_of(&changes);
-        let (members, coming) = (roster.nodes(), roster.after(change));
+        let change = rng.one_of(&changes);
+        let members = member_list.nodes();
+        let after_change = member_list.after(change);
 
         // The registrar and the node that comes or goes have the most ways to block a change, so they are listed twice.
         let mut candidates = [members, &members[..1]].concat();
@@ -51,20 +57,20 @@ impl Scenario {
             }
         }
         // Two deaths can leave a log without a majority in ways that no change mends.
-        let most = if plan.log().is_none() && dice.happens(0.25) {
+        let victim_count = if plan.log().is_none() && rng.with_probability(0.25) {
             2
         } else {
             1
         };
-        for _ in victims.len()..most {
-            victims.insert(dice.one_of(&candidates));
+        for _ in victims.len()..victim_count {
+            victims.insert(rng.one_of(&candidates));
         }
-        let stays = |node: &NodeId| !victims.contains(node) && coming.nodes().contains(node);
+        let stays = |node: &NodeId| !victims.contains(node) && after_change.nodes().contains(node);
         if !members.iter().any(stays) {
             return None;
         }
 
-        let death = dice.one_of(&[
+        let death = rng.one_of(&[
             Death::Before,
             Death::Before,
             Death::During(ChangePhase::Announced),
@@ -79,32 +85,34 @@ impl Scenario {
         })
     }
 
-    /// Whether the change must complete without an operator once the failure detector has noticed the death.
-    pub(super) fn may_complete_alone(&self, plan: &Plan, roster: &MemberList) -> bool {
+    /// True if the change must complete without the operator's help, once the failure detector has noticed the death.
+    pub(super) fn may_complete_alone(&self, plan: &Plan, member_list: &MemberList) -> bool {
         let is_one_member = self.victims.len() == 1
             && self
                 .victims
                 .iter()
-                .all(|node| roster.nodes().contains(node));
+                .all(|node| member_list.nodes().contains(node));
+        // Fixed membership has no failure detector.
         if !is_one_member || plan.membership.kind == "fixed" {
             return false;
         }
         let n = plan.replicas();
         if plan.log().is_some() {
             // A partition needs a majority, and enough members that are up to choose its hosts from.
-            let coming = roster.after(self.change);
-            let alive = coming
+            let after_change = member_list.after(self.change);
+            let alive = after_change
                 .nodes()
                 .iter()
                 .filter(|node| !self.victims.contains(node));
             return n >= 3 && alive.count() >= n;
         }
         plan.replication.quorums().is_some_and(|options| {
-            let (r, w) = (options.quorums.r, options.quorums.w);
+            let r = options.quorums.r;
+            let w = options.quorums.w;
             // No quorum may consist of the dead node alone, and none may need it.
-            let smallest = if r + w > n { r.min(w) } else { w };
-            let counts_nodes = options.w.is_none() && !options.quorums.share_fallbacks;
-            counts_nodes && 1 < smallest && smallest < n
+            let smallest_quorum = if r + w > n { r.min(w) } else { w };
+            let counts_distinct_nodes = options.w.is_none() && !options.quorums.share_fallbacks;
+            counts_distinct_nodes && 1 < smallest_quorum && smallest_quorum < n
         })
     }
 }
@@ -112,7 +120,8 @@ impl Scenario {
 impl fmt::Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let victims: Vec<_> = self.victims.iter().map(NodeId::to_string).collect();
-        let (victims, change) = (victims.join(" and "), self.change);
+        let victims = victims.join(" and ");
+        let change = self.change;
         match self.death {
             Death::Before => write!(f, "{victims} died for good before the change {change}"),
             Death::During(step) => {
@@ -126,9 +135,9 @@ impl fmt::Display for Scenario {
     }
 }
 
-/// Every change that leaves enough members, and that the partitioner can make.
-pub(super) fn possible_changes(plan: &Plan, roster: &MemberList) -> Vec<MembershipChange> {
-    let members = roster.nodes();
+/// Every join, leave and replacement that leaves at least N members, and that the partitioner supports.
+pub(super) fn possible_changes(plan: &Plan, member_list: &MemberList) -> Vec<MembershipChange> {
+    let members = member_list.nodes();
     let mut spares = [plan.nodes(), plan.spares()].concat();
     spares.retain(|node| !members.contains(node));
     let mut changes: Vec<_> = spares.iter().copied().map(MembershipChange::Join).collect();
@@ -142,8 +151,9 @@ pub(super) fn possible_changes(plan: &Plan, roster: &MemberList) -> Vec<Membersh
     }
     let config = plan.config();
     changes.retain(|change| {
-        let coming = roster.after(*change);
-        coming.nodes().len() >= plan.replicas() && partitioner_of(&config, &coming).is_ok()
+        let after_change = member_list.after(*change);
+        after_change.nodes().len() >= plan.replicas()
+            && partitioner_of(&config, &after_change).is_ok()
     });
     changes
 }

@@ -10,24 +10,28 @@ use tidemark_replica::partitioner::{MemberList, Partitioner};
 use tidemark_replica::versioning::{Versions, operations};
 use tidemark_sim::Simulation;
 
+/// The acknowledged writes that must survive a drill.
 pub(super) struct TrackedWrites(Vec<TrackedWrite>);
 
+/// An acknowledged write, with where it was before the drill.
 struct TrackedWrite {
     key: Bytes,
     operation: OperationId,
     /// The key's versions on all nodes together, before the drill.
     versions: Versions,
-    /// How many replicas had it then.
+    /// The number of replicas that held the write before the drill.
     replicas: usize,
-    /// The dead nodes that had it when they died.
+    /// The dead nodes that held the write when they died.
     died_with: BTreeSet<NodeId>,
 }
 
 impl TrackedWrites {
+    /// Selects the writes to track: the acknowledged puts in `history` that no other write supersedes, and that a replica outside `victims`
+    /// holds.
     pub(super) fn of(
         plan: &Plan,
         simulation: &Simulation,
-        roster: &MemberList,
+        member_list: &MemberList,
         victims: &BTreeSet<NodeId>,
         history: &[Operation],
     ) -> Self {
@@ -38,9 +42,11 @@ impl TrackedWrites {
         {
             acknowledged.entry(&put.key).or_default().insert(put.id);
         }
-        // Without clocks, the copy that arrives last wins, even if a stale replica hands it over.
-        acknowledged.retain(|_, _| plan.versioning.kind != "vote");
-        let placement = Placement::new(plan, roster);
+        // Without clocks, the copy that arrives last wins, even if a stale replica hands it over. So no write is sure to survive.
+        if plan.versioning.kind == "vote" {
+            return Self(Vec::new());
+        }
+        let placement = Placement::new(plan, member_list);
         let mut writes = Vec::new();
         for (key, acknowledged) in acknowledged {
             // A version that another copy supersedes may disappear at any time.
@@ -69,7 +75,7 @@ impl TrackedWrites {
         Self(writes)
     }
 
-    /// Notes which writes a node holds that is about to die.
+    /// Records which of the writes a node holds. It is called just before that node is destroyed.
     pub(super) fn note_death(&mut self, simulation: &Simulation, node: NodeId) {
         for write in &mut self.0 {
             if write.is_on(simulation, node) {
@@ -78,20 +84,21 @@ impl TrackedWrites {
         }
     }
 
-    /// Stops following the writes that had moved to the dead nodes altogether. A change that was never blocked rightly drops the old copies.
-    pub(super) fn forget_those_that_died(&mut self) {
+    /// Stops tracking each write that the dead nodes held as many copies of as it had replicas. Such a write had moved to the dead nodes
+    /// completely, and a change that was never blocked is right to drop the old copies.
+    pub(super) fn forget_writes_on_dead_nodes(&mut self) {
         self.0
             .retain(|write| write.died_with.len() < write.replicas);
     }
 
-    /// Checks that each write is on a replica of its key or, without a `roster`, on any node.
+    /// Checks that each write is on a replica of its key under `member_list`. If there is no member list, any node will do.
     pub(super) fn check_kept(
         &self,
         plan: &Plan,
         simulation: &Simulation,
-        roster: Option<&MemberList>,
+        member_list: Option<&MemberList>,
     ) -> Result<(), String> {
-        let placement = roster.map(|roster| Placement::new(plan, roster));
+        let placement = member_list.map(|member_list| Placement::new(plan, member_list));
         for write in &self.0 {
             let nodes = match &placement {
                 Some(placement) => placement.holders(&write.key),
@@ -107,12 +114,13 @@ impl TrackedWrites {
         Ok(())
     }
 
-    /// Checks that every read quorum would find each write that a write quorum had, even if the dead nodes returned with their data.
+    /// Checks that a write which a write quorum held before the drill is still found by every read quorum. A dead node counts as a replica
+    /// that has the write if it died with it. Without R + W > N, nothing is checked.
     pub(super) fn check_quorums(
         &self,
         plan: &Plan,
         simulation: &Simulation,
-        roster: &MemberList,
+        member_list: &MemberList,
     ) -> Result<(), String> {
         let Some(quorums) = plan
             .quorums()
@@ -120,7 +128,7 @@ impl TrackedWrites {
         else {
             return Ok(());
         };
-        let placement = Placement::new(plan, roster);
+        let placement = Placement::new(plan, member_list);
         for write in self.0.iter().filter(|write| write.replicas >= quorums.w) {
             let mut lacking = placement.holders(&write.key);
             lacking
@@ -138,14 +146,16 @@ impl TrackedWrites {
 }
 
 impl TrackedWrite {
-    /// Whether a node has this write, or one that supersedes it.
+    /// True if a node holds this write, or a write that supersedes it.
     fn is_on(&self, simulation: &Simulation, node: NodeId) -> bool {
         simulation.copies(&self.key).get(&node).is_some_and(|copy| {
-            let has = |versions: &Versions| operations(versions).contains(&self.operation);
-            has(copy) || !has(&merge(simulation, [copy, &self.versions].into_iter()))
+            let has_write = |versions: &Versions| operations(versions).contains(&self.operation);
+            // The copy supersedes the write if the write disappears when the two are merged.
+            has_write(copy) || !has_write(&merge(simulation, [copy, &self.versions].into_iter()))
         })
     }
 
+    /// Describes the write for the text of a violation.
     fn name(&self) -> String {
         let key = String::from_utf8_lossy(&self.key);
         format!("the acknowledged write {} of {key}", self.operation)
@@ -161,15 +171,20 @@ struct Placement {
 }
 
 impl Placement {
-    fn new(plan: &Plan, roster: &MemberList) -> Self {
-        let partitioner = partitioner_of(&plan.config(), roster).ok();
+    fn new(plan: &Plan, member_list: &MemberList) -> Self {
+        let partitioner = partitioner_of(&plan.config(), member_list).ok();
         Self {
-            partitioner: partitioner.filter(|_| plan.log().is_none()),
-            members: roster.nodes().to_vec(),
+            partitioner: if plan.log().is_none() {
+                partitioner
+            } else {
+                None
+            },
+            members: member_list.nodes().to_vec(),
             n: plan.replicas(),
         }
     }
 
+    /// The nodes that should hold a key: its N replicas or, for a log, all members.
     fn holders(&self, key: &[u8]) -> Vec<NodeId> {
         match &self.partitioner {
             Some(partitioner) => partitioner.preference(key, self.n).to_vec(),
@@ -178,8 +193,9 @@ impl Placement {
     }
 }
 
+/// Merges copies of a key as the store's versioning does. A copy that cannot be merged is skipped.
 fn merge<'a>(simulation: &Simulation, copies: impl Iterator<Item = &'a Versions>) -> Versions {
-    copies.fold(Versions::new(), |all, copy| {
-        simulation.merged(&all, copy).unwrap_or(all)
+    copies.fold(Versions::new(), |merged, copy| {
+        simulation.merged(&merged, copy).unwrap_or(merged)
     })
 }

@@ -3,189 +3,220 @@
 use super::Shrinker;
 use crate::candidate::CandidatePlan;
 use crate::plan_schema::FAULT;
-use crate::random::span;
+use crate::random::time_text;
 use crate::trial_run::TrialRun;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::time::Duration;
 use tidemark_core::event::{Event, MessageRecord};
 use tidemark_core::span::Span;
 use tidemark_plan::machine::injections;
 
 impl<F: Fn(&CandidatePlan) -> bool> Shrinker<F> {
+    /// A copy of the faults of the smallest plan.
     pub(super) fn faults(&self) -> Vec<Value> {
-        self.smallest.0[FAULT]
+        self.smallest.table[FAULT]
             .as_array()
             .cloned()
             .unwrap_or_default()
     }
 
+    /// Tries to [`patch`] the fault at `index` with `changes`. Returns true if the plan still fails, and the change was kept.
     fn change_fault(&mut self, index: usize, changes: &Value) -> bool {
-        self.change(|next| patch(&mut next.0[FAULT][index], changes))
+        self.change(|next| patch(&mut next.table[FAULT][index], changes))
     }
 
-    /// Gives each occurrence of a machine fault an entry of its own, with the nodes that it struck.
+    /// Tries to replace each crash or similar fault that repeats, or picks its nodes at random, by one fault for each occurrence. Those name
+    /// their nodes and times, and can be removed one by one.
     pub(super) fn list_occurrences(&mut self) {
-        let all = self
+        let injections = self
             .smallest
             .plan()
-            .map(|it| injections(&it))
+            .map(|plan| injections(&plan))
             .unwrap_or_default();
         let mut faults = Vec::new();
         for fault in self.faults() {
-            let own = Vec::from_iter(
-                all.iter()
-                    .filter(|it| fault["name"] == it.span.name && it.effect.stops_process()),
-            );
-            faults.extend(own.is_empty().then(|| fault.clone()));
-            for (it, number) in own.iter().zip(1..) {
-                let name = if own.len() > 1 {
-                    format!("{}.{number}", it.span.name)
+            let occurrences = injections.iter().filter(|injection| {
+                fault["name"] == injection.span.name && injection.effect.stops_process()
+            });
+            let occurrences = Vec::from_iter(occurrences);
+            if occurrences.is_empty() {
+                faults.push(fault);
+                continue;
+            }
+            for (occurrence, number) in occurrences.iter().zip(1..) {
+                let span = &occurrence.span;
+                let name = if occurrences.len() > 1 {
+                    format!("{}.{number}", span.name)
                 } else {
-                    it.span.name.clone()
+                    span.name.clone()
                 };
-                let mut one = fault.clone();
-                patch(
-                    &mut one,
-                    &json!({ "name": name, &it.span.kind: it.nodes, "every": null, "jitter": null, "until": null }),
-                );
-                set_period(&mut one, it.span.from, it.span.until);
-                faults.push(one);
+                let mut single = fault.clone();
+                let changes = json!({ "name": name, &span.kind: occurrence.nodes, "every": null, "jitter": null, "until": null });
+                patch(&mut single, &changes);
+                set_period(&mut single, span.from..span.until);
+                faults.push(single);
             }
         }
         if faults != self.faults() {
-            self.change(|next| next.0[FAULT] = faults.into());
+            self.change(|next| next.table[FAULT] = faults.into());
         }
     }
 
-    /// Ends the load soon after the last step of the script.
+    /// Tries to end the load soon after the last step of the script. Faults are cut off at the new end.
     pub(super) fn end_early(&mut self) {
-        let steps = self.smallest.0["workload"]["step"]
+        let steps = self.smallest.table["workload"]["step"]
             .as_array()
             .into_iter()
             .flatten();
-        let Some(last) = steps.filter_map(|it| time(&it["at"])).max() else {
+        let Some(last_step) = steps.filter_map(|step| parse_time(&step["at"])).max() else {
             return;
         };
-        for more in [1_000, 200, 20] {
-            let end = Duration::from_millis(last.as_millis() as u64 + more);
-            if Some(end) >= time(&self.smallest.0["duration"]) {
+        for margin_ms in [1_000, 200, 20] {
+            let end = Duration::from_millis(last_step.as_millis() as u64 + margin_ms);
+            if Some(end) >= parse_time(&self.smallest.table["duration"]) {
                 continue;
             }
             let mut faults = self.faults();
-            faults.retain(|it| time(&it["at"]) < Some(end));
+            faults.retain(|fault| parse_time(&fault["at"]) < Some(end));
             for fault in &mut faults {
-                if let Some((from, until)) = period(fault) {
-                    set_period(fault, from, until.min(end));
+                if let Some(period) = period(fault) {
+                    set_period(fault, period.start..period.end.min(end));
                 }
             }
             self.change(|next| {
-                (next.0["duration"], next.0[FAULT]) = (json!(Span(end)), faults.into())
+                next.table["duration"] = json!(Span(end));
+                next.table[FAULT] = faults.into();
             });
         }
     }
 
-    /// Lets one fault do the work of two: for the time of both, and with the links, methods or nodes of both.
+    /// Tries to remove each fault by letting another fault do the work of both.
     pub(super) fn merge_faults(&mut self) {
         let count = self.faults().len();
-        for gone in (0..count).rev().filter(|_| count <= MOST_MERGED) {
-            let faults = self.faults();
-            for (kept, is_wider) in (0..faults.len())
-                .filter(|it| *it != gone)
-                .flat_map(|it| [(it, false), (it, true)])
-            {
-                let (mut rest, other) = (faults.clone(), &faults[gone]);
-                let Some((own, its)) = period(&rest[kept]).zip(period(other)) else {
-                    continue;
-                };
-                set_period(&mut rest[kept], own.0.min(its.0), own.1.max(its.1));
-                for key in LISTS.into_iter().filter(|_| is_wider) {
-                    if let (Some(Value::Array(list)), Value::Array(more)) =
-                        (rest[kept].get_mut(key), &other[key])
-                    {
-                        list.retain(|it| !more.contains(it));
-                        list.extend(more.clone());
-                    }
+        if count > MAX_MERGED {
+            return;
+        }
+        for index in (0..count).rev() {
+            self.merge_into_another(index);
+        }
+    }
+
+    /// Tries to remove the fault at index `removed` by extending another fault over the time of both. If that is not enough, the other fault
+    /// also gets the links, methods and nodes of both.
+    fn merge_into_another(&mut self, removed: usize) {
+        let faults = self.faults();
+        let Some(removed_period) = period(&faults[removed]) else {
+            return;
+        };
+        for kept in (0..faults.len()).filter(|kept| *kept != removed) {
+            let Some(kept_period) = period(&faults[kept]) else {
+                continue;
+            };
+            let start = kept_period.start.min(removed_period.start);
+            let end = kept_period.end.max(removed_period.end);
+            for merges_targets in [false, true] {
+                let mut merged = faults.clone();
+                set_period(&mut merged[kept], start..end);
+                if merges_targets {
+                    add_targets(&mut merged[kept], &faults[removed]);
                 }
-                rest.remove(gone);
-                if self.change(|next| next.0[FAULT] = rest.into()) {
-                    break;
+                merged.remove(removed);
+                if self.change(|next| next.table[FAULT] = merged.into()) {
+                    return;
                 }
             }
         }
     }
 
-    /// Limits each rule to the time, links and methods of the messages that matter, and then takes the chance out of it.
+    /// Tries to limit each named rule for loss, latency or duplication to the time, links and methods of the messages that matter, and then
+    /// to remove the randomness from it.
     pub(super) fn narrow_rules(&mut self) {
         for (index, rule) in self.faults().iter().enumerate() {
-            let Some(kind) = ["loss", "latency", "duplicate"]
-                .into_iter()
-                .find(|it| rule.get(it).and(rule.get("name")).is_some())
-            else {
+            let mut kinds = ["loss", "latency", "duplicate"].into_iter();
+            let Some(kind) = kinds.find(|kind| rule.get(kind).is_some()) else {
                 continue;
             };
+            // The records of messages identify a rule by its name.
+            if rule.get("name").is_none() {
+                continue;
+            }
             self.narrow_period(index);
             let hits = self.hits(index);
             let links =
-                BTreeSet::from_iter(hits.iter().map(|it| format!("{} -> {}", it.from, it.to)));
-            self.change_fault(index, &json!({ "links": links, "methods": BTreeSet::from_iter(hits.iter().map(|it| &it.method)) }));
+                BTreeSet::from_iter(hits.iter().map(|hit| format!("{} -> {}", hit.from, hit.to)));
+            let methods = BTreeSet::from_iter(hits.iter().map(|hit| &hit.method));
+            self.change_fault(index, &json!({ "links": links, "methods": methods }));
             self.shorten_fault(index);
             self.narrow_period(index);
-            let certain = if kind == "duplicate" { kind } else { "loss" };
-            if self.change_fault(
+
+            // Let the rule hit every message that it selects. For a delay, try a loss first.
+            let certain_kind = if kind == "duplicate" { kind } else { "loss" };
+            let is_certain = self.change_fault(
                 index,
-                &json!({ "probability": null, "latency": null, certain: 1 }),
-            ) || kind != "latency"
-                || rule[kind].get("constant").is_some()
-            {
-                continue;
+                &json!({ "probability": null, "latency": null, certain_kind: 1 }),
+            );
+            if !is_certain && kind == "latency" && rule[kind].get("constant").is_none() {
+                self.make_latency_constant(index);
             }
-            let hits = self.hits(index);
-            hits.iter().take(4).any(|it| {
-                self.change_fault(
-                    index,
-                    &json!({ "probability": null, kind: { "constant": span(it.intended) } }),
-                )
-            });
         }
     }
 
+    /// Tries to replace the random delay of the rule at `index` by a constant one.
+    /// The candidates are the delays of the first messages that it hits.
+    fn make_latency_constant(&mut self, index: usize) {
+        for hit in self.hits(index).iter().take(4) {
+            let changes =
+                json!({ "probability": null, "latency": { "constant": time_text(hit.intended) } });
+            if self.change_fault(index, &changes) {
+                return;
+            }
+        }
+    }
+
+    /// Shortens the period of the rule at `index` to the milliseconds in which it hits the messages that matter.
     fn narrow_period(&mut self, index: usize) {
-        let Some((from, until)) = period(&self.smallest.0[FAULT][index]) else {
+        let Some(original) = period(&self.smallest.table[FAULT][index]) else {
             return;
         };
-        let moments = Vec::from_iter(BTreeSet::from_iter(
-            self.hits(index).iter().map(|it| it.at.as_millis() as u64),
-        ));
-        let mut is_enough = |first: u64, last: u64| {
-            let (from, until) = (
-                from.max(Duration::from_millis(first)),
-                until.min(Duration::from_millis(last + 1)),
-            );
-            period(&self.smallest.0[FAULT][index]) == Some((from, until))
-                || self.change(|next| set_period(&mut next.0[FAULT][index], from, until))
+        let hit_times_ms =
+            BTreeSet::from_iter(self.hits(index).iter().map(|hit| hit.at.as_millis() as u64));
+        let hit_times_ms = Vec::from_iter(hit_times_ms);
+        let mut try_period = |first_ms: u64, last_ms: u64| {
+            let start = original.start.max(Duration::from_millis(first_ms));
+            let end = original.end.min(Duration::from_millis(last_ms + 1));
+            let is_current = period(&self.smallest.table[FAULT][index]) == Some(start..end);
+            is_current || self.change(|next| set_period(&mut next.table[FAULT][index], start..end))
         };
-        let last = moments.partition_point(|last| !is_enough(0, *last));
-        if let Some(end) = moments.get(last) {
-            _ = moments[..=last].partition_point(|first| is_enough(*first, *end));
+        // Two binary searches: for the earliest end, and then for the latest start.
+        // Each successful try is kept, so the plan holds the result.
+        let last = hit_times_ms.partition_point(|last_ms| !try_period(0, *last_ms));
+        if let Some(last_ms) = hit_times_ms.get(last) {
+            let _ =
+                hit_times_ms[..=last].partition_point(|first_ms| try_period(*first_ms, *last_ms));
         }
     }
 
-    /// Removes links, methods and nodes from a fault.
+    /// Removes as many links, methods and nodes as possible from the fault at `index`.
     pub(super) fn shorten_fault(&mut self, index: usize) {
-        for key in LISTS {
+        for key in TARGET_KEYS {
             self.shorten_list(&format!("/{FAULT}/{index}/{key}"));
         }
     }
 
-    /// The messages that a rule with a name hits.
+    /// Simulates the smallest plan, and returns the records of the messages that the named rule at `index` hits.
     fn hits(&self, index: usize) -> Vec<MessageRecord> {
-        let (name, plan) = (&self.smallest.0[FAULT][index]["name"], self.smallest.plan());
-        let events = plan
-            .map(|it| TrialRun::trace(&it, &|_| {}, None).events)
-            .unwrap_or_default();
+        let Ok(plan) = self.smallest.plan() else {
+            return Vec::new();
+        };
+        let name = &self.smallest.table[FAULT][index]["name"];
+        let events = TrialRun::trace(&plan, &|_| {}, None).events;
+        // A record lists the names of all rules that hit its message, joined by `+`.
         let hits = events.into_iter().filter_map(|event| match event {
-            Event::Fate(it) if it.rules.split('+').any(|it| name == it) => Some(*it),
+            Event::Fate(message) if message.rules.split('+').any(|rule| name == rule) => {
+                Some(*message)
+            }
             _ => None,
         });
         hits.collect()
@@ -200,23 +231,41 @@ fn patch(table: &mut Value, changes: &Value) {
     }
 }
 
-pub(super) fn time(value: &Value) -> Option<Duration> {
-    value.as_str()?.parse().ok().map(|Span(time)| time)
-}
-
-pub(super) fn period(fault: &Value) -> Option<(Duration, Duration)> {
-    let at = time(&fault["at"])?;
-    Some((at, at + LENGTHS.iter().find_map(|key| time(&fault[key]))?))
-}
-
-pub(super) fn set_period(fault: &mut Value, from: Duration, until: Duration) {
-    fault["at"] = json!(Span(from));
-    if let Some(key) = LENGTHS.iter().find(|key| fault.get(key).is_some()) {
-        fault[key] = json!(Span(until.saturating_sub(from)));
+/// Adds the methods, links and nodes of `other` to `fault`, for each of these lists that both have.
+fn add_targets(fault: &mut Value, other: &Value) {
+    for key in TARGET_KEYS {
+        if let (Some(Value::Array(targets)), Value::Array(added)) =
+            (fault.get_mut(key), &other[key])
+        {
+            targets.retain(|target| !added.contains(target));
+            targets.extend(added.clone());
+        }
     }
 }
 
-const LENGTHS: [&str; 2] = ["for", "restart_after"];
-const LISTS: [&str; 5] = ["methods", "links", "crash", "power_loss", "pause"];
-/// Every pair is tried.
-const MOST_MERGED: usize = 10;
+/// Parses a value of a plan like `"20ms"`; `None` if the value is not a duration.
+pub(super) fn parse_time(value: &Value) -> Option<Duration> {
+    value.as_str()?.parse().ok().map(|Span(time)| time)
+}
+
+/// The time during which a fault is active; `None` if its table has no start or no length.
+pub(super) fn period(fault: &Value) -> Option<Range<Duration>> {
+    let start = parse_time(&fault["at"])?;
+    let length = LENGTH_KEYS.iter().find_map(|key| parse_time(&fault[key]))?;
+    Some(start..start + length)
+}
+
+/// Sets the start of a fault and, if its table has a length, that length.
+pub(super) fn set_period(fault: &mut Value, period: Range<Duration>) {
+    fault["at"] = json!(Span(period.start));
+    if let Some(key) = LENGTH_KEYS.iter().find(|key| fault.get(key).is_some()) {
+        fault[key] = json!(Span(period.end.saturating_sub(period.start)));
+    }
+}
+
+/// The keys under which a fault can have its length.
+const LENGTH_KEYS: [&str; 2] = ["for", "restart_after"];
+/// The keys under which a fault can list the methods, links or nodes that it strikes.
+const TARGET_KEYS: [&str; 5] = ["methods", "links", "crash", "power_loss", "pause"];
+/// Faults are merged only in a plan with at most this many, because every pair of them is tried.
+const MAX_MERGED: usize = 10;

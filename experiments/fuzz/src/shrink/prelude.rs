@@ -3,7 +3,7 @@
 //! Early faults often matter only because they decide who leads, and when timers fire. No single one can be removed then, but another
 //! seed can take the place of all of them.
 
-use super::faults::{period, set_period, time};
+use super::faults::{parse_time, period, set_period};
 use super::{STEPS, Shrinker};
 use crate::candidate::CandidatePlan;
 use crate::plan_schema::FAULT;
@@ -14,44 +14,58 @@ use std::time::Duration;
 use tidemark_core::span::Span;
 
 impl<F: Fn(&CandidatePlan) -> bool> Shrinker<F> {
+    /// For a scripted plan with many faults on a store with a leader, tries to keep only the last few faults. It moves them to the start of
+    /// the run, and looks for a seed with which the plan still fails.
     pub(super) fn skip_prelude(&mut self) {
-        let is_script = self.smallest.0.pointer(STEPS).is_some();
-        let is_long = self.faults().len() > KEPT_FAULTS[1];
-        let Some(plan) = self.smallest.plan().ok().filter(|_| is_script && is_long) else {
+        let is_script = self.smallest.table.pointer(STEPS).is_some();
+        if !is_script || self.faults().len() <= FEW_FAULTS {
+            return;
+        }
+        let Ok(plan) = self.smallest.plan() else {
             return;
         };
-        let failover = triggers::failover(&plan, triggers::startup(&plan));
+        let failover = triggers::failover_time(&plan, triggers::startup_time(&plan));
         if !triggers::is_slow(failover) {
             return;
         }
         self.drop_late_steps();
-        let starts = self.faults().into_iter().filter_map(|it| time(&it["at"]));
-        let (starts, start) = (
-            BTreeSet::from_iter(starts),
-            Duration::from_millis(2 * failover.as_millis() as u64),
+
+        let fault_starts = BTreeSet::from_iter(
+            self.faults()
+                .iter()
+                .filter_map(|fault| parse_time(&fault["at"])),
         );
+        // The store gets the time of two failovers to elect its first leader.
+        let new_start = Duration::from_millis(2 * failover.as_millis() as u64);
         for kept in KEPT_FAULTS {
-            let Some(cut) = starts.iter().nth_back(kept - 1).filter(|it| **it > start) else {
-                return;
+            let cut = match fault_starts.iter().nth_back(kept - 1) {
+                Some(&cut) if cut > new_start => cut,
+                _ => return,
             };
-            let mut short = shifted(&self.smallest, *cut, start);
+            let mut shortened = shifted(&self.smallest, cut, new_start);
             for seed in 1..=SEEDS {
-                short.0["seed"] = seed.into();
-                if self.change(|next| next.clone_from(&short)) {
+                shortened.table["seed"] = seed.into();
+                if self.change(|next| next.clone_from(&shortened)) {
                     return;
                 }
             }
         }
     }
 
-    /// Finds the earliest time after which no step is needed.
+    /// Removes the steps at the end of the script that the failure does not need, and then ends the load early.
     fn drop_late_steps(&mut self) {
-        let steps = self.smallest.0.pointer(STEPS).and_then(Value::as_array);
-        let times = BTreeSet::from_iter(steps.into_iter().flatten().map(|it| time(&it["at"])));
-        _ = Vec::from_iter(times).partition_point(|last| {
+        let steps = self.smallest.table.pointer(STEPS).and_then(Value::as_array);
+        let times = BTreeSet::from_iter(
+            steps
+                .into_iter()
+                .flatten()
+                .map(|step| parse_time(&step["at"])),
+        );
+        // A binary search for the time of the last step that is needed. Each successful try is kept, so the plan holds the result.
+        let _ = Vec::from_iter(times).partition_point(|last| {
             !self.change(|next| {
-                if let Some(Value::Array(steps)) = next.0.pointer_mut(STEPS) {
-                    steps.retain(|it| time(&it["at"]) <= *last);
+                if let Some(Value::Array(steps)) = next.table.pointer_mut(STEPS) {
+                    steps.retain(|step| parse_time(&step["at"]) <= *last);
                 }
             })
         });
@@ -59,26 +73,35 @@ impl<F: Fn(&CandidatePlan) -> bool> Shrinker<F> {
     }
 }
 
-/// The plan from `cut` on, which then happens at `start`. Steps shortly before it stay, because they may have written what is lost later.
+/// Removes the beginning of a plan, so that what happened at the time `cut` happens at the earlier time `start`.
+///
+/// Faults before `cut` are removed. Steps shortly before `cut` stay, because they may have written what is lost later.
 fn shifted(plan: &CandidatePlan, cut: Duration, start: Duration) -> CandidatePlan {
-    let (mut plan, by) = (plan.clone(), cut - start);
-    if let Some(Value::Array(steps)) = plan.0.pointer_mut(STEPS) {
-        steps.retain(|it| time(&it["at"]) > Some(by));
+    let mut plan = plan.clone();
+    let shift = cut - start;
+    if let Some(Value::Array(steps)) = plan.table.pointer_mut(STEPS) {
+        steps.retain(|step| parse_time(&step["at"]) > Some(shift));
         for step in steps {
-            step["at"] = json!(time(&step["at"]).map(|at| Span(at - by)));
+            step["at"] = json!(parse_time(&step["at"]).map(|at| Span(at - shift)));
         }
     }
-    if let Value::Array(faults) = &mut plan.0[FAULT] {
-        faults.retain_mut(|fault| {
-            let left = period(fault).filter(|(_, until)| *until > cut);
-            left.inspect(|(from, until)| set_period(fault, cut.max(*from) - by, *until - by))
-                .is_some()
+    if let Value::Array(faults) = &mut plan.table[FAULT] {
+        faults.retain_mut(|fault| match period(fault) {
+            Some(period) if period.end > cut => {
+                set_period(fault, period.start.max(cut) - shift..period.end - shift);
+                true
+            }
+            _ => false,
         });
     }
-    plan.0["duration"] = json!(time(&plan.0["duration"]).map(|it| Span(it.saturating_sub(by))));
+    let duration = parse_time(&plan.table["duration"]);
+    plan.table["duration"] = json!(duration.map(|duration| Span(duration.saturating_sub(shift))));
     plan
 }
 
-/// How many of the last beginnings of faults each try keeps.
+/// A plan with at most this many faults is short enough to keep its beginning.
+const FEW_FAULTS: usize = 4;
+/// How many of the last faults the successive attempts keep. Faults that begin at the same time count as one.
 const KEPT_FAULTS: [usize; 3] = [2, 4, 7];
+/// How many seeds each attempt tries.
 const SEEDS: u64 = 100;

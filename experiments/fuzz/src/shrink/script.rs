@@ -6,12 +6,12 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_core::event::{Event, Operation, OperationKind, Purpose};
-use tidemark_core::id::Role;
+use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::span::Span;
 use tidemark_core::time::nanoseconds;
 
-/// The plan with a script in place of its load, in three ways: in whole milliseconds, at the exact times, and with a time of its own for
-/// each step.
+/// Returns three variants of a plan whose load is replaced by a script of the same operations, the most readable first: with times in whole
+/// milliseconds, with the exact times, and with a different nanosecond for each step. Returns none if the plan is invalid.
 pub(super) fn scripts(candidate: &CandidatePlan) -> Vec<CandidatePlan> {
     let Ok(plan) = candidate.plan() else {
         return Vec::new();
@@ -19,9 +19,8 @@ pub(super) fn scripts(candidate: &CandidatePlan) -> Vec<CandidatePlan> {
     let trial = TrialRun::trace(&plan, &|_| {}, None);
     let script = |unit: Option<Duration>| {
         let mut script = candidate.clone();
-        script.0["workload"] =
-            json!({ "kind": "script", "keys": 1, "value_bytes": 1, "step": steps(&trial, unit) });
-        script.take_out(&"client.rate".parse().expect("it is written like a path"));
+        script.table["workload"] = json!({ "kind": "script", "keys": 1, "value_bytes": 1, "step": script_steps(&trial, unit) });
+        script.remove_at(&"client.rate".parse().expect("it is written like a path"));
         script
     };
     [
@@ -33,10 +32,50 @@ pub(super) fn scripts(candidate: &CandidatePlan) -> Vec<CandidatePlan> {
     .into()
 }
 
-/// With a `unit`, each step has a multiple of it to itself. Reads then come a little earlier than they did, and writes a little later, so
-/// that a write has the context of the read before it.
-fn steps(trial: &TrialRun<'_>, unit: Option<Duration>) -> Vec<Value> {
-    let mut asked = BTreeMap::<_, Vec<_>>::new();
+/// Converts the operations of a run to the steps of a script.
+///
+/// Without a `unit`, the steps keep their exact times. With one, each step gets its own multiple of that unit. Reads are rounded down and
+/// writes up, so that a write gets the context of the read before it.
+fn script_steps(trial: &TrialRun<'_>, unit: Option<Duration>) -> Vec<Value> {
+    let asked_nodes = asked_nodes(trial);
+    let mut last_slot = 0;
+    let mut steps = Vec::new();
+    for operation in load_operations(trial) {
+        let is_write = operation.kind != OperationKind::Get;
+        let at = match unit.map(nanoseconds) {
+            None => operation.invoked,
+            Some(unit_ns) => {
+                let slot = nanoseconds(operation.invoked) / unit_ns + u64::from(is_write);
+                last_slot = slot.max(last_slot + 1);
+                Duration::from_nanos(last_slot * unit_ns)
+            }
+        };
+        let attempts = asked_nodes.get(&operation.id);
+        let (node, retry_nodes) = attempts
+            .and_then(|nodes| nodes.split_first())
+            .unwrap_or((&operation.asked, &[]));
+        let mut step = json!({
+            "at": Span(at),
+            "client": operation.id.issuer(),
+            "number": operation.id.sequence(),
+            "do": operation.kind,
+            "key": String::from_utf8_lossy(&operation.key),
+            "node": node,
+        });
+        if is_write && operation.context_from.is_none() {
+            step["context"] = "none".into();
+        }
+        if !retry_nodes.is_empty() {
+            step["retry_at"] = json!(retry_nodes);
+        }
+        steps.push(step);
+    }
+    steps
+}
+
+/// For each operation, the nodes to which its client sent it, in the order of the attempts.
+fn asked_nodes(trial: &TrialRun<'_>) -> BTreeMap<OperationId, Vec<NodeId>> {
+    let mut asked_nodes = BTreeMap::<_, Vec<_>>::new();
     for event in &trial.events {
         if let Event::Sent {
             operation,
@@ -46,40 +85,21 @@ fn steps(trial: &TrialRun<'_>, unit: Option<Duration>) -> Vec<Value> {
         } = event
             && from.role() == Role::Client
         {
-            asked.entry(*operation).or_default().push(*to);
+            asked_nodes.entry(*operation).or_default().push(*to);
         }
     }
-    let mut last = 0;
-    let step = |it: &Operation| {
-        let is_write = it.kind != OperationKind::Get;
-        let at = unit.map(nanoseconds).map_or(it.invoked, |unit| {
-            last = (nanoseconds(it.invoked) / unit + u64::from(is_write)).max(last + 1);
-            Duration::from_nanos(last * unit)
-        });
-        let (node, retries) = asked
-            .get(&it.id)
-            .and_then(|it| it.split_first())
-            .unwrap_or((&it.asked, &[]));
-        let mut step = json!({
-            "at": Span(at), "client": it.id.issuer(), "number": it.id.sequence(), "do": it.kind, "key": String::from_utf8_lossy(&it.key), "node": node,
-        });
-        if is_write && it.context_from.is_none() {
-            step["context"] = "none".into();
-        }
-        if !retries.is_empty() {
-            step["retry_at"] = json!(retries);
-        }
-        step
-    };
-    operations(trial).into_iter().map(step).collect()
+    asked_nodes
 }
 
-/// The operations that a script can repeat, in order of time.
-pub(super) fn operations<'a>(trial: &'a TrialRun<'_>) -> Vec<&'a Operation> {
-    let is_of_load = |it: &&Operation| {
-        it.attempts > 0 && it.purpose != Purpose::Reconcile && it.invoked < trial.plan.duration.0
+/// The operations that a script can repeat, in the order in which they began: those that were sent during the load. Writes that only
+/// replace siblings by a single version are left out.
+pub(super) fn load_operations<'a>(trial: &'a TrialRun<'_>) -> Vec<&'a Operation> {
+    let is_of_load = |operation: &&Operation| {
+        operation.attempts > 0
+            && operation.purpose != Purpose::Reconcile
+            && operation.invoked < trial.plan.duration.0
     };
-    let mut all = Vec::from_iter(trial.operations().filter(is_of_load));
-    all.sort_by_key(|it| (it.invoked, it.id));
-    all
+    let mut operations = Vec::from_iter(trial.operations().filter(is_of_load));
+    operations.sort_by_key(|operation| (operation.invoked, operation.id));
+    operations
 }

@@ -1,0 +1,52 @@
+//! What a search reports about a seed whose plan breaks a promise.
+
+use crate::findings::by_sentence;
+use crate::guarantee::Guarantee;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use tidemark_support::program::{program, quoted};
+
+/// A seed whose plan breaks a promise.
+#[derive(Clone, Debug)]
+pub struct FailingSeed {
+    /// The seed from which the plan was drawn.
+    pub seed: u64,
+    /// The sentence of each promise that the plan in `path` breaks, with an example of the violation.
+    pub broken: BTreeMap<&'static str, String>,
+    /// The file with the smallest plan that was found to fail as the drawn plan does.
+    pub path: PathBuf,
+}
+
+impl FailingSeed {
+    /// The report for the terminal: the seed, the broken promises, and the command that runs the plan again.
+    #[must_use]
+    pub fn text(&self) -> String {
+        let broken = self.broken.iter();
+        let broken = broken.map(|(promise, example)| format!("broken: {promise}: {example}\n"));
+        format!(
+            "\nseed {}\n{}replay  {} run {}\n",
+            self.seed,
+            broken.collect::<String>(),
+            program(),
+            quoted(&self.path.display().to_string())
+        )
+    }
+}
+
+/// A plan that breaks promises. When the search ends, it becomes a [`FailingSeed`], which has the promises as sentences.
+pub(super) struct BrokenPlan {
+    pub(super) seed: u64,
+    /// The promises that the plan in `path` breaks, each with an example.
+    pub(super) broken: BTreeMap<Guarantee, String>,
+    pub(super) path: PathBuf,
+}
+
+impl BrokenPlan {
+    pub(super) fn into_failing_seed(self) -> FailingSeed {
+        FailingSeed {
+            seed: self.seed,
+            broken: by_sentence(self.broken),
+            path: self.path,
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! The subject of a search: what its plans are drawn from, and the identity under which its corpus is kept.
+
+use super::FuzzOptions;
+use crate::draw::{BasePlan, draw};
+use crate::plugins;
+use crate::scope::SearchScope;
+use anyhow::anyhow;
+use std::path::Path;
+use tidemark_plan::{load, to_toml};
+use tidemark_store::system::OWN;
+use tidemark_support::bundle;
+use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// What a search draws its plans from.
+pub struct SearchSubject {
+    /// The name of the folder that holds the search's corpus and findings.
+    pub name: String,
+    /// The user's plan as TOML, if only its faults are drawn. Empty if whole plans are drawn.
+    pub plan_toml: String,
+    /// Identifies the program's version, the scope and the user's plan. A stored corpus is continued only if it has the same identity.
+    pub identity: String,
+    /// What all plans have in common; `None` if nothing.
+    pub(super) base: Option<BasePlan>,
+}
+
+impl SearchSubject {
+    /// Determines what a search with these options draws its plans from. Fails if the scope or the user's plan is invalid.
+    pub fn of(request: &FuzzOptions) -> anyhow::Result<Self> {
+        let scope = &request.scope;
+        let mut identity = format!("{}{}", bundle::commit(), plugins::build_identity());
+        if *scope != SearchScope::default() {
+            identity += &format!(" {:x}", xxh3_64(format!("{scope:?}").as_bytes()));
+        }
+        match &request.plan {
+            Some(plan) => Self::of_users_plan(plan, scope, &identity),
+            None => Self::of_random_plans(request, identity),
+        }
+    }
+
+    /// The subject of a search that draws whole plans. `identity` identifies the program and the scope.
+    fn of_random_plans(request: &FuzzOptions, mut identity: String) -> anyhow::Result<Self> {
+        let scope = &request.scope;
+        let base = scope
+            .base()
+            .class(ErrorClass::Usage)?
+            .or(request.logs.then_some(BasePlan::Log));
+        scope.check(base.as_ref()).class(ErrorClass::Plan)?;
+        // A Python protocol can change without the program. Any valid plan with that protocol has the hash of its source.
+        if let Some(BasePlan::Python(_)) = base {
+            let mut plans = (1..30).filter_map(|seed| draw(seed, base.as_ref()).ok());
+            if let Some(source_hash) =
+                plans.find_map(|drawn| drawn.plan.replication.declaration()?.source_hash)
+            {
+                identity += &source_hash;
+            }
+        }
+        let strategy_name = scope
+            .strategy
+            .as_ref()
+            .and_then(|strategy| Path::new(strategy).file_stem()?.to_str());
+        let default_name = if request.logs { "logs" } else { "random" };
+        Ok(Self {
+            name: strategy_name.unwrap_or(default_name).to_owned(),
+            plan_toml: String::new(),
+            identity,
+            base,
+        })
+    }
+
+    /// The subject of a search that draws faults for the user's plan. `identity` identifies the program and the scope.
+    fn of_users_plan(plan: &str, scope: &SearchScope, identity: &str) -> anyhow::Result<Self> {
+        // The settings are meant for the user's plan, so they need not fit any random one.
+        let without_settings = SearchScope {
+            sets: Vec::new(),
+            ..scope.clone()
+        };
+        without_settings.check(None).class(ErrorClass::Plan)?;
+        let (name, plan) = load(plan, "sim", &scope.sets)?;
+        let system = &plan.system.kind;
+        if system != OWN {
+            let error = anyhow!("system.kind is {system:?}, but only {OWN:?} can be tested");
+            return Err(error).class(ErrorClass::Plan);
+        }
+        let plan_toml = to_toml(&plan)?;
+        Ok(Self {
+            name,
+            identity: format!("{identity} {:x}", xxh3_64(plan_toml.as_bytes())),
+            plan_toml,
+            base: Some(BasePlan::new(&plan)?),
+        })
+    }
+}
