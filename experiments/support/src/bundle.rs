@@ -1,11 +1,11 @@
-//! What the program brings along: its commit and its built-in plans.
+//! What is built into the program: its commit and its built-in plans.
 //!
 //! The crate `tidemark` registers them when it is linked. That way a new commit or plan rebuilds only that crate, and functions like
 //! `Draft::read` find the plans without an argument.
 
 /// The commit and the plans of a program.
 pub struct BuiltInAssets {
-    /// The commit that it was built from; empty if unknown.
+    /// The commit that the program was built from; empty if unknown.
     pub commit: &'static str,
     /// The name and the text of each built-in plan.
     pub plans: &'static [(&'static str, &'static str)],
@@ -28,7 +28,7 @@ pub fn plan_names() -> Vec<&'static str> {
     plans().iter().map(|(name, _)| *name).collect()
 }
 
-/// `None` in the unit tests of the crates below `tidemark`.
+/// The assets that the crate `tidemark` has registered; `None` in the unit tests of the crates below it.
 fn bundle() -> Option<&'static BuiltInAssets> {
     inventory::iter::<BuiltInAssets>.into_iter().next()
 }

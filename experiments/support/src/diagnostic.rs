@@ -15,7 +15,7 @@ pub enum MissingPlan {
     Missing {
         /// The name as given.
         name: String,
-        /// The end of the sentence, with a similar name if there is one.
+        /// The text that follows the name in the message. It suggests a similar name if there is one.
         hint: String,
     },
     /// The file exists, but cannot be read.
@@ -23,7 +23,7 @@ pub enum MissingPlan {
     Unreadable {
         /// The file's path.
         name: String,
-        /// Why it cannot be read.
+        /// Why the file cannot be read.
         error: std::io::Error,
     },
 }

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 /// Why a command did not do what it was asked to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorClass {
-    /// Anything else.
+    /// An error that fits no other class.
     Other = 1,
     /// The command line is wrong.
     Usage = 2,
@@ -44,6 +44,7 @@ impl ErrorClass {
         }
     }
 
+    /// The class of the outermost cause that has one, or else [`Self::Other`].
     fn given(error: &anyhow::Error) -> Self {
         let class = error.chain().find_map(|cause| {
             if let Some(failure) = cause.downcast_ref::<ClassifiedError>() {
@@ -58,7 +59,8 @@ impl ErrorClass {
     }
 }
 
-/// Whether a write failed for lack of room. The error of another process arrives only as text, with the system's number in it.
+/// True if a write failed for lack of disk space. This searches the error's text, because an error from another process arrives only as
+/// text.
 fn is_disk_full(error: &anyhow::Error) -> bool {
     let text = format!("{error:#}");
     NO_ROOM.iter().any(|number| text.contains(number))
@@ -67,6 +69,7 @@ fn is_disk_full(error: &anyhow::Error) -> bool {
 /// `ENOSPC` and `EDQUOT`, as Rust prints them.
 const NO_ROOM: [&str; 2] = ["(os error 28)", "(os error 122)"];
 
+/// An error with the class that [`WithErrorClass::class`] gave it.
 #[derive(Debug, thiserror::Error)]
 #[error("{error:#}")]
 struct ClassifiedError {

@@ -4,31 +4,33 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-/// Reads a file of at most this many bytes.
-pub fn read_at_most(path: &Path, most: u64) -> io::Result<Vec<u8>> {
+/// Reads a whole file. Fails if it is longer than `max_bytes`.
+pub fn read_at_most(path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
     let file = File::open(path)?;
-    match file.metadata()?.len() > most {
-        true => Err(too_long(most)),
-        false => take_at_most(file, most),
+    if file.metadata()?.len() > max_bytes {
+        return Err(too_long(max_bytes));
     }
+    take_at_most(file, max_bytes)
 }
 
-/// Reads a stream of at most this many bytes.
-pub fn take_at_most(input: impl Read, most: u64) -> io::Result<Vec<u8>> {
+/// Reads a stream to its end. Fails if it is longer than `max_bytes`.
+pub fn take_at_most(input: impl Read, max_bytes: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    match input.take(most + 1).read_to_end(&mut bytes)? as u64 > most {
-        true => Err(too_long(most)),
-        false => Ok(bytes),
+    // One byte more than the limit shows whether the stream is longer.
+    let length = input.take(max_bytes + 1).read_to_end(&mut bytes)? as u64;
+    if length > max_bytes {
+        return Err(too_long(max_bytes));
     }
+    Ok(bytes)
 }
 
-fn too_long(most: u64) -> io::Error {
+fn too_long(max_bytes: u64) -> io::Error {
     let why = format!(
         "it is longer than {} MiB, the limit for such a file",
-        most >> 20
+        max_bytes >> 20
     );
     io::Error::new(io::ErrorKind::FileTooLarge, why)
 }
 
-/// The limit for a manifest, or a file of figures.
+/// The size limit in bytes for a run's manifest, or a file of figures.
 pub const OF_RESULTS: u64 = 512 << 20;

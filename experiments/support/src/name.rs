@@ -1,15 +1,17 @@
-//! Short names for operations by hand: `n2.7` is the seventh that node n2 received in its first life, `n2~3.7` in its third.
+//! Short names for manual operations: `n2.7` is the seventh that node n2 received in its first life, and `n2~3.7` the seventh in its
+//! third.
 //!
-//! The history counts the operations of all lives in one number, so there they are `n2.4294967303` and `n2.12884901895`.
+//! The history packs the life and the count into one number, so there the same operations are `n2.4294967303` and `n2.12884901895`.
 
 use tidemark_core::id::{Actor, NameError, OperationId, Role};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Reads the name of an operation: short, as in the history, or as the number in a gRPC answer.
+/// Parses the name of an operation. It can be the short name, the name in the history, or the number in a gRPC answer.
 pub fn read(name: &str) -> Result<OperationId, NameError> {
     let by_hand = || {
         let (life, number) = name.split_once('.')?;
-        let (life, number) = (life.parse::<Actor>().ok()?, number.parse().ok()?);
+        let life = life.parse::<Actor>().ok()?;
+        let number = number.parse().ok()?;
         (life.node().role() != Role::Client).then(|| OperationId::by_hand(life, number))
     };
     let by_number = || {
@@ -26,7 +28,9 @@ pub fn read(name: &str) -> Result<OperationId, NameError> {
 pub fn short(operation: OperationId) -> String {
     let sequence = operation.sequence();
     let is_timed = sequence >= OperationId::first_in(Actor::TIMED);
-    let life = (sequence >> if is_timed { 24 } else { 32 }) as u32;
+    // The life is in the upper bits of the sequence number. A life that is numbered by time leaves fewer bits for the count.
+    let count_bits = if is_timed { 24 } else { 32 };
+    let life = (sequence >> count_bits) as u32;
     let number = sequence - OperationId::first_in(life);
     if !operation.is_known() || operation.issuer().role() == Role::Client || life == 0 {
         return operation.to_string();
@@ -35,33 +39,38 @@ pub fn short(operation: OperationId) -> String {
     format!("{life}.{number}")
 }
 
-/// Shortens the name of every operation in a text. What stands in curly quotes is a user's own text, and stays.
+/// Replaces the name of every operation in a text by its short name. Text in curly quotes is the user's own, and stays unchanged.
 #[must_use]
 pub fn shortened(text: &str) -> String {
     let is_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '.';
     let shorten = |word: &str| {
         let name = word.trim_end_matches(|letter: char| !letter.is_ascii_digit());
-        let operation = name
-            .parse::<OperationId>()
-            .ok()
-            .filter(|_| name.contains('.'));
+        let operation = if name.contains('.') {
+            name.parse::<OperationId>().ok()
+        } else {
+            None
+        };
         operation.map_or_else(|| name.to_owned(), short) + &word[name.len()..]
     };
     let words = text.split_inclusive(|letter: char| !is_name(letter));
     let mut is_quoted = false;
-    let words = words.map(|word| {
-        let shown = if is_quoted {
-            word.to_owned()
+    let mut shortened = String::new();
+    for word in words {
+        if is_quoted {
+            shortened += word;
         } else {
-            shorten(word)
-        };
-        is_quoted = word.ends_with('“') || is_quoted && !word.ends_with(['”', '\n']);
-        shown
-    });
-    words.collect()
+            shortened += &shorten(word);
+        }
+        // Each word ends with the character that separates it from the next. A quote also ends with its line.
+        let opens_quote = word.ends_with('“');
+        let closes_quote = word.ends_with(['”', '\n']);
+        is_quoted = opens_quote || (is_quoted && !closes_quote);
+    }
+    shortened
 }
 
-/// Returns the operation that a context came from: the node that answered appended its name and a checksum.
+/// Returns the operation that a context came from. The node that answered appended the operation's id and a checksum to the context;
+/// without a valid checksum, the result is `None`.
 #[must_use]
 pub fn origin(context: &[u8]) -> Option<OperationId> {
     let (marked, checksum) = context.split_last_chunk::<8>()?;

@@ -1,4 +1,4 @@
-//! The start of every command that is printed: the way in which this program itself was called.
+//! How this program was invoked, so that the commands that it prints can be pasted into a shell.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -16,7 +16,7 @@ pub fn program() -> String {
     )
 }
 
-/// The options with which Cargo runs this program, as far as its path tells.
+/// The options that `cargo run` needs to run this same executable, guessed from its path and Cargo's environment variables.
 fn cargo_options() -> String {
     let program = std::env::current_exe().unwrap_or_default();
     let folder = program.parent().and_then(Path::file_name);
@@ -27,9 +27,9 @@ fn cargo_options() -> String {
         Some(_) | None => return String::new(),
     };
     let package = std::env::var("CARGO_PKG_NAME").unwrap_or_default();
-    let is_here =
+    let is_in_package_folder =
         std::env::current_dir().ok() == std::env::var_os("CARGO_MANIFEST_DIR").map(Into::into);
-    if !is_here && !["", "tidemark"].contains(&&*package) {
+    if !is_in_package_folder && !["", "tidemark"].contains(&&*package) {
         options += &format!(" -p {package}");
     }
     let name = program.file_name().unwrap_or_default().to_string_lossy();
@@ -39,7 +39,7 @@ fn cargo_options() -> String {
     options
 }
 
-/// Quotes a word for a shell, if it needs that.
+/// Quotes a word for a shell, unless it is safe without quotes.
 pub fn quoted(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./=,:".contains(c);
     if !word.is_empty() && word.chars().all(is_plain) {

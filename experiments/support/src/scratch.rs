@@ -13,20 +13,22 @@ use tidemark_core::id::NodeId;
 /// deletes it.
 pub struct ScratchFolder {
     folder: TempDir,
-    /// It is locked as long as this process lives.
+    /// A file in the folder that stays locked as long as this process lives. An unlocked one marks an abandoned folder.
     _lock: File,
-    /// Deletes the folder when its standard input closes.
+    /// A shell that deletes the folder when its standard input closes, as it does if this process is killed.
     janitor: Child,
 }
 
 impl ScratchFolder {
+    /// Creates a new folder in the system's temporary directory, and deletes the abandoned folders of earlier runs.
     pub fn new() -> anyhow::Result<Self> {
         let temporary = std::env::temp_dir();
-        remove_left(&temporary);
+        remove_abandoned(&temporary);
         let create = || {
             let folder = tempfile::Builder::new().prefix(PREFIX).tempdir()?;
-            // Locked under another name, because a lock file that nobody holds marks a folder that was left.
-            let (new, lock) = (folder.path().join("new"), folder.path().join(LOCK));
+            // The file is locked under another name first. If it appeared unlocked, another run would take the folder for abandoned.
+            let new = folder.path().join("new");
+            let lock = folder.path().join(LOCK);
             let file = File::create_new(&new)?;
             file.lock()?;
             fs::rename(new, lock)?;
@@ -56,11 +58,12 @@ impl ScratchFolder {
         self.path().join(id.to_string())
     }
 
-    /// Whether a node has anything on disk. With storage in memory it has not.
+    /// True if a node has anything on disk. A node whose storage is in memory never has.
     pub fn has_data(&self, id: NodeId) -> bool {
         fs::read_dir(self.of(id)).is_ok_and(|mut files| files.next().is_some())
     }
 
+    /// Deletes a node's data, if it has any.
     pub fn wipe(&self, id: NodeId) -> anyhow::Result<()> {
         match fs::remove_dir_all(self.of(id)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -80,19 +83,21 @@ impl Drop for ScratchFolder {
 }
 
 /// Deletes the folders of runners that were killed.
-fn remove_left(temporary: &Path) {
+fn remove_abandoned(temporary: &Path) {
     for entry in fs::read_dir(temporary).into_iter().flatten().flatten() {
         let name = entry.file_name();
         let is_ours = name.to_str().is_some_and(|name| name.starts_with(PREFIX));
-        let lock = is_ours.then(|| File::open(entry.path().join(LOCK)).ok());
-        if lock.flatten().is_some_and(|lock| lock.try_lock().is_ok()) {
+        let is_abandoned = is_ours
+            && File::open(entry.path().join(LOCK)).is_ok_and(|lock| lock.try_lock().is_ok());
+        if is_abandoned {
             // Another run may be deleting it too.
             let _ = fs::remove_dir_all(entry.path());
         }
     }
 }
 
-/// The processes of a killed run may write for a moment longer. Signals that end the run must not end this.
+/// The script that deletes the folder `$0` once its input closes. It ignores the signals that end a run. It tries several times, because
+/// the processes of a killed run may write for a moment longer.
 const JANITOR: &str = r#"trap '' HUP INT TERM; read -r _; for _ in 1 2 3 4 5; do sleep 0.2; rm -rf -- "$0" && break; done"#;
 const PREFIX: &str = "tidemark-";
 const LOCK: &str = "lock";

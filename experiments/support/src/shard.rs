@@ -4,10 +4,10 @@ use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
 
-/// One of `count` parts, numbered from 1.
+/// One of `count` parts into which a sweep's runs or a search's seeds are split.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shard {
-    /// Which part it is.
+    /// The number of this shard, from 1.
     pub index: u32,
     /// The number of parts.
     pub count: u32,
@@ -19,7 +19,7 @@ impl Shard {
         (1..=count).map(move |index| Self { index, count })
     }
 
-    /// Its part of the numbers below `total`. Parts are contiguous, and their sizes differ by at most 1.
+    /// This shard's part of the numbers below `total`. Parts are contiguous, and their sizes differ by at most 1.
     #[must_use]
     pub fn part(self, total: u64) -> Range<u64> {
         let start =
@@ -27,7 +27,7 @@ impl Shard {
         start(self.index - 1)..start(self.index)
     }
 
-    /// Its name in paths.
+    /// The shard's name in file paths, like `2-of-8`.
     #[doc(hidden)]
     pub fn slug(self) -> String {
         format!("{}-of-{}", self.index, self.count)
@@ -56,18 +56,18 @@ impl fmt::Display for Shard {
     }
 }
 
-/// The numbers of the runs or seeds that are complete.
+/// The numbers of the runs or seeds that are complete, as sorted ranges that do not touch.
 #[derive(Debug, Default)]
 pub struct CompletedSet(Vec<Range<u64>>);
 
 impl CompletedSet {
-    /// How many there are.
+    /// How many numbers are in the set.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.0.iter().map(|range| range.end - range.start).sum()
     }
 
-    /// The numbers, in ascending order.
+    /// The numbers as ranges, in ascending order.
     #[must_use]
     pub fn into_ranges(self) -> Vec<Range<u64>> {
         self.0
@@ -76,6 +76,7 @@ impl CompletedSet {
     /// Whether all of these numbers are complete.
     #[must_use]
     pub fn covers(&self, numbers: &Range<u64>) -> bool {
+        // Ranges do not touch, so only the last one that starts at or before `numbers` can cover them.
         let before = self.0.partition_point(|range| range.start <= numbers.start);
         numbers.is_empty()
             || self.0[..before]
@@ -88,6 +89,7 @@ impl FromIterator<Range<u64>> for CompletedSet {
     fn from_iter<I: IntoIterator<Item = Range<u64>>>(ranges: I) -> Self {
         let mut ranges: Vec<_> = ranges.into_iter().collect();
         ranges.sort_by_key(|range| range.start);
+        // Merge each range into the one before it, if they overlap or touch.
         ranges.dedup_by(|next, joined| {
             let touches = next.start <= joined.end;
             if touches {

@@ -6,6 +6,7 @@ pub fn harmless(text: &str) -> String {
     let mut parts = text.split(ESCAPE);
     let mut shown = escaped(parts.next().unwrap_or_default());
     for part in parts {
+        // Only a colour code, `ESC [ <numbers> m`, keeps its escape character.
         let colour = part
             .strip_prefix('[')
             .and_then(|code| code.split_once('m'))

@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 use std::fs::File;
 use std::io::Read as _;
 
-/// It has no `Debug`, so that it cannot end up in a log.
+/// A secret that grants access to the live view or to a host's agent. It does not implement `Debug`, so that it cannot end up in a log.
 #[derive(Clone)]
 pub struct AuthToken(String);
 
@@ -21,7 +21,7 @@ impl AuthToken {
             .transpose()
     }
 
-    /// That token, or else a random one.
+    /// The token in `TIDEMARK_TOKEN` if that is set, and otherwise a new random one.
     pub fn given_or_new() -> anyhow::Result<Self> {
         if let Some(token) = Self::given()? {
             return Ok(token);
@@ -31,14 +31,15 @@ impl AuthToken {
         Ok(Self(URL_SAFE_NO_PAD.encode(bytes)))
     }
 
+    /// Makes a token from text. Fails if the text is too short, or has other characters than letters, digits, `-` and `_`.
     pub fn of(text: &str) -> anyhow::Result<Self> {
         let text = text.trim();
         let is_plain = text
             .chars()
-            .all(|it| it.is_ascii_alphanumeric() || "-_".contains(it));
+            .all(|letter| letter.is_ascii_alphanumeric() || "-_".contains(letter));
         ensure!(
-            is_plain && text.len() >= SHORTEST,
-            "a token needs at least {SHORTEST} random letters, digits, - or _; make one with `openssl rand -hex 16`"
+            is_plain && text.len() >= MIN_LENGTH,
+            "a token needs at least {MIN_LENGTH} random letters, digits, - or _; make one with `openssl rand -hex 16`"
         );
         Ok(Self(text.to_owned()))
     }
@@ -47,12 +48,12 @@ impl AuthToken {
         &self.0
     }
 
-    /// Whether someone has shown this token. Hashes are compared, so that timing does not leak the token.
+    /// True if `shown` is this token. Hashes are compared, so that timing does not leak the token.
     pub fn is(&self, shown: &str) -> bool {
         Sha256::digest(shown) == Sha256::digest(&self.0)
     }
 
-    /// Another token, for people who must not learn this one.
+    /// Derives a separate token for one purpose. Its holders cannot recover this token from it.
     pub fn derived(&self, purpose: &str) -> Self {
         Self(URL_SAFE_NO_PAD.encode(self.key(purpose)))
     }
@@ -63,5 +64,6 @@ impl AuthToken {
     }
 }
 
+/// The environment variable that holds the token.
 pub const VARIABLE: &str = "TIDEMARK_TOKEN";
-const SHORTEST: usize = 32;
+const MIN_LENGTH: usize = 32;

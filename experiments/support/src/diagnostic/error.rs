@@ -10,22 +10,22 @@ use std::sync::Arc;
 /// A mistake in a plan, before it is located in the text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlanError {
-    /// The path that is wrong; if a key is missing, its table.
+    /// The path of the wrong value. If a key is missing, it is the path of the table that lacks the key.
     pub path: Path,
     /// Whether the key or the value is wrong.
     pub side: KeyOrValue,
     /// The description of the mistake, which begins with the path.
     pub reason: String,
-    /// The text beside the underlined part; `None` for the meaning of the key.
+    /// The label beside the underlined text; `None` to show what the key means.
     pub label: Option<String>,
-    /// The choices, or another way to fix it.
+    /// The valid choices, or another way to fix the mistake.
     pub help: Option<String>,
-    /// Another path involved. It is shown instead if it was written in a later layer.
+    /// A second path that is involved in the mistake. The error points there instead if that value was set in a later layer of the plan.
     pub also: Option<Box<Path>>,
 }
 
 impl PlanError {
-    /// Creates an error about the value at a path. The reason's part after `; ` becomes the help.
+    /// Creates an error about the value at a path. If `reason` contains `; `, the part after it becomes the help.
     #[must_use]
     pub fn new(path: Path, reason: impl Into<String>) -> Self {
         let reason = reason.into();
@@ -70,7 +70,7 @@ impl PlanError {
         }
     }
 
-    /// Names another path involved.
+    /// Names a second path that is involved in the mistake.
     #[must_use]
     pub fn also(self, path: Path) -> Self {
         Self {
@@ -83,7 +83,10 @@ impl PlanError {
 impl fmt::Display for PlanError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.reason)?;
-        self.help.iter().try_for_each(|help| write!(f, "; {help}"))
+        if let Some(help) = &self.help {
+            write!(f, "; {help}")?;
+        }
+        Ok(())
     }
 }
 
@@ -94,18 +97,18 @@ pub struct PlanErrors(pub Vec<LocatedError>);
 /// A mistake in a plan, and where it is.
 #[derive(Clone, Debug)]
 pub struct LocatedError {
-    /// The text that contains it.
+    /// The text that contains the mistake.
     pub source: Arc<Source>,
-    /// Its byte range in the text.
+    /// The byte range of the mistake in that text.
     pub span: Range<usize>,
     /// The mistake itself.
     pub error: PlanError,
-    /// How the text came into the plan, unless it is the plan itself.
+    /// A note on how the source text became a part of the plan; `None` if the text is the plan's own file.
     pub origin: Option<String>,
 }
 
 impl PlanErrors {
-    /// Says in each error which part of the plan it is in, unless it already has an origin.
+    /// Sets the origin of every error that has none yet to `part`, which names the part of the plan that the errors are in.
     #[must_use]
     pub fn within(mut self, part: &str) -> Self {
         for located in &mut self.0 {
@@ -121,10 +124,11 @@ impl PlanErrors {
             .with_width(width)
             .with_context_lines(1)
             .with_links(false);
-        let one = |located: &LocatedError| located.render(&handler);
-        let shown: Vec<_> = self.0.iter().take(SHOWN).map(one).collect();
+        let render = |located: &LocatedError| located.render(&handler);
+        let shown: Vec<_> = self.0.iter().take(MAX_RENDERED).map(render).collect();
         let mut text = shown.join("\n");
-        if let Some(more) = self.0.len().checked_sub(SHOWN).filter(|more| *more > 0) {
+        let more = self.0.len().saturating_sub(MAX_RENDERED);
+        if more > 0 {
             text += &format!("\nand {more} more\n");
         }
         text
@@ -132,12 +136,13 @@ impl PlanErrors {
 }
 
 impl LocatedError {
+    /// The name of the source text, and the byte offset of the mistake in it.
     #[doc(hidden)]
     pub fn place(&self) -> (&str, usize) {
         (&self.source.name, self.span.start)
     }
 
-    /// `plans/x.toml:14:5: replication.w is 4, but n is 3`.
+    /// The first line of the error, like `plans/x.toml:14:5: replication.w is 4, but n is 3`.
     fn headline(&self) -> String {
         let Source { name, kind, .. } = &*self.source;
         let (line, column) = self.source.line_and_column(self.span.start);
@@ -147,6 +152,7 @@ impl LocatedError {
         }
     }
 
+    /// The error's help and origin, each on a line; `None` if it has neither.
     fn advice(&self) -> Option<String> {
         let parts = [&self.error.help, &self.origin];
         let parts: Vec<_> = parts.into_iter().flatten().cloned().collect();
@@ -172,9 +178,9 @@ impl fmt::Display for PlanErrors {
             Some(advice) => format!("{}; {}", located.headline(), advice.replace('\n', "; ")),
             None => located.headline(),
         };
-        let lines: Vec<_> = self.0.iter().take(LISTED).map(line).collect();
+        let lines: Vec<_> = self.0.iter().take(MAX_LISTED).map(line).collect();
         f.write_str(&lines.join("\n"))?;
-        match self.0.len().saturating_sub(LISTED) {
+        match self.0.len().saturating_sub(MAX_LISTED) {
             0 => Ok(()),
             more => write!(f, "\nand {more} more"),
         }
@@ -183,6 +189,8 @@ impl fmt::Display for PlanErrors {
 
 impl std::error::Error for PlanErrors {}
 
+/// Presents an error to `miette`, which draws the underlined excerpt. Its own message is empty, because the headline is printed
+/// separately.
 #[derive(Debug)]
 struct Excerpt<'a>(&'a LocatedError);
 
@@ -216,29 +224,30 @@ impl Diagnostic for Excerpt<'_> {
 pub fn meant<'a>(word: &str, choices: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let word = word.to_lowercase();
     let length = word.chars().count();
-    // Comparing is slow. Every letter of the longer word takes an edit unless both words have it.
+    // The edit distance is slow to compute, so rule out choices first: each letter of the longer word costs an edit, unless both words
+    // have it.
     let may_be_close = |choice: &&str| {
         let shared = choice
             .chars()
-            .filter(|it| word.contains(*it))
+            .filter(|letter| word.contains(*letter))
             .count()
             .min(length);
         choice.starts_with(&word)
-            || shared as f64 >= CLOSE * length.max(choice.chars().count()) as f64
+            || shared as f64 >= MIN_SIMILARITY * length.max(choice.chars().count()) as f64
     };
     let rated = choices.into_iter().filter(may_be_close).map(|choice| {
-        let is_begun = word.len() > 2 && choice.starts_with(&word);
-        let likeness = strsim::normalized_damerau_levenshtein(&word, choice);
-        (choice, if is_begun { 1.0 } else { likeness })
+        let is_prefix = word.len() > 2 && choice.starts_with(&word);
+        let similarity = strsim::normalized_damerau_levenshtein(&word, choice);
+        (choice, if is_prefix { 1.0 } else { similarity })
     });
-    let best = rated.max_by(|one, other| one.1.total_cmp(&other.1));
-    best.filter(|(_, likeness)| *likeness > CLOSE)
+    let best = rated.max_by(|(_, left), (_, right)| left.total_cmp(right));
+    best.filter(|(_, similarity)| *similarity > MIN_SIMILARITY)
         .map(|(choice, _)| choice)
 }
 
-/// Errors shown in full.
-const SHOWN: usize = 10;
-/// Errors listed in one line each.
-const LISTED: usize = 100;
-/// How similar two words must be; 1 is equal.
-const CLOSE: f64 = 0.55;
+/// How many errors are rendered with an excerpt.
+const MAX_RENDERED: usize = 10;
+/// How many errors are listed when each takes one line.
+const MAX_LISTED: usize = 100;
+/// How similar two words must be for one to be suggested for the other; 1 means equal.
+const MIN_SIMILARITY: f64 = 0.55;

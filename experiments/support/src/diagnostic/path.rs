@@ -23,13 +23,13 @@ impl Path {
         &self.0
     }
 
-    /// The path of a key in this table.
+    /// This path, continued by a key of the table that it leads to.
     #[must_use]
     pub fn key(&self, key: &str) -> Self {
         self.then(PathSegment::Key(key.to_owned()))
     }
 
-    /// The path of an element of this list.
+    /// This path, continued by an index of the list that it leads to.
     #[must_use]
     pub fn index(&self, index: usize) -> Self {
         self.then(PathSegment::Index(index))
@@ -62,11 +62,11 @@ impl Path {
 
 impl fmt::Display for Path {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, step) in self.0.iter().enumerate() {
+        for (position, step) in self.0.iter().enumerate() {
             match step {
                 PathSegment::Index(index) => write!(f, "[{index}]")?,
                 PathSegment::Key(key) => {
-                    let dot = if place == 0 { "" } else { "." };
+                    let dot = if position == 0 { "" } else { "." };
                     let is_bare = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
                     if !key.is_empty() && key.chars().all(is_bare) {
                         write!(f, "{dot}{key}")?;

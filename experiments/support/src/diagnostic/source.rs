@@ -12,13 +12,15 @@ use toml_edit::{Document, Item, Table, TableLike, Value};
 /// A text that sets values of a plan: a file, a built-in plan, or a change on the command line.
 #[derive(Clone, Debug)]
 pub struct Source {
-    /// Its name in errors.
+    /// The name by which errors refer to the text.
     pub name: String,
     /// The text itself.
     pub text: String,
-    /// Its syntax.
+    /// The syntax of the text.
     pub kind: SourceKind,
+    /// The parsed text, once it is needed; `None` inside if it is not valid TOML.
     document: OnceLock<Option<Item>>,
+    /// The byte offset at which each line starts, once it is needed.
     lines: OnceLock<Vec<usize>>,
 }
 
@@ -34,7 +36,7 @@ pub enum SourceKind {
 /// One side of an entry: its key or its value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyOrValue {
-    /// Its key.
+    /// The entry's key.
     Key,
     /// The value; for a table, its header.
     Value,
@@ -59,15 +61,21 @@ impl Source {
         match self.kind {
             SourceKind::File => self.look_for(path, side),
             SourceKind::Set => {
-                let key = self.text.find('=')?;
-                let trimmed = self.text[..key].trim();
-                let start = self.text.find(trimmed)?;
-                let value = self.text[key + 1..].trim();
-                let whole = self.text.len() - self.text[key + 1..].trim_start().len();
+                let equals_sign = self.text.find('=')?;
+                let key = self.text[..equals_sign].trim();
+                let key_start = self.text.find(key)?;
+                let value = self.text[equals_sign + 1..].trim();
+                let value_start = self.text.len() - self.text[equals_sign + 1..].trim_start().len();
+                // The path is relative to the key that is set, so the empty path means the whole setting.
                 match (path.steps(), side) {
-                    ([], KeyOrValue::Key) => Some(start..start + trimmed.len()),
-                    ([], KeyOrValue::Value) => Some(whole..whole + value.len()),
-                    _ => self.look_for(&Path::default().key(&stand_in(key)).join(path), side),
+                    ([], KeyOrValue::Key) => Some(key_start..key_start + key.len()),
+                    ([], KeyOrValue::Value) => Some(value_start..value_start + value.len()),
+                    _ => self.look_for(
+                        &Path::default()
+                            .key(&placeholder_key(equals_sign))
+                            .join(path),
+                        side,
+                    ),
                 }
             }
         }
@@ -88,40 +96,41 @@ impl Source {
         (line, self.text[start..at].chars().count() + 1)
     }
 
-    /// Finds a path in the document. If its value has several lines, returns only the first.
+    /// Finds the byte range of a path's key or value in the TOML document. If the range has several lines, returns only the first.
     fn look_for(&self, path: &Path, side: KeyOrValue) -> Option<Range<usize>> {
-        let mut place = TomlNode::Item(self.document()?);
+        let mut node = TomlNode::Item(self.document()?);
         let mut key = None;
         for step in path.steps() {
-            place = match step {
+            node = match step {
                 PathSegment::Key(name) => {
-                    let (found, item) = place.table()?.get_key_value(name)?;
-                    key = found.span();
+                    let (table_key, item) = node.table()?.get_key_value(name)?;
+                    key = table_key.span();
                     TomlNode::Item(item)
                 }
-                PathSegment::Index(index) => place.element(*index)?,
+                PathSegment::Index(index) => node.element(*index)?,
             };
         }
-        let whole = if path.steps().is_empty() {
+        let value_span = if path.steps().is_empty() {
             Some(0..0)
         } else {
-            place.span()
+            node.span()
         };
         let span = match side {
-            KeyOrValue::Key => key.or(whole),
-            KeyOrValue::Value => whole.or(key),
+            KeyOrValue::Key => key.or(value_span),
+            KeyOrValue::Value => value_span.or(key),
         }?;
         let line = self.text[span.clone()].lines().next().unwrap_or_default();
         Some(span.start..span.start + line.trim_end().len())
     }
 
+    /// The text, parsed as TOML; `None` if it is not valid.
     fn document(&self) -> Option<&Item> {
         let read = || {
             let text = match self.kind {
                 SourceKind::File => Cow::Borrowed(&self.text),
                 SourceKind::Set => {
-                    let key = self.text.find('=')?;
-                    Cow::Owned(stand_in(key) + &self.text[key..])
+                    let equals_sign = self.text.find('=')?;
+                    Cow::Owned(placeholder_key(equals_sign) + &self.text[equals_sign..])
                 }
             };
             let document = Document::parse(text.as_str()).ok()?;
@@ -131,8 +140,8 @@ impl Source {
     }
 }
 
-/// A key of this length without a meaning, so that offsets in the value after it stay correct.
-fn stand_in(length: usize) -> String {
+/// A meaningless key of this length. It replaces the key in `key=value` for parsing, so that the offsets in the value stay correct.
+fn placeholder_key(length: usize) -> String {
     "k".repeat(length)
 }
 
@@ -140,18 +149,19 @@ fn stand_in(length: usize) -> String {
 pub fn read(path: &FilePath) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     File::open(path)?
-        .take(MOST_BYTES + 1)
+        .take(MAX_BYTES + 1)
         .read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > MOST_BYTES {
-        let reason = format!("it is longer than {MOST_BYTES} bytes, the limit for a plan's files");
+    if bytes.len() as u64 > MAX_BYTES {
+        let reason = format!("it is longer than {MAX_BYTES} bytes, the limit for a plan's files");
         return Err(io::Error::other(reason));
     }
     Ok(bytes)
 }
 
-/// Nobody writes a plan this long by hand.
-const MOST_BYTES: u64 = 1_000_000;
+/// The size limit for a plan's files. Nobody writes a plan this long by hand.
+const MAX_BYTES: u64 = 1_000_000;
 
+/// Any part of a TOML document that a path can lead to.
 enum TomlNode<'a> {
     Item(&'a Item),
     Table(&'a Table),
