@@ -11,15 +11,14 @@ use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
-pub(crate) fn send(line: &UnixStream, file: BorrowedFd<'_>) -> io::Result<()> {
-    let (files, mut space) = (
-        [file],
-        [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))],
-    );
+/// Sends an open file to the process at the other end of the socket.
+pub(crate) fn send(socket: &UnixStream, file: BorrowedFd<'_>) -> io::Result<()> {
+    let files = [file];
+    let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut control = SendAncillaryBuffer::new(&mut space);
     control.push(SendAncillaryMessage::ScmRights(&files));
     sendmsg(
-        line,
+        socket,
         &[IoSlice::new(&[0])],
         &mut control,
         SendFlags::NOSIGNAL,
@@ -27,12 +26,13 @@ pub(crate) fn send(line: &UnixStream, file: BorrowedFd<'_>) -> io::Result<()> {
     Ok(())
 }
 
-pub(crate) fn receive(line: &UnixStream) -> io::Result<OwnedFd> {
+/// Receives an open file that the other process has passed to [`send`].
+pub(crate) fn receive(socket: &UnixStream) -> io::Result<OwnedFd> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut control = RecvAncillaryBuffer::new(&mut space);
     rustix::io::retry_on_intr(|| {
         recvmsg(
-            line,
+            socket,
             &mut [IoSliceMut::new(&mut [0])],
             &mut control,
             RecvFlags::CMSG_CLOEXEC,
@@ -45,12 +45,13 @@ pub(crate) fn receive(line: &UnixStream) -> io::Result<OwnedFd> {
     file.ok_or_else(|| io::Error::other("the process that keeps them has ended"))
 }
 
-/// A path to what a descriptor has open, wherever that has been moved.
+/// A path to the file that a descriptor has open. The path stays valid if the file is moved.
 pub(crate) fn path_of(file: impl AsFd) -> PathBuf {
     format!("/proc/self/fd/{}", file.as_fd().as_raw_fd()).into()
 }
 
-/// Another path to the same place, which is short enough for a socket. It is valid as long as the file is open.
+/// Returns an alias for `path` that is short enough for the address of a Unix socket, and the opened parent folder. The alias is valid as
+/// long as that folder stays open.
 pub(crate) fn socket_path(path: &Path) -> io::Result<(File, PathBuf)> {
     let (folder, name) = path
         .parent()

@@ -9,7 +9,7 @@ mod relay;
 
 pub(super) use namespace::Namespace;
 
-use owner::NamespaceOwner;
+use owner::{NamespaceOwner, ParticipantFiles};
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -18,25 +18,30 @@ use tidemark_core::socket::raise_file_limit;
 use tidemark_proxy::switch::{Host, Switch};
 use tokio::runtime::Handle;
 
+/// The network namespaces of a run, and the switch that connects them.
 pub(super) struct Namespaces {
     pub(super) switch: Switch,
-    all: BTreeMap<NodeId, Arc<Namespace>>,
-    /// The loopback addresses that lead from a namespace to an address.
+    by_participant: BTreeMap<NodeId, Arc<Namespace>>,
+    /// The loopback address of each open relay, by the participant that dials and the address that it reaches.
     relays: BTreeMap<(NodeId, SocketAddr), SocketAddr>,
-    keeper: Arc<NamespaceOwner>,
+    owner: Arc<NamespaceOwner>,
 }
 
 impl Namespaces {
+    /// Creates a namespace for each participant, and connects them all to a new switch.
     pub(super) fn make(participants: &[NodeId]) -> anyhow::Result<Self> {
-        // Each link of a client has a relay.
+        // Each link of a client has a relay, and each relay needs file descriptors.
         raise_file_limit();
         let addresses: Vec<_> = participants.iter().map(|id| address(*id)).collect();
-        let (keeper, files) = NamespaceOwner::start(&addresses)?;
-        let keeper = Arc::new(keeper);
-        let (mut all, mut ports) = (BTreeMap::new(), Vec::new());
-        for (index, (id, (network, socket))) in participants.iter().zip(files).enumerate() {
-            let namespace = Namespace::new(Arc::clone(&keeper), index, network)?;
-            all.insert(*id, Arc::new(namespace));
+        let (owner, files) = NamespaceOwner::start(&addresses)?;
+        let owner = Arc::new(owner);
+        let mut by_participant = BTreeMap::new();
+        let mut ports = Vec::new();
+        for (index, (id, ParticipantFiles { network, socket })) in
+            participants.iter().zip(files).enumerate()
+        {
+            let namespace = Namespace::new(Arc::clone(&owner), index, network)?;
+            by_participant.insert(*id, Arc::new(namespace));
             ports.push((
                 Host {
                     id: *id,
@@ -47,14 +52,14 @@ impl Namespaces {
         }
         Ok(Self {
             switch: Switch::start(ports)?,
-            all,
+            by_participant,
             relays: BTreeMap::new(),
-            keeper,
+            owner,
         })
     }
 
     pub(super) fn of(&self, id: NodeId) -> Arc<Namespace> {
-        Arc::clone(&self.all[&id])
+        Arc::clone(&self.by_participant[&id])
     }
 
     /// An address on this machine's loopback that leads to `to`, as if dialled by `from`.
@@ -72,8 +77,9 @@ impl Namespaces {
         Ok(address)
     }
 
+    /// Fails if the owner process has died, or the switch has had to drop packets for lack of room.
     pub(super) fn check(&self) -> anyhow::Result<()> {
-        self.keeper.check()?;
+        self.owner.check()?;
         let dropped = self.switch.counts().overflowed;
         anyhow::ensure!(
             dropped == 0,
@@ -85,13 +91,13 @@ impl Namespaces {
 
 impl Drop for Namespaces {
     fn drop(&mut self) {
-        self.keeper.end();
+        self.owner.end();
     }
 }
 
 /// The IP address of a participant: n3 has 10.77.0.3, and c3 has 10.77.2.3.
 pub(super) fn address(id: NodeId) -> Ipv4Addr {
-    let kind = match id.role() {
+    let subnet = match id.role() {
         Role::Node => 0,
         Role::Gateway => 1,
         Role::Client => 2,
@@ -99,7 +105,7 @@ pub(super) fn address(id: NodeId) -> Ipv4Addr {
     Ipv4Addr::new(
         10,
         77,
-        kind,
+        subnet,
         u8::try_from(id.number()).expect("the plan has been checked"),
     )
 }

@@ -15,32 +15,33 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 use tokio::net::{TcpSocket, TcpStream};
 
+/// The network namespace of one participant.
 pub(crate) struct Namespace {
-    keeper: Arc<NamespaceOwner>,
-    /// By which the keeper knows it.
-    place: usize,
+    owner: Arc<NamespaceOwner>,
+    /// The index by which the owner process knows this namespace.
+    index: usize,
     network: File,
-    /// The device and the inode of `network`.
+    /// The device and inode numbers of `network`. They identify the processes that run in this namespace.
     identity: (u64, u64),
 }
 
 impl Namespace {
     pub(super) fn new(
-        keeper: Arc<NamespaceOwner>,
+        owner: Arc<NamespaceOwner>,
         index: usize,
         network: OwnedFd,
     ) -> io::Result<Self> {
         let network = File::from(network);
-        let about = network.metadata()?;
+        let metadata = network.metadata()?;
         Ok(Self {
-            keeper,
-            place: index,
+            owner,
+            index,
             network,
-            identity: (about.dev(), about.ino()),
+            identity: (metadata.dev(), metadata.ino()),
         })
     }
 
-    /// The command that runs a program in here, in the current folder.
+    /// The command that runs a program in this namespace, in the current folder.
     pub(crate) fn enter(&self, program: &Path) -> anyhow::Result<Command> {
         let option = |name: &str, file: &dyn AsRawFd| {
             format!(
@@ -50,47 +51,48 @@ impl Namespace {
             )
         };
         let mut command = Command::new(tool("nsenter")?);
-        if let Some(user) = &self.keeper.user {
+        if let Some(user) = &self.owner.user {
             command
                 .arg(option("user", user))
                 .arg("--preserve-credentials");
         }
         command.args([
             option("net", &self.network),
-            option("pid", &self.keeper.pid),
-            option("mount", &self.keeper.mount),
+            option("pid", &self.owner.pid),
+            option("mount", &self.owner.mount),
         ]);
-        // Entering a mount namespace changes the current folder.
+        // Entering a mount namespace changes the current folder, so a shell changes it back.
         command.args(["--", "sh", "-c", "cd \"$0\"; exec \"$@\""]);
         command.arg(std::env::current_dir()?).arg(program);
         Ok(command)
     }
 
-    /// Connects from here.
+    /// Opens a TCP connection from inside this namespace.
     pub(crate) async fn dial(self: Arc<Self>, to: SocketAddr) -> io::Result<TcpStream> {
         let socket =
-            tokio::task::spawn_blocking(move || self.keeper.socket(self.place, OldSockets::Keep))
+            tokio::task::spawn_blocking(move || self.owner.socket(self.index, OldSockets::Keep))
                 .await??;
         TcpSocket::from_std_stream(socket.into()).connect(to).await
     }
 
-    /// Removes the TCP sockets that killed processes have left in here.
+    /// Removes the TCP sockets that killed processes have left in this namespace.
     pub(crate) fn destroy_sockets(&self) -> io::Result<()> {
-        self.keeper
-            .socket(self.place, OldSockets::Destroy)
-            .map(drop)
+        self.owner.socket(self.index, OldSockets::Destroy).map(drop)
     }
 
-    /// The IPv4 addresses at which anything in here listens for TCP.
+    /// The IPv4 addresses at which any process in this namespace listens for TCP.
     pub(crate) fn listening(&self) -> Vec<SocketAddr> {
         let table = self
             .processes()
             .find_map(|id| fs::read_to_string(format!("/proc/{id}/net/tcp")).ok());
         let address = |line: &str| {
-            let mut words = line.split_whitespace().skip(1);
-            let (ip, port) = words.next()?.split_once(':')?;
+            // The columns are a serial number, the local address, the remote address and the state. Numbers are hexadecimal.
+            let mut columns = line.split_whitespace().skip(1);
+            let (ip, port) = columns.next()?.split_once(':')?;
             let ip = u32::from_str_radix(ip, 16).ok()?.to_ne_bytes();
-            (words.nth(1)? == LISTEN).then_some((ip, u16::from_str_radix(port, 16).ok()?).into())
+            let state = columns.nth(1)?;
+            let port = u16::from_str_radix(port, 16).ok()?;
+            (state == LISTEN).then_some((ip, port).into())
         };
         table
             .unwrap_or_default()
@@ -99,18 +101,17 @@ impl Namespace {
             .collect()
     }
 
-    /// Signals every process in here, except the one with the id `spared`.
+    /// Signals every process in this namespace, except the one with the id `spared`.
     pub(crate) fn signal(&self, signal: Signal, spared: Option<u32>) {
         for id in self.processes().filter(|id| Some(*id) != spared) {
-            // An error means that it has just ended.
-            let _ = i32::try_from(id)
-                .ok()
-                .and_then(Pid::from_raw)
-                .map(|pid| kill_process(pid, signal));
+            if let Some(pid) = i32::try_from(id).ok().and_then(Pid::from_raw) {
+                // An error means that the process has just ended.
+                let _ = kill_process(pid, signal);
+            }
         }
     }
 
-    /// Kills every process in here, also those that are started meanwhile.
+    /// Kills every process in this namespace, including any that start meanwhile. Gives up after `within`.
     pub(crate) fn empty(&self, within: Duration) {
         let deadline = Instant::now() + within;
         while self.processes().next().is_some() && Instant::now() < deadline {
@@ -119,11 +120,13 @@ impl Namespace {
         }
     }
 
+    /// The ids of the processes in this namespace.
     fn processes(&self) -> impl Iterator<Item = u32> {
-        let all = fs::read_dir("/proc").into_iter().flatten().flatten();
-        let ids = all.filter_map(|process| process.file_name().to_str()?.parse().ok());
-        // The keeper, the first process of its PID namespace, only visits.
-        let is_keeper = |id| {
+        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+        let ids = entries.filter_map(|process| process.file_name().to_str()?.parse().ok());
+        // The owner process enters the namespace briefly to create sockets, and must not be counted. It is the first process of its PID
+        // namespace.
+        let is_owner = |id| {
             let status = fs::read_to_string(format!("/proc/{id}/status")).unwrap_or_default();
             status
                 .lines()
@@ -131,7 +134,8 @@ impl Namespace {
         };
         ids.filter(move |id| {
             let network = fs::metadata(format!("/proc/{id}/ns/net"));
-            network.is_ok_and(|it| (it.dev(), it.ino()) == self.identity) && !is_keeper(*id)
+            network.is_ok_and(|metadata| (metadata.dev(), metadata.ino()) == self.identity)
+                && !is_owner(*id)
         })
     }
 }

@@ -1,8 +1,8 @@
-//! The process that makes the namespaces of a run and keeps them alive, and how the runner talks to it.
+//! The *owner* process, which makes the namespaces of a run and keeps them alive, and the runner's handle to it.
 //!
-//! Its standard input is a Unix socket. It first sends the files of its own user, PID and mount namespaces, and then for each
-//! participant those of its network namespace and its packet socket. After that, it answers each pair of bytes, the place of a
-//! participant and an `OldSockets`, with a TCP socket of that participant's namespace.
+//! The owner's standard input is a Unix socket. It first sends the descriptors of its own user, PID and mount namespaces, and then for
+//! each participant those of its network namespace and its packet socket. After that, it answers requests of two bytes, the index of a
+//! participant and an `OldSockets`, with a TCP socket in that participant's namespace.
 
 use crate::descriptors::{receive, send};
 use anyhow::{Context as _, anyhow, bail, ensure};
@@ -25,56 +25,69 @@ use std::time::Duration;
 use tidemark_store::system::installed;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 
-/// The runner's side.
+/// The runner's handle to the owner process, with the descriptors of the namespaces that all participants share.
 pub(super) struct NamespaceOwner {
-    line: Mutex<(UnixStream, Child)>,
-    /// `None` if the runner is root, and needs no user namespace.
+    connection: Mutex<OwnerConnection>,
+    /// The user namespace; `None` if the runner is root, and needs none.
     pub(super) user: Option<OwnedFd>,
     pub(super) pid: OwnedFd,
     pub(super) mount: OwnedFd,
 }
 
-/// What becomes of the TCP sockets that a namespace already has.
+/// The owner process, and the socket to it.
+struct OwnerConnection {
+    stream: UnixStream,
+    child: Child,
+}
+
+/// Whether to destroy the TCP sockets that a namespace already has, before a new one is created.
 #[derive(Clone, Copy)]
 pub(super) enum OldSockets {
     Keep,
     Destroy,
 }
 
-/// The network namespace and the packet socket of each participant.
-type NamespaceDescriptors = Vec<(OwnedFd, OwnedFd)>;
+/// The descriptors that the owner sends for one participant.
+pub(super) struct ParticipantFiles {
+    /// The participant's network namespace.
+    pub(super) network: OwnedFd,
+    /// The packet socket through which the switch exchanges frames with that namespace.
+    pub(super) socket: OwnedFd,
+}
 
 impl NamespaceOwner {
-    pub(super) fn start(addresses: &[Ipv4Addr]) -> anyhow::Result<(Self, NamespaceDescriptors)> {
+    /// Starts the owner process, which makes a network namespace for each address.
+    pub(super) fn start(addresses: &[Ipv4Addr]) -> anyhow::Result<(Self, Vec<ParticipantFiles>)> {
         for name in ["unshare", "nsenter", "ip"] {
             tool(name).class(ErrorClass::Process)?;
         }
         // Root in a container may lack the right to make namespaces, and yet be allowed a user namespace.
-        let as_root = geteuid()
-            .is_root()
-            .then(|| Self::start_as(&[], addresses).ok());
-        let started = as_root
-            .flatten()
-            .map_or_else(|| Self::start_as(AS_USER, addresses), Ok);
+        if geteuid().is_root()
+            && let Ok(started) = Self::start_as(&[], addresses)
+        {
+            return Ok(started);
+        }
+        let started = Self::start_as(AS_USER, addresses);
         started
             .map_err(|error| {
                 anyhow!(
-                    "network namespaces cannot be made: {error:#}{}; {INSTEAD}",
-                    why_not()
+                    "network namespaces cannot be made: {error:#}{}; {REMEDY}",
+                    forbidding_setting()
                 )
             })
             .class(ErrorClass::Process)
     }
 
+    /// Starts the owner through `unshare`. `user_options` are the options for a user namespace, or empty to use none.
     fn start_as(
-        user: &[&str],
+        user_options: &[&str],
         addresses: &[Ipv4Addr],
-    ) -> anyhow::Result<(Self, NamespaceDescriptors)> {
-        let (line, far) = UnixStream::pair()?;
-        line.set_read_timeout(Some(ANSWERED_WITHIN))?;
+    ) -> anyhow::Result<(Self, Vec<ParticipantFiles>)> {
+        let (stream, owner_end) = UnixStream::pair()?;
+        stream.set_read_timeout(Some(ANSWERED_WITHIN))?;
         let addresses: Vec<_> = addresses.iter().map(Ipv4Addr::to_string).collect();
         let mut child = Command::new(tool("unshare")?)
-            .args(user)
+            .args(user_options)
             .args([
                 "--net",
                 "--pid",
@@ -85,36 +98,41 @@ impl NamespaceOwner {
             ])
             .arg(std::env::current_exe()?)
             .args([ROLE, "--supervised", &addresses.join(",")])
-            .stdin(OwnedFd::from(far))
+            .stdin(OwnedFd::from(owner_end))
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
             .process_group(0)
             .spawn()?;
-        let next = || receive(&line);
+        let next = || receive(&stream);
         let receive_all = || {
-            let own = (next()?, next()?, next()?);
-            let files = addresses.iter().map(|_| Ok((next()?, next()?)));
-            io::Result::Ok((own, files.collect::<io::Result<_>>()?))
+            let shared_namespaces = (next()?, next()?, next()?);
+            let files = addresses.iter().map(|_| {
+                Ok(ParticipantFiles {
+                    network: next()?,
+                    socket: next()?,
+                })
+            });
+            io::Result::Ok((shared_namespaces, files.collect::<io::Result<_>>()?))
         };
         let ((own_user, pid, mount), files) = match receive_all() {
-            Ok(all) => all,
+            Ok(received) => received,
             Err(error) => {
-                // It has ended already, unless it hangs.
+                // The owner has ended already, unless it hangs. What it has printed explains more than the socket's error.
                 let _ = child.kill();
-                let said = child.wait_with_output()?.stderr;
-                let said = String::from_utf8_lossy(&said);
+                let stderr = child.wait_with_output()?.stderr;
+                let stderr = String::from_utf8_lossy(&stderr);
                 ensure!(
-                    said.trim().is_empty(),
+                    stderr.trim().is_empty(),
                     "{}",
-                    said.trim().trim_start_matches("tidemark: ")
+                    stderr.trim().trim_start_matches("tidemark: ")
                 );
                 bail!(error)
             }
         };
-        let user = (!user.is_empty()).then_some(own_user);
+        let user = (!user_options.is_empty()).then_some(own_user);
         Ok((
             Self {
-                line: Mutex::new((line, child)),
+                connection: Mutex::new(OwnerConnection { stream, child }),
                 user,
                 pid,
                 mount,
@@ -123,63 +141,70 @@ impl NamespaceOwner {
         ))
     }
 
-    /// A new TCP socket in the namespace of the participant at this place.
+    /// Creates a TCP socket in the namespace of the participant with this index.
     pub(super) fn socket(&self, index: usize, old: OldSockets) -> io::Result<OwnedFd> {
-        let line = &mut self.line().0;
-        line.write_all(&[u8::try_from(index).map_err(io::Error::other)?, old as u8])?;
-        receive(line)
+        let stream = &mut self.connection().stream;
+        stream.write_all(&[u8::try_from(index).map_err(io::Error::other)?, old as u8])?;
+        receive(stream)
     }
 
+    /// Fails if the owner process has died.
     pub(super) fn check(&self) -> anyhow::Result<()> {
-        match self.line().1.try_wait()? {
+        match self.connection().child.try_wait()? {
             Some(status) => bail!("the process that keeps the namespaces died: {status}"),
             None => Ok(()),
         }
     }
 
-    /// Returns when every process in the namespaces has ended.
+    /// Ends the owner process, and with it every process in the namespaces. Returns when all have ended.
     pub(super) fn end(&self) {
-        let (line, child) = &mut *self.line();
-        // Both fail only if it has ended already.
-        let _ = line.shutdown(Shutdown::Both);
+        let OwnerConnection { stream, child } = &mut *self.connection();
+        // Both fail only if the owner has ended already.
+        let _ = stream.shutdown(Shutdown::Both);
         let _ = child.wait();
     }
 
-    fn line(&self) -> MutexGuard<'_, (UnixStream, Child)> {
-        self.line.lock().unwrap_or_else(PoisonError::into_inner)
+    fn connection(&self) -> MutexGuard<'_, OwnerConnection> {
+        self.connection
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The keeper's side: makes a namespace for each of these addresses, and serves the runner until it is gone.
+/// Runs the owner process: makes a namespace for each of these comma-separated addresses, and serves the runner until the runner is gone.
 pub fn keep(addresses: &str) -> anyhow::Result<()> {
-    // Anywhere else, it would add devices to the machine's own network.
+    // A run starts the owner as the first process of new namespaces. Anywhere else, it would add devices to the machine's own network.
     ensure!(std::process::id() == 1, "only a run can start this command");
-    let mut line = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+    let mut stream = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     for kind in ["user", "pid", "mnt"] {
-        send(&line, File::open(format!("/proc/self/ns/{kind}"))?.as_fd())?;
+        send(
+            &stream,
+            File::open(format!("/proc/self/ns/{kind}"))?.as_fd(),
+        )?;
     }
     let home = File::open("/proc/self/ns/net")?;
     let mut networks = Vec::new();
-    for (place, address) in addresses.split(',').enumerate() {
-        let device = format!("port{place}");
-        let network = plug(&device, address.parse()?)?;
+    for (index, address) in addresses.split(',').enumerate() {
+        let device = format!("port{index}");
+        let network = create_network(&device, address.parse()?)?;
         // Without this, a server that is not root cannot use a port like 80.
-        within(&network, &home, || {
+        in_namespace(&network, &home, || {
             fs::write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0").or(Ok(()))
         })?;
-        send(&line, network.as_fd())?;
-        send(&line, packet_socket(&device)?.as_fd())?;
+        send(&stream, network.as_fd())?;
+        send(&stream, packet_socket(&device)?.as_fd())?;
         networks.push(network);
     }
     let mut request = [0; 2];
-    while line.read_exact(&mut request).is_ok() {
+    while stream.read_exact(&mut request).is_ok() {
+        let [index, old_sockets] = request;
         let network = networks
-            .get(usize::from(request[0]))
+            .get(usize::from(index))
             .context("there is no such namespace")?;
         let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
-        let socket = within(network, &home, || {
-            if request[1] == OldSockets::Destroy as u8 {
-                // A kernel without `INET_DIAG_DESTROY` keeps them.
+        let socket = in_namespace(network, &home, || {
+            if old_sockets == OldSockets::Destroy as u8 {
+                // A kernel without `INET_DIAG_DESTROY` keeps the old sockets.
                 let _ = tool("ss").map(|ss| Command::new(ss).args(["--kill", "-tan"]).output());
             }
             Ok(socket_with(
@@ -189,8 +214,8 @@ pub fn keep(addresses: &str) -> anyhow::Result<()> {
                 None,
             )?)
         })?;
-        send(&line, socket.as_fd())?;
-        // The first process of a PID namespace inherits those whose parents have ended.
+        send(&stream, socket.as_fd())?;
+        // Reap orphans: the first process of a PID namespace inherits the processes whose parents have ended.
         while wait(WaitOptions::NOHANG).is_ok_and(|ended| ended.is_some()) {}
     }
     Ok(())
@@ -213,9 +238,10 @@ pub(super) fn tool(name: &str) -> anyhow::Result<PathBuf> {
     found.with_context(|| format!("network namespaces need the program {name}; on Debian and Ubuntu: apt-get install {package}"))
 }
 
-/// Makes a network namespace with this address, whose only device leads to `device` in this one.
-fn plug(device: &str, address: Ipv4Addr) -> anyhow::Result<File> {
+/// Makes a network namespace with this address. A veth pair connects its only interface to `device` in the current namespace.
+fn create_network(device: &str, address: Ipv4Addr) -> anyhow::Result<File> {
     let ip = tool("ip")?;
+    // `ip` starts in the new namespace, and waits for commands on its standard input.
     let mut inside = Command::new(tool("unshare")?);
     inside
         .args(["--net", "--", "sh", "-c", "echo && exec \"$0\" -batch -"])
@@ -224,15 +250,13 @@ fn plug(device: &str, address: Ipv4Addr) -> anyhow::Result<File> {
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()?;
-    // Its first line says that it is in the new namespace.
-    let mut said = inside.stdout.take().context("it has no output")?;
-    said.read_exact(&mut [0]).context("unshare failed")?;
-    let (pid, mac) = (
-        inside.id(),
-        mac(address).map(|byte| format!("{byte:02x}")).join(":"),
-    );
+    // The empty line from `echo` shows that the process is in the new namespace.
+    let mut stdout = inside.stdout.take().context("it has no output")?;
+    stdout.read_exact(&mut [0]).context("unshare failed")?;
+    let pid = inside.id();
+    let mac = mac(address).map(|byte| format!("{byte:02x}")).join(":");
     let network = File::open(format!("/proc/{pid}/ns/net"))?;
-    // Otherwise TCP leaves it to the device to split its segments, and the switch could not send them on.
+    // Without `gso_max_segs 1`, TCP leaves it to the device to split its segments, and the switch could not send them on.
     let pair = format!(
         "link add {device} up type veth peer name eth0 address {mac} gso_max_segs 1 netns {pid}"
     );
@@ -266,48 +290,54 @@ fn packet_socket(device: &str) -> anyhow::Result<OwnedFd> {
         SockProtocol::EthAll,
     );
     let socket = socket.context("a packet socket cannot be opened")?;
-    let mut addresses = getifaddrs()?.filter(|it| it.interface_name == device);
-    let address = addresses.find_map(|it| it.address?.as_link_addr().copied());
+    let mut addresses = getifaddrs()?.filter(|interface| interface.interface_name == device);
+    let address = addresses.find_map(|interface| interface.address?.as_link_addr().copied());
     packet::bind(
         socket.as_raw_fd(),
         &address.with_context(|| format!("there is no device {device}"))?,
     )?;
     // Only root may exceed the system's limit.
-    set_socket_recv_buffer_size_force(&socket, BUFFER)
-        .or_else(|_| set_socket_recv_buffer_size(&socket, BUFFER))?;
+    set_socket_recv_buffer_size_force(&socket, RECEIVE_BUFFER_BYTES)
+        .or_else(|_| set_socket_recv_buffer_size(&socket, RECEIVE_BUFFER_BYTES))?;
     Ok(socket)
 }
 
-/// Does something in a network namespace, and returns home: whatever is in there is killed with its node.
-fn within<T>(network: &File, home: &File, work: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+/// Runs `work` in the network namespace `network`, and then returns to `home`. The owner must not stay there, because every process in a
+/// node's namespace is killed with the node.
+fn in_namespace<T>(
+    network: &File,
+    home: &File,
+    work: impl FnOnce() -> io::Result<T>,
+) -> io::Result<T> {
     move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network))?;
     let done = work();
     move_into_link_name_space(home.as_fd(), Some(LinkNameSpaceType::Network))?;
     done
 }
 
-/// The setting of this machine that forbids user namespaces, as the end of a sentence; empty if none is known to.
-fn why_not() -> String {
+/// Names the sysctl that forbids user namespaces on this machine, as a clause for an error; empty if no known one does.
+fn forbidding_setting() -> String {
     let is_set = |(name, value): &&(&str, &str)| {
-        let now = fs::read_to_string(format!("/proc/sys/{}", name.replace('.', "/")));
-        now.is_ok_and(|now| now.trim() == *value)
+        let current = fs::read_to_string(format!("/proc/sys/{}", name.replace('.', "/")));
+        current.is_ok_and(|current| current.trim() == *value)
     };
-    let setting = FORBIDDING.iter().find(is_set);
+    let setting = FORBIDDING_SYSCTLS.iter().find(is_set);
     setting.map_or_else(String::new, |(name, value)| {
         format!("; sysctl {name} is {value}, which forbids user namespaces")
     })
 }
 
-/// The word in place of a command that starts the keeper.
+/// The hidden subcommand of `tidemark` that runs the owner process.
 pub const ROLE: &str = "namespaces";
-/// Servers keep the user's own id. Only the keeper has the rights of root in there.
+/// The options of `unshare` for a user namespace. Servers keep the user's own id; only the owner has the rights of root in there.
 const AS_USER: &[&str] = &["--user", "--map-current-user", "--keep-caps"];
-const FORBIDDING: [(&str, &str); 3] = [
+/// The sysctls that forbid user namespaces, each with the value that does so.
+const FORBIDDING_SYSCTLS: [(&str, &str); 3] = [
     ("user.max_user_namespaces", "0"),
     ("kernel.unprivileged_userns_clone", "0"),
     ("kernel.apparmor_restrict_unprivileged_userns", "1"),
 ];
-const INSTEAD: &str =
+const REMEDY: &str =
     "run as root (in a container, a privileged one), or use the fault proxy: --backend real";
 const ANSWERED_WITHIN: Duration = Duration::from_secs(30);
-const BUFFER: usize = 4 << 20;
+const RECEIVE_BUFFER_BYTES: usize = 4 << 20;

@@ -1,4 +1,4 @@
-//! Lets the runner's own clients dial from a namespace: a port on loopback whose connections go on from there.
+//! Lets the runner's built-in clients dial from inside a namespace: a port on loopback forwards each connection from there.
 
 use super::namespace::Namespace;
 use std::io;
@@ -8,7 +8,7 @@ use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
 
-/// Returns the address that leads to `to`, until the runtime ends.
+/// Opens a relay that dials `to` from the namespace `from`, and returns its address on loopback. It lasts until the runtime ends.
 pub(super) fn open(
     from: Arc<Namespace>,
     to: SocketAddr,
@@ -17,12 +17,12 @@ pub(super) fn open(
     let listener = runtime.block_on(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)))?;
     let address = listener.local_addr()?;
     runtime.spawn(async move {
-        while let Ok((mut near, _)) = listener.accept().await {
+        while let Ok((mut client, _)) = listener.accept().await {
             let from = Arc::clone(&from);
             tokio::spawn(async move {
-                // The client sees a reset, as it would from the server.
-                if forward(&mut near, from, to).await.is_err() {
-                    let _ = near.set_zero_linger();
+                // If the connection fails, the client sees a reset, as it would from the server.
+                if forward(&mut client, from, to).await.is_err() {
+                    let _ = client.set_zero_linger();
                 }
             });
         }
@@ -30,9 +30,9 @@ pub(super) fn open(
     Ok(address)
 }
 
-async fn forward(near: &mut TcpStream, from: Arc<Namespace>, to: SocketAddr) -> io::Result<()> {
-    let mut far = from.dial(to).await?;
-    near.set_nodelay(true)?;
-    far.set_nodelay(true)?;
-    copy_bidirectional(near, &mut far).await.map(drop)
+async fn forward(client: &mut TcpStream, from: Arc<Namespace>, to: SocketAddr) -> io::Result<()> {
+    let mut server = from.dial(to).await?;
+    client.set_nodelay(true)?;
+    server.set_nodelay(true)?;
+    copy_bidirectional(client, &mut server).await.map(drop)
 }
