@@ -1,4 +1,7 @@
-//! A supervised process: it binds a port, takes orders from its parent, and ends when its standard input closes or the parent dies.
+//! A process of a run, from the inside. [`crate::process`] is the parent's side.
+//!
+//! The process binds a port and prints the address. It then reads its orders, a [`ChildRole`], from standard input, prints that it is
+//! ready, and serves. It ends when its standard input closes or its parent dies.
 
 use anyhow::Context as _;
 use rustix::process::{Signal, nice, set_parent_process_death_signal};
@@ -42,16 +45,16 @@ pub enum ChildRole {
     Netfuzz(ReportingConfig),
     /// The fault proxy in front of Tidemark's own nodes, which also records manual calls.
     TappedNetfuzz(ReportingConfig, Box<RecorderSettings>),
-    /// A server of a store that is not Tidemark's own. The process becomes this program, which must listen at the address that
-    /// the process has named.
+    /// A server of a foreign store, or another external program. The process replaces itself with this program. A server must listen at
+    /// the address that the process has reported to its parent.
     Program {
         /// The program's path.
         program: PathBuf,
-        /// Its arguments.
+        /// The program's arguments.
         arguments: Vec<String>,
-        /// The file for what it prints.
+        /// The file that receives the program's output.
         log: PathBuf,
-        /// Whether it exchanges messages with the parent on standard input and output. The log then has only its errors.
+        /// True if the program exchanges messages with the parent on standard input and output. The log then gets only standard error.
         speaks: bool,
     },
     /// The observer, which writes the history to this folder.
@@ -61,29 +64,29 @@ pub enum ChildRole {
     },
 }
 
-/// The orders for a node.
+/// The settings with which a parent process starts a node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NodeStartup {
     /// The configuration that all nodes share.
     pub config: Config,
-    /// The protocols that it speaks besides gRPC.
+    /// The protocols that the node speaks besides gRPC.
     pub front: FrontOptions,
     /// Which node this is.
     pub id: NodeId,
     /// Counts the node's starts, from 1.
     pub life: u32,
-    /// How many of the first numbers for manual operations it leaves to the fault proxy.
+    /// The node skips this many numbers when it names manual operations, because the fault proxy uses them.
     #[serde(default)]
     pub reserved_operations: u32,
     /// The address to dial for each other node.
     pub links: BTreeMap<NodeId, String>,
     /// The run's epoch on CLOCK_MONOTONIC, in nanoseconds.
     pub epoch_ns: u64,
-    /// The condition of its machine at the start. Later conditions arrive on standard input, one a line.
+    /// The initial conditions of the node's machine. Later changes arrive on standard input, one per line.
     pub conditions: MachineConditions,
     /// Where to report events; `None` to report none.
     pub reporting: Option<ReportingConfig>,
-    /// The folder for its data, if its storage is on disk.
+    /// The folder for the node's data, if its storage is on disk.
     pub data: Option<PathBuf>,
 }
 
@@ -92,7 +95,7 @@ pub struct NodeStartup {
 pub struct ReportingConfig {
     /// The observer's address.
     pub observer: SocketAddr,
-    /// The name it reports under.
+    /// The name under which the process reports its events.
     pub source: String,
     /// How detailed the reported events may be.
     pub detail: DetailLevel,
@@ -102,60 +105,61 @@ pub struct ReportingConfig {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ChildStatus {
-    /// It listens at this address.
+    /// The process listens at this address.
     Listening(SocketAddr),
-    /// One of its front ends listens at this address.
+    /// The node's front end for this protocol listens at this address.
     Front(Protocol, SocketAddr),
-    /// It is about to serve.
+    /// The process is about to serve.
     Ready,
-    /// It cannot go on, and restarting it would not help.
+    /// The process has failed for this reason, and restarting it would not help.
     Failed(String),
 }
 
 /// Listens at `listen` and does what the parent orders.
 pub fn run(listen: SocketAddr) -> anyhow::Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
-    if let Ok(shift_ns) = std::env::var(SHIFT) {
-        Clock::shift(shift_ns.parse().context(SHIFT)?);
+    if let Ok(shift_ns) = std::env::var(CLOCK_SHIFT_VARIABLE) {
+        Clock::shift(shift_ns.parse().context(CLOCK_SHIFT_VARIABLE)?);
     }
     let runtime = runtime()?;
-    let result = runtime.block_on(work(listen));
+    let result = runtime.block_on(serve_role(listen));
     runtime.shutdown_background();
     result
 }
 
-/// A runtime for the connections of a node, the fault proxy or the observer. It has one thread, beside the one that holds the
-/// state: with several, each would serve a connection as soon as one reply is queued, and so send every reply on its own.
+/// Builds a single-threaded runtime for the connections of a node, the fault proxy or the observer.
+///
+/// With several threads, a connection would be served as soon as one reply is queued, so replies would never be sent in batches.
 pub fn runtime() -> io::Result<Runtime> {
     tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
 }
 
-async fn work(listen: SocketAddr) -> anyhow::Result<()> {
+/// Binds the port, reads the orders from standard input, and serves in the role that they name.
+async fn serve_role(listen: SocketAddr) -> anyhow::Result<()> {
     let listener = TcpListener::bind(listen).await?;
-    say(ChildStatus::Listening(listener.local_addr()?))?;
+    report_status(ChildStatus::Listening(listener.local_addr()?))?;
     let mut orders = BufReader::new(tokio::io::stdin());
     let mut line = String::new();
     if orders.read_line(&mut line).await? == 0 {
         return Ok(());
     }
     let start: ChildRole = serde_json::from_str(&line).context("cannot read the command")?;
+    // Only the fault proxy keeps its priority; see `NICENESS`.
     if !matches!(start, ChildRole::Netfuzz(_) | ChildRole::TappedNetfuzz(..)) {
         nice(NICENESS)?;
     }
     let conditions = SharedConditions::default();
-    let (ready, shutdown) = (
-        || say(ChildStatus::Ready),
-        closed(orders, conditions.clone()),
-    );
+    let ready = || report_status(ChildStatus::Ready);
+    let shutdown = follow_orders(orders, conditions.clone());
     match start {
         ChildRole::Node(start) => {
             conditions.set(start.conditions);
             let mut fronts = Vec::new();
             for protocol in start.front.chosen() {
                 let front = TcpListener::bind((listen.ip(), 0)).await?;
-                say(ChildStatus::Front(protocol, front.local_addr()?))?;
+                report_status(ChildStatus::Front(protocol, front.local_addr()?))?;
                 fronts.push((protocol, front));
             }
             node(listener, fronts, *start, conditions, None, ready, shutdown).await
@@ -170,6 +174,7 @@ async fn work(listen: SocketAddr) -> anyhow::Result<()> {
             log,
             speaks,
         } => {
+            // Free the port, so that the program can bind it.
             drop(listener);
             let log = File::options().append(true).create(true).open(log)?;
             let mut command = Command::new(&program);
@@ -182,7 +187,7 @@ async fn work(listen: SocketAddr) -> anyhow::Result<()> {
             }
             command.stderr(log);
             ready()?;
-            // It returns only if it fails. The program dies with the parent, as this process would.
+            // `exec` returns only if it fails. The program dies with the parent, as this process would.
             let error = command.exec();
             let hint = match error.kind() {
                 io::ErrorKind::PermissionDenied => "; allow that with chmod +x",
@@ -196,10 +201,10 @@ async fn work(listen: SocketAddr) -> anyhow::Result<()> {
         ChildRole::Observer { folder } => {
             let folder = RunDir::at(folder);
             folder.read_json::<RunManifest>("manifest.json")?;
-            let ledger = DurableHistory::open(&folder)?;
-            match observer(listener, &folder, ledger, ready, shutdown).await {
+            let history = DurableHistory::open(&folder)?;
+            match observer(listener, &folder, history, ready, shutdown).await {
                 Err(error) if error.is::<DiskWriteError>() => {
-                    say(ChildStatus::Failed(error.to_string()))
+                    report_status(ChildStatus::Failed(error.to_string()))
                 }
                 ended => ended,
             }
@@ -217,13 +222,13 @@ pub async fn node(
     ready: impl FnOnce() -> anyhow::Result<()>,
     shutdown: impl Future<Output = ()> + Send,
 ) -> anyhow::Result<()> {
-    let line = start
+    let connection = start
         .reporting
         .as_ref()
-        .map(|to| ObserverConnection::to(to, start.epoch_ns));
-    let notes = line
+        .map(|reporting| ObserverConnection::connect(reporting, start.epoch_ns));
+    let event_sink = connection
         .clone()
-        .map(|line| Arc::new(line) as Arc<dyn EventSink>);
+        .map(|connection| Arc::new(connection) as Arc<dyn EventSink>);
     let settings = Settings {
         config: start.config,
         fronts: FrontEnds {
@@ -239,7 +244,8 @@ pub async fn node(
         data: start.data,
         conditions,
     };
-    let started = if start.epoch_ns == OPEN_EPOCH_NS {
+    // If the parent has left the epoch open, the node starts its protocol first. It then reports ready and waits for the real epoch.
+    let start_gate = if start.epoch_ns == OPEN_EPOCH_NS {
         Some(async {
             // An error means that the parent is gone, which ends this process.
             let _ = ready();
@@ -249,8 +255,8 @@ pub async fn node(
         ready()?;
         None
     };
-    let served = server::serve_after(started, listener, settings, notes, shutdown).await;
-    finish(line).await;
+    let served = server::serve_after(start_gate, listener, settings, event_sink, shutdown).await;
+    flush_reports(connection).await;
     Ok(served?)
 }
 
@@ -264,7 +270,8 @@ pub async fn netfuzz(
     tapped_netfuzz(listener, reporting, None, ready, shutdown).await
 }
 
-/// Like [`netfuzz`]. With `tap` and an observer, it also records manual calls.
+/// Serves as the fault proxy until `shutdown`; calls `ready` just before. If both `tap` and `reporting` are given, the proxy also records
+/// the calls that users make by hand.
 pub async fn tapped_netfuzz(
     listener: TcpListener,
     reporting: Option<ReportingConfig>,
@@ -272,50 +279,53 @@ pub async fn tapped_netfuzz(
     ready: impl FnOnce() -> anyhow::Result<()>,
     shutdown: impl Future<Output = ()> + Send,
 ) -> anyhow::Result<()> {
-    let keep = reporting.as_ref().map_or(DetailLevel::None, |to| to.detail);
-    // While the proxy's own thread encodes a batch of events, the messages that become due would be late.
-    let aside = BlockingThread::start()?;
-    let line = reporting.as_ref().map(|to| aside.line(to));
-    let noted = line.clone();
+    let keep = reporting
+        .as_ref()
+        .map_or(DetailLevel::None, |reporting| reporting.detail);
+    // Events are encoded on another thread. On the proxy's own thread, that would delay the messages that become due meanwhile.
+    let reporter_thread = ReporterThread::start()?;
+    let connection = reporting
+        .as_ref()
+        .map(|reporting| reporter_thread.connect(reporting));
+    let fate_connection = connection.clone();
     let note = Arc::new(move |event| {
-        if let Some(line) = &noted {
-            line.note(event);
+        if let Some(connection) = &fate_connection {
+            connection.note(event);
         }
     });
-    let recorder = tap.zip(line.clone()).map(|(settings, line)| {
+    let recorder = tap.zip(connection.clone()).map(|(settings, connection)| {
         Arc::new(ProxyRecorder::new(settings, move |event| match event {
             // People look at the history right after their call.
-            Event::Returned(_) => line.reporter.report_now(event),
-            _ => line.note(event),
+            Event::Returned(_) => connection.reporter.report_now(event),
+            _ => connection.note(event),
         }))
     });
     ready()?;
-    let (journal, tap) = (
-        proxy::FateJournal { keep, note },
-        recorder.clone().map(|it| it as _),
-    );
+    let journal = proxy::FateJournal { keep, note };
+    let tap = recorder.clone().map(|recorder| recorder as _);
     let served =
         proxy::serve_tapped(proxy::Limits::default(), listener, journal, tap, shutdown).await;
     if let Some(recorder) = recorder {
         // The links are closed, which ends the open calls.
         let _ = tokio::time::timeout(CLOSED_WITHIN, recorder.drain()).await;
     }
-    finish(line).await;
+    flush_reports(connection).await;
     served.map_err(anyhow::Error::from_boxed)
 }
 
-/// Writes the history until `shutdown`; calls `ready` just before it serves. Fails with [`DiskWriteError`] once the disk takes no more.
+/// Serves as the observer, which writes the history, until `shutdown`; calls `ready` just before. Fails with [`DiskWriteError`] if the
+/// history can no longer be written.
 pub async fn observer(
     listener: TcpListener,
     folder: &RunDir,
-    (ledger, begun): (DurableHistory, ExistingHistory),
+    (history, existing): (DurableHistory, ExistingHistory),
     ready: impl FnOnce() -> anyhow::Result<()>,
     shutdown: impl Future<Output = ()> + Send,
 ) -> anyhow::Result<()> {
-    let mut stuck = ledger.stuck();
+    let mut stuck = history.stuck();
     ready()?;
     let served =
-        service::routes(ledger.into_sink(), begun.settled).serve(listener, Box::pin(shutdown));
+        service::routes(history.into_sink(), existing.settled).serve(listener, Box::pin(shutdown));
     tokio::select! {
         served = served => served?,
         Ok(reason) = stuck.wait_for(Option::is_some) => {
@@ -335,8 +345,8 @@ struct ObserverConnection {
 }
 
 impl ObserverConnection {
-    /// The epoch matters only if the process reads another clock than the observer.
-    fn to(reporting: &ReportingConfig, epoch_ns: u64) -> Self {
+    /// Connects to the observer. `epoch_ns` matters only if this process reads a different clock than the observer.
+    fn connect(reporting: &ReportingConfig, epoch_ns: u64) -> Self {
         Self {
             reporter: Reporter::since(
                 reporting.observer,
@@ -361,43 +371,53 @@ impl EventSink for ObserverConnection {
     }
 }
 
-/// A thread for work that may wait. It ends when this is dropped.
-struct BlockingThread(Option<Runtime>);
+/// A low-priority thread that sends events to the observer. The thread ends when this is dropped.
+struct ReporterThread {
+    /// `None` only while this is being dropped.
+    runtime: Option<Runtime>,
+}
 
-impl BlockingThread {
+impl ReporterThread {
     fn start() -> io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name("reporter")
-            .on_thread_start(|| _ = nice(NICENESS))
+            .on_thread_start(|| {
+                let _ = nice(NICENESS);
+            })
             .enable_all()
             .build()?;
-        Ok(Self(Some(runtime)))
+        Ok(Self {
+            runtime: Some(runtime),
+        })
     }
 
-    fn line(&self, reporting: &ReportingConfig) -> ObserverConnection {
-        let _entered = self.0.as_ref().map(Runtime::enter);
-        ObserverConnection::to(reporting, 0)
+    /// Opens a connection to the observer whose background task runs on this thread.
+    fn connect(&self, reporting: &ReportingConfig) -> ObserverConnection {
+        let _entered = self.runtime.as_ref().map(Runtime::enter);
+        ObserverConnection::connect(reporting, 0)
     }
 }
 
-impl Drop for BlockingThread {
+impl Drop for ReporterThread {
     fn drop(&mut self) {
         // Dropping a runtime would block, which a task must not.
-        if let Some(runtime) = self.0.take() {
+        if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }
     }
 }
 
-async fn finish(line: Option<ObserverConnection>) {
-    if let Some(line) = line {
-        line.reporter.close(REPORTED_WITHIN).await;
+/// Waits until the observer has the last events, and closes the connection.
+async fn flush_reports(connection: Option<ObserverConnection>) {
+    if let Some(connection) = connection {
+        connection.reporter.close(REPORTED_WITHIN).await;
     }
 }
 
-/// Returns when the parent closes this process's standard input or dies; until then, each line sets the epoch or the machine's conditions.
-async fn closed(mut orders: BufReader<Stdin>, conditions: SharedConditions) {
+/// Applies the parent's further orders: each line sets the epoch or the machine's conditions. Returns when the parent closes this
+/// process's standard input, dies, or sends an unreadable line.
+async fn follow_orders(mut orders: BufReader<Stdin>, conditions: SharedConditions) {
     let mut line = String::new();
     // An error means that the parent is gone.
     while orders
@@ -417,22 +437,26 @@ async fn closed(mut orders: BufReader<Stdin>, conditions: SharedConditions) {
     }
 }
 
-fn say(said: ChildStatus) -> anyhow::Result<()> {
+/// Sends a status to the parent, as a line of JSON on standard output.
+fn report_status(status: ChildStatus) -> anyhow::Result<()> {
     use std::io::Write as _;
     let mut out = std::io::stdout().lock();
-    writeln!(out, "{}", serde_json::to_string(&said)?)?;
+    writeln!(out, "{}", serde_json::to_string(&status)?)?;
     Ok(out.flush()?)
 }
 
+/// Wakes a node that waits for the real epoch.
 static EPOCH_IS_SET: Notify = Notify::const_new();
 
-/// An epoch so far ahead that a node's clock shows 0. The node starts its protocol, reports ready, and then gets the true epoch, to which
-/// it shifts its clock.
+/// A placeholder for the run's epoch, so far in the future that a node's clock shows 0. A node that gets this epoch starts its protocol
+/// and reports ready. The parent then sends the real epoch, and the node shifts its clock to that.
 pub(crate) const OPEN_EPOCH_NS: u64 = 1 << 62;
 /// The variable in which an agent tells a node how far its clock is behind the runner's.
-pub(crate) const SHIFT: &str = "TIDEMARK_CLOCK_SHIFT_NS";
+pub(crate) const CLOCK_SHIFT_VARIABLE: &str = "TIDEMARK_CLOCK_SHIFT_NS";
+/// How long the proxy waits, when it shuts down, for open manual calls to be recorded.
 const CLOSED_WITHIN: Duration = Duration::from_secs(1);
+/// How long the last events may take to reach the observer.
 const REPORTED_WITHIN: Duration = Duration::from_secs(5);
-/// Nodes and the observer let clients and the fault proxy run first. On a busy machine, the time for which these wait for a core
-/// would count as the store's latency.
+/// How much nodes and the observer lower their priority, so that clients and the fault proxy run first. Otherwise, on a busy machine, the
+/// time that clients and the proxy wait for a core would count as the store's latency.
 const NICENESS: i32 = 10;

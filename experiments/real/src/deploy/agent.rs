@@ -1,9 +1,9 @@
 //! The agent of a host. It serves one run at a time, and starts nothing but Tidemark's own nodes.
 
-use super::tunnel::{PATIENCE, TlsKeys, Tunnel, answer, join, receive, send};
+use super::tunnel::{TUNNEL_TIMEOUT, TlsKeys, Tunnel, answer, join, receive, send};
 use super::{AgentMessage, NodeCommand, NodeEvent, TunnelRequest, version};
 use crate::child;
-use crate::child::{ChildRole, ChildStatus, NodeStartup, SHIFT};
+use crate::child::{CLOCK_SHIFT_VARIABLE, ChildRole, ChildStatus, NodeStartup};
 use anyhow::{Context as _, anyhow, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -24,38 +24,45 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
+/// The state that all connections to an agent share.
 struct Agent {
     keys: TlsKeys,
+    /// The run that the agent is serving, if any.
     run: Mutex<Weak<AgentRun>>,
 }
 
 /// The agent's part in a run.
 struct AgentRun {
     data: ScratchFolder,
-    told: mpsc::Sender<AgentMessage>,
+    /// The queue of messages for the runner.
+    to_runner: mpsc::Sender<AgentMessage>,
+    /// Cancelled when the run ends, which ends all its tasks.
     over: CancellationToken,
     routes: Mutex<PortForwarding>,
 }
 
+/// The routes between the nodes on this host and the runner's host.
 #[derive(Default)]
 struct PortForwarding {
     /// The ports of the run's nodes. Tunnels lead nowhere else.
     ports: BTreeSet<u16>,
     /// For each address on the runner's host, the local address that forwards to it.
     forwarders: BTreeMap<SocketAddr, SocketAddr>,
-    /// The calls that wait for their tunnel, and how many there have been.
+    /// The outgoing connections of nodes that wait for the runner to open a tunnel, by their numbers.
     calls: BTreeMap<u64, oneshot::Sender<Tunnel>>,
-    called: u64,
+    /// The number of the latest call.
+    last_call: u64,
 }
 
-/// Serves until `shutdown`. The nodes end with this process.
+/// Runs an agent at `address` until `shutdown`. The nodes that it starts end with this process.
 pub fn serve(
     address: SocketAddr,
     token: AuthToken,
     shutdown: impl Future<Output = ()>,
 ) -> anyhow::Result<()> {
     tidemark_core::socket::raise_file_limit();
-    let (keys, run) = (TlsKeys::of(token)?, Mutex::default());
+    let keys = TlsKeys::of(token)?;
+    let run = Mutex::default();
     let runtime = child::runtime()?;
     let served = runtime.block_on(async {
         let listener = TcpListener::bind(address)
@@ -67,36 +74,35 @@ pub fn serve(
             () = shutdown => Ok(()),
         }
     });
-    runtime.shutdown_timeout(RETRY);
+    runtime.shutdown_timeout(RETRY_DELAY);
     served
 }
 
 impl Agent {
+    /// Accepts connections forever, and serves each one that shows the token.
     async fn accept(self: Arc<Self>, listener: TcpListener) -> anyhow::Result<()> {
         let mut unauthenticated = VecDeque::<CancellationToken>::new();
         loop {
             let Ok((stream, caller)) = listener.accept().await else {
-                sleep(RETRY).await;
+                sleep(RETRY_DELAY).await;
                 continue;
             };
             // Drop the oldest unauthenticated connection, so that idle connections cannot keep the runner out.
             unauthenticated.retain(|slot| !slot.is_cancelled());
-            if unauthenticated.len() == MOST_UNAUTHENTICATED {
+            if unauthenticated.len() == MAX_UNAUTHENTICATED {
                 unauthenticated[0].cancel();
             }
-            let (agent, slot) = (
-                Arc::clone(&self),
-                unauthenticated
-                    .push_back_mut(CancellationToken::new())
-                    .clone(),
-            );
+            let agent = Arc::clone(&self);
+            let slot = CancellationToken::new();
+            unauthenticated.push_back(slot.clone());
             tokio::spawn(async move {
                 let accepted = slot.run_until_cancelled(agent.keys.accept(stream)).await;
+                // The handshake is over, so the connection no longer counts as unauthenticated.
                 slot.cancel();
                 match accepted
                     .unwrap_or_else(|| Err(anyhow!("too many unauthenticated connections")))
                 {
-                    // Tunnels break whenever a fault kills a node.
+                    // Errors are not printed, because tunnels break whenever a fault kills a node.
                     Ok((tunnel, request)) => drop(agent.handle(tunnel, request).await),
                     Err(error) => eprintln!("refused {caller}: {error:#}"),
                 }
@@ -104,6 +110,7 @@ impl Agent {
         }
     }
 
+    /// Begins a run, or passes a request to the current run. Any other request is refused.
     async fn handle(&self, mut tunnel: Tunnel, request: TunnelRequest) -> anyhow::Result<()> {
         let run = lock(&self.run)
             .upgrade()
@@ -129,28 +136,31 @@ impl Agent {
         }
     }
 
+    /// Serves a run for as long as its control tunnel lasts: answers each heartbeat of the runner with a clock reading, and sends it the
+    /// nodes' calls.
     async fn run(&self, mut tunnel: Tunnel) -> anyhow::Result<()> {
         let data = match ScratchFolder::new() {
             Ok(data) => data,
             Err(error) => return answer(&mut tunnel, Err(error)).await,
         };
-        let (told, mut telling) = mpsc::channel(MOST_CALLS);
-        let (over, routes) = (CancellationToken::new(), Mutex::default());
+        let (to_runner, mut outbox) = mpsc::channel(MAX_QUEUED_MESSAGES);
+        let over = CancellationToken::new();
+        let routes = Mutex::default();
         let run = Arc::new(AgentRun {
             data,
-            told,
+            to_runner,
             over,
             routes,
         });
-        let _ends = run.over.clone().drop_guard();
+        let _end_run_on_return = run.over.clone().drop_guard();
         *lock(&self.run) = Arc::downgrade(&run);
         answer(&mut tunnel, Ok(true)).await?;
-        let (from, mut to) = split(tunnel);
-        let mut from = BufReader::new(from);
-        let listening = async {
+        let (reader, mut writer) = split(tunnel);
+        let mut reader = BufReader::new(reader);
+        let answer_heartbeats = async {
             loop {
-                timeout(LONGEST_SILENCE, receive::<()>(&mut from)).await??;
-                run.told
+                timeout(LONGEST_SILENCE, receive::<()>(&mut reader)).await??;
+                run.to_runner
                     .send(AgentMessage::Reading(
                         Clock::name(),
                         nanoseconds(Clock::since(0).elapsed()),
@@ -158,20 +168,21 @@ impl Agent {
                     .await?;
             }
         };
-        let speaking = async {
-            while let Some(told) = telling.recv().await {
-                send(&mut to, &told).await?;
+        let send_messages = async {
+            while let Some(message) = outbox.recv().await {
+                send(&mut writer, &message).await?;
             }
             Ok(())
         };
         tokio::select! {
-            ended = listening => ended,
-            ended = speaking => ended,
+            ended = answer_heartbeats => ended,
+            ended = send_messages => ended,
         }
     }
 }
 
 impl AgentRun {
+    /// Serves one tunnel of the run.
     async fn handle(
         self: &Arc<Self>,
         mut tunnel: Tunnel,
@@ -207,12 +218,12 @@ impl AgentRun {
         }
     }
 
-    /// Runs a node, and passes orders and news between it and the runner.
+    /// Runs a node. Passes the runner's commands to the node, and the node's status lines and exit status to the runner.
     async fn node(self: &Arc<Self>, tunnel: Tunnel, shift_ns: i64) -> anyhow::Result<()> {
         let mut command = Command::new("/proc/self/exe");
         command
             .args(["node", "--supervised"])
-            .env(SHIFT, shift_ns.to_string())
+            .env(CLOCK_SHIFT_VARIABLE, shift_ns.to_string())
             .env_remove(tidemark_support::token::VARIABLE);
         let mut child = command
             .stdin(Stdio::piped())
@@ -221,12 +232,13 @@ impl AgentRun {
             .spawn()?;
         let id = child.id().context("it has just started")?;
         let pid = Pid::from_raw(id.cast_signed()).context("it is a process")?;
-        let (mut orders, said) = (child.stdin.take(), child.stdout.take());
-        let (from, mut to) = split(tunnel);
-        let ordering = async {
-            let mut from = BufReader::new(from);
+        let mut orders = child.stdin.take();
+        let stdout = child.stdout.take();
+        let (reader, mut writer) = split(tunnel);
+        let pass_commands = async {
+            let mut reader = BufReader::new(reader);
             loop {
-                match (receive(&mut from).await?, &mut orders) {
+                match (receive(&mut reader).await?, &mut orders) {
                     (NodeCommand::Start(start), Some(orders)) => {
                         send(orders, &ChildRole::Node(self.localized(start)?))
                             .await
@@ -239,6 +251,7 @@ impl AgentRun {
                         pid,
                         Signal::from_named_raw(signal).context("no such signal")?,
                     )?,
+                    // Closing its standard input asks the node to end.
                     (
                         NodeCommand::End | NodeCommand::Start(_) | NodeCommand::Conditions(_),
                         orders,
@@ -247,28 +260,32 @@ impl AgentRun {
             }
         };
         let mut ports = Vec::new();
-        let telling = async {
-            send(&mut to, &NodeEvent::Started(id)).await?;
-            let mut said = BufReader::new(said.context("it is piped")?);
-            while let Ok(said) = receive(&mut said).await {
-                if let ChildStatus::Listening(address) | ChildStatus::Front(_, address) = said {
+        let pass_statuses = async {
+            send(&mut writer, &NodeEvent::Started(id)).await?;
+            let mut stdout = BufReader::new(stdout.context("it is piped")?);
+            while let Ok(status) = receive(&mut stdout).await {
+                if let ChildStatus::Listening(address) | ChildStatus::Front(_, address) = status {
                     ports.push(address.port());
                     lock(&self.routes).ports.insert(address.port());
                 }
-                send(&mut to, &NodeEvent::Said(said)).await?;
+                send(&mut writer, &NodeEvent::Said(status)).await?;
             }
             anyhow::Ok(())
         };
-        // No signal is sent after the wait below, when the process id may be another's.
-        let told = tokio::select! {
-            failed = ordering => failed,
-            told = telling => told,
+        // Stop passing commands before waiting for the child. After that wait, a signal could hit another process with the same id.
+        let relayed = tokio::select! {
+            failed = pass_commands => failed,
+            relayed = pass_statuses => relayed,
         };
         lock(&self.routes)
             .ports
             .retain(|port| !ports.contains(port));
-        told?;
-        send(&mut to, &NodeEvent::Ended(child.wait().await?.into_raw())).await
+        relayed?;
+        send(
+            &mut writer,
+            &NodeEvent::Ended(child.wait().await?.into_raw()),
+        )
+        .await
     }
 
     /// Replaces the addresses and the folder in a node's orders by ones on this host.
@@ -286,37 +303,41 @@ impl AgentRun {
         Ok(start)
     }
 
-    fn forwarder(self: &Arc<Self>, far: SocketAddr) -> anyhow::Result<SocketAddr> {
+    /// Returns a local address that leads to the address `remote` on the runner's host. The first call for an address starts listening.
+    fn forwarder(self: &Arc<Self>, remote: SocketAddr) -> anyhow::Result<SocketAddr> {
         let mut routes = lock(&self.routes);
-        if let Some(near) = routes.forwarders.get(&far) {
-            return Ok(*near);
+        if let Some(local) = routes.forwarders.get(&remote) {
+            return Ok(*local);
         }
-        let (listener, near) = crate::deploy::tunnel::listen()?;
-        routes.forwarders.insert(far, near);
+        let (listener, local) = crate::deploy::tunnel::listen()?;
+        routes.forwarders.insert(remote, local);
         let run = Arc::clone(self);
         tokio::spawn(self.over.clone().run_until_cancelled_owned(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 tokio::spawn(
                     run.over
                         .clone()
-                        .run_until_cancelled_owned(Arc::clone(&run).call(stream, far)),
+                        .run_until_cancelled_owned(Arc::clone(&run).call(stream, remote)),
                 );
             }
         }));
-        Ok(near)
+        Ok(local)
     }
 
-    async fn call(self: Arc<Self>, stream: TcpStream, far: SocketAddr) -> anyhow::Result<()> {
+    /// Asks the runner for a tunnel to `remote`, and connects a node's outgoing `stream` to that tunnel.
+    async fn call(self: Arc<Self>, stream: TcpStream, remote: SocketAddr) -> anyhow::Result<()> {
         let (answer, answered) = oneshot::channel();
         let number = {
             let routes = &mut *lock(&self.routes);
-            routes.called += 1;
+            routes.last_call += 1;
             routes.calls.retain(|_, call| !call.is_closed());
-            routes.calls.insert(routes.called, answer);
-            routes.called
+            routes.calls.insert(routes.last_call, answer);
+            routes.last_call
         };
-        self.told.send(AgentMessage::Call(far, number)).await?;
-        join(timeout(PATIENCE, answered).await??, stream).await
+        self.to_runner
+            .send(AgentMessage::Call(remote, number))
+            .await?;
+        join(timeout(TUNNEL_TIMEOUT, answered).await??, stream).await
     }
 }
 
@@ -324,11 +345,11 @@ pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// How the agent's first line begins; its address follows.
+/// The start of the line that an agent prints when it is ready. The agent's address follows.
 pub(super) const LISTENS: &str = "the agent listens on ";
 /// A run ends if its runner is silent for this long.
 pub(super) const LONGEST_SILENCE: Duration = Duration::from_secs(30);
 /// How many connections may be waiting to show their token.
-const MOST_UNAUTHENTICATED: usize = 1_024;
-const MOST_CALLS: usize = 1_024;
-const RETRY: Duration = Duration::from_millis(50);
+const MAX_UNAUTHENTICATED: usize = 1_024;
+const MAX_QUEUED_MESSAGES: usize = 1_024;
+const RETRY_DELAY: Duration = Duration::from_millis(50);

@@ -1,4 +1,4 @@
-//! A host as the runner sees it: it starts nodes there, and gives each an address on the runner's own loopback.
+//! Another host, as the runner sees it. The runner starts nodes there, and gives each node an address on its own loopback.
 
 use super::agent::{LONGEST_SILENCE, lock};
 use super::tunnel::{TlsKeys, Tunnel, join, receive, send};
@@ -22,16 +22,18 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
+/// The runner's connection to the agent on another host.
 pub(crate) struct Host {
-    /// Where its agent listens.
+    /// The address of the host's agent.
     address: String,
     keys: TlsKeys,
     runtime: Handle,
-    /// What its nodes add to their clocks. The observer corrects the rest, and bounds the error.
+    /// The offset that the host's nodes add to their clocks to match the runner's. The observer corrects the remaining error, and bounds
+    /// it.
     shift_ns: i64,
-    /// The addresses on this host that its nodes were given. Their calls lead nowhere else.
-    given: Mutex<BTreeSet<String>>,
-    /// Cancelled when its agent has ended or fallen silent.
+    /// The addresses on the runner's host that the nodes were told to dial. Calls to any other address are ignored.
+    allowed_addresses: Mutex<BTreeSet<String>>,
+    /// Cancelled when the host's agent has ended or fallen silent.
     lost: CancellationToken,
 }
 
@@ -40,7 +42,7 @@ pub(crate) struct RemoteNode {
     host: Arc<Host>,
     pub(crate) id: u32,
     orders: UnboundedSender<NodeCommand>,
-    /// Set when it has ended, or its host is lost.
+    /// The node's exit status. It is set when the node has ended, or its host is lost.
     ended: Arc<OnceLock<ExitStatus>>,
 }
 
@@ -50,36 +52,20 @@ impl Host {
         let (mut tunnel, _) = keys
             .dial(&address, TunnelRequest::Run { version: version() })
             .await?;
-        let now = || nanoseconds(Clock::since(0).elapsed()).cast_signed();
-        // The reading with the shortest round trip is the most accurate.
-        let mut best = (i64::MAX, 0);
-        for _ in 0..READINGS {
-            let asked = now();
-            send(&mut tunnel, &()).await?;
-            let AgentMessage::Reading(clock, theirs) =
-                timeout(LONGEST_SILENCE, receive(&mut tunnel)).await??
-            else {
-                bail!("the agent sent no clock reading");
-            };
-            let shift_ns = asked.midpoint(now()) - theirs.cast_signed();
-            best = best.min((
-                now() - asked,
-                if clock == Clock::name() { 0 } else { shift_ns },
-            ));
-        }
+        let shift_ns = measure_clock_shift(&mut tunnel).await?;
         let host = Arc::new(Self {
             address,
             keys,
             runtime: Handle::current(),
-            shift_ns: best.1,
-            given: Mutex::default(),
+            shift_ns,
+            allowed_addresses: Mutex::default(),
             lost: CancellationToken::new(),
         });
-        tokio::spawn(Arc::clone(&host).take_calls(tunnel));
+        tokio::spawn(Arc::clone(&host).serve_control_tunnel(tunnel));
         Ok(host)
     }
 
-    /// Starts a node. Also returns its output lines.
+    /// Starts a node on this host. Returns the node, and a channel with the status lines that it prints.
     pub(crate) fn start(self: &Arc<Self>) -> anyhow::Result<(RemoteNode, Receiver<String>)> {
         let (mut tunnel, _) = self.ask(TunnelRequest::Node {
             shift_ns: self.shift_ns,
@@ -90,8 +76,10 @@ impl Host {
         else {
             bail!("the agent at {} did not start it", self.address);
         };
-        let ((orders, ordered), (say, said)) = (unbounded_channel(), channel());
-        let (host, ended) = (Arc::clone(self), Arc::new(OnceLock::new()));
+        let (orders, pending_orders) = unbounded_channel();
+        let (status_sender, status_lines) = channel();
+        let host = Arc::clone(self);
+        let ended = Arc::new(OnceLock::new());
         let remote = RemoteNode {
             host: Arc::clone(self),
             id,
@@ -102,14 +90,14 @@ impl Host {
             let status = host
                 .lost
                 .clone()
-                .run_until_cancelled_owned(host.relay(tunnel, ordered, &say))
+                .run_until_cancelled_owned(host.relay(tunnel, pending_orders, &status_sender))
                 .await;
             // If the tunnel breaks, the agent kills the node.
             ended.get_or_init(|| {
                 ExitStatus::from_raw(status.and_then(Result::ok).unwrap_or(KILLED))
             });
         });
-        Ok((remote, said))
+        Ok((remote, status_lines))
     }
 
     pub(crate) fn has_data(&self, id: NodeId) -> bool {
@@ -121,6 +109,7 @@ impl Host {
         self.ask(TunnelRequest::Wipe(id)).map(drop)
     }
 
+    /// Opens a tunnel for a request, and blocks until the agent has answered.
     fn ask(&self, request: TunnelRequest) -> anyhow::Result<(Tunnel, bool)> {
         let dialled = self
             .runtime
@@ -128,19 +117,21 @@ impl Host {
         dialled.with_context(|| format!("the agent at {}", self.address))
     }
 
-    async fn take_calls(self: Arc<Self>, tunnel: Tunnel) -> anyhow::Result<()> {
+    /// Sends heartbeats to the agent, and opens a tunnel for each call that a node makes to the runner's host. When this returns, the host
+    /// counts as lost.
+    async fn serve_control_tunnel(self: Arc<Self>, tunnel: Tunnel) -> anyhow::Result<()> {
         let _lost = self.lost.clone().drop_guard();
-        let (from, mut to) = split(tunnel);
+        let (reader, mut writer) = split(tunnel);
         tokio::spawn(async move {
-            while send(&mut to, &()).await.is_ok() {
+            while send(&mut writer, &()).await.is_ok() {
                 sleep(LONGEST_SILENCE / 6).await;
             }
         });
-        let mut from = BufReader::new(from);
+        let mut reader = BufReader::new(reader);
         loop {
             if let AgentMessage::Call(to, number) =
-                timeout(LONGEST_SILENCE, receive(&mut from)).await??
-                && lock(&self.given).contains(&to.to_string())
+                timeout(LONGEST_SILENCE, receive(&mut reader)).await??
+                && lock(&self.allowed_addresses).contains(&to.to_string())
             {
                 let host = Arc::clone(&self);
                 tokio::spawn(async move {
@@ -154,34 +145,35 @@ impl Host {
         }
     }
 
-    /// Passes orders and news until the node has ended, and returns its status.
+    /// Passes commands to a node and its status lines back, until the node has ended. Returns its raw exit status.
     async fn relay(
         self: Arc<Self>,
         tunnel: Tunnel,
         mut orders: UnboundedReceiver<NodeCommand>,
-        say: &Sender<String>,
+        status_sender: &Sender<String>,
     ) -> anyhow::Result<i32> {
-        let (from, mut to) = split(tunnel);
+        let (reader, mut writer) = split(tunnel);
         // Dropping these closes the node's addresses, so callers are refused as by a dead process.
         let mut tasks = JoinSet::new();
         tasks.spawn(async move {
             while let Some(order) = orders.recv().await {
-                send(&mut to, &order).await?;
+                send(&mut writer, &order).await?;
             }
             Ok(())
         });
-        let mut from = BufReader::new(from);
+        let mut reader = BufReader::new(reader);
         loop {
-            match receive(&mut from).await? {
-                NodeEvent::Said(mut said) => {
+            match receive(&mut reader).await? {
+                NodeEvent::Said(mut status) => {
                     if let ChildStatus::Listening(address) | ChildStatus::Front(_, address) =
-                        &mut said
+                        &mut status
                     {
-                        let (listener, near) = listen()?;
+                        // The node's address is on its own host's loopback, so the runner gets a local address that leads there.
+                        let (listener, local) = listen()?;
                         tasks.spawn(Arc::clone(&self).forward(listener, address.port()));
-                        *address = near;
+                        *address = local;
                     }
-                    say.send(serde_json::to_string(&said)?)?;
+                    status_sender.send(serde_json::to_string(&status)?)?;
                 }
                 NodeEvent::Ended(status) => return Ok(status),
                 NodeEvent::Started(_) => {}
@@ -189,18 +181,17 @@ impl Host {
         }
     }
 
+    /// Forwards each connection to `listener` through a tunnel to this port on the host.
     async fn forward(self: Arc<Self>, listener: TcpListener, port: u16) -> anyhow::Result<()> {
         loop {
-            let (host, (stream, _)) = (Arc::clone(&self), listener.accept().await?);
+            let host = Arc::clone(&self);
+            let (stream, _) = listener.accept().await?;
             tokio::spawn(async move {
-                join(
-                    host.keys
-                        .dial(&host.address, TunnelRequest::Port(port))
-                        .await?
-                        .0,
-                    stream,
-                )
-                .await
+                let (tunnel, _) = host
+                    .keys
+                    .dial(&host.address, TunnelRequest::Port(port))
+                    .await?;
+                join(tunnel, stream).await
             });
         }
     }
@@ -210,8 +201,12 @@ impl RemoteNode {
     /// Sends an order. Fails if the node has ended.
     pub(crate) fn order(&self, order: NodeCommand) -> anyhow::Result<()> {
         if let NodeCommand::Start(start) = &order {
-            let observer = start.reporting.iter().map(|it| it.observer.to_string());
-            lock(&self.host.given).extend(start.links.values().cloned().chain(observer));
+            let observer = start
+                .reporting
+                .iter()
+                .map(|reporting| reporting.observer.to_string());
+            lock(&self.host.allowed_addresses)
+                .extend(start.links.values().cloned().chain(observer));
         }
         self.orders.send(order).ok().context("it has ended")
     }
@@ -221,6 +216,38 @@ impl RemoteNode {
     }
 }
 
-const READINGS: usize = 8;
+/// Measures how many nanoseconds the agent's clock is behind the runner's. The result is 0 if both read the same clock.
+async fn measure_clock_shift(tunnel: &mut Tunnel) -> anyhow::Result<i64> {
+    let now = || nanoseconds(Clock::since(0).elapsed()).cast_signed();
+    // The reading with the shortest round trip is the most accurate.
+    let mut best = ClockSample {
+        round_trip_ns: i64::MAX,
+        shift_ns: 0,
+    };
+    for _ in 0..CLOCK_READINGS {
+        let asked_at = now();
+        send(tunnel, &()).await?;
+        let AgentMessage::Reading(clock, agent_time) =
+            timeout(LONGEST_SILENCE, receive(tunnel)).await??
+        else {
+            bail!("the agent sent no clock reading");
+        };
+        let shift_ns = asked_at.midpoint(now()) - agent_time.cast_signed();
+        best = best.min(ClockSample {
+            round_trip_ns: now() - asked_at,
+            shift_ns: if clock == Clock::name() { 0 } else { shift_ns },
+        });
+    }
+    Ok(best.shift_ns)
+}
+
+/// One comparison of the agent's clock with the runner's. Samples are ordered by their round trip.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ClockSample {
+    round_trip_ns: i64,
+    shift_ns: i64,
+}
+
+const CLOCK_READINGS: usize = 8;
 /// The status of a process that SIGKILL has ended.
 const KILLED: i32 = 9;

@@ -24,8 +24,9 @@ use tokio::process::{Child, Command};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
-/// The hosts of a run. Dropping them ends the run on each, and the agents that were started for it.
+/// The hosts of a run. Dropping this ends the run on each host, and stops the agents that were started for the run.
 pub struct Hosts {
+    /// The host of each member.
     pub(crate) of: BTreeMap<NodeId, Arc<Host>>,
     agents: Vec<Child>,
     runtime: Runtime,
@@ -37,7 +38,7 @@ struct HostsFile {
     host: Vec<HostEntry>,
 }
 
-/// `experiments/deploy/hosts.toml` explains the keys.
+/// One `[[host]]` table in the list of hosts. `experiments/deploy/hosts.toml` explains the keys.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct HostEntry {
@@ -61,14 +62,14 @@ impl Hosts {
             .and_then(|bytes| String::from_utf8(bytes).map_err(std::io::Error::other))
             .with_context(|| format!("cannot read the list of hosts {}", name()))
             .class(ErrorClass::File)?;
-        let listed = toml::from_str::<HostsFile>(&text)
+        let entries = toml::from_str::<HostsFile>(&text)
             .with_context(|| format!("{}: expected a list of hosts in TOML", name()))
             .class(ErrorClass::Plan)?
             .host;
-        let places = places(&listed, plan)
+        let members_by_host = assign_members(&entries, plan)
             .with_context(name)
             .class(ErrorClass::Plan)?;
-        let commands = listed.iter().map(|entry| {
+        let commands = entries.iter().map(|entry| {
             entry
                 .command()
                 .with_context(|| format!("{}: the host {}", name(), entry.address))
@@ -76,6 +77,7 @@ impl Hosts {
         let commands = commands
             .collect::<anyhow::Result<Vec<_>>>()
             .class(ErrorClass::Plan)?;
+        // A host without a start command has a running agent, whose token cannot be made up here.
         if commands.contains(&None) && AuthToken::given()?.is_none() {
             return Err(anyhow!(
                 "some agents are already running, so set {VARIABLE} to their token"
@@ -89,7 +91,7 @@ impl Hosts {
             agents: Vec::new(),
             runtime: runtime()?,
         };
-        for ((entry, command), nodes) in listed.iter().zip(commands).zip(places) {
+        for ((entry, command), nodes) in entries.iter().zip(commands).zip(members_by_host) {
             let connected = hosts.runtime.block_on(async {
                 let port = match command {
                     Some(command) => launch(&command, &token, &mut hosts.agents).await?,
@@ -130,13 +132,13 @@ impl HostEntry {
         self.address.parse().ok()
     }
 
-    /// The command that starts its agent; `None` if that is running already.
+    /// The command that starts this host's agent; `None` if the agent is already running.
     fn command(&self) -> anyhow::Result<Option<Vec<String>>> {
         ensure!(
             self.ip().is_some() || !self.address.contains(':'),
             "the address includes a port; set `port` instead"
         );
-        // On the host itself, its name often stands for loopback.
+        // A host name is not resolved for listening, because on the host itself it often stands for loopback.
         let listen = SocketAddr::new(
             self.listen
                 .or(self.ip())
@@ -190,36 +192,36 @@ impl HostEntry {
     }
 }
 
-/// The members of each host. Unassigned ones go round-robin to the hosts without a `nodes` list.
-fn places(listed: &[HostEntry], plan: &Plan) -> anyhow::Result<Vec<Vec<NodeId>>> {
+/// Returns the members that each host runs. Members that no host lists go round-robin to the hosts without a `nodes` list.
+fn assign_members(entries: &[HostEntry], plan: &Plan) -> anyhow::Result<Vec<Vec<NodeId>>> {
     let system = &plan.system.kind;
     ensure!(
         system == OWN,
         "system.kind is {system:?}, but only {OWN:?} can run on several hosts"
     );
-    let mut left = plan.members();
-    let all = left
+    let mut unassigned = plan.members();
+    let member_names = unassigned
         .iter()
         .map(NodeId::to_string)
         .collect::<Vec<_>>()
         .join(", ");
-    for id in listed.iter().flat_map(|entry| &entry.nodes) {
-        let index = left.iter().position(|member| member == id);
-        left.remove(index.with_context(|| {
-            format!("{id} is listed twice, or is not in the plan, which has {all}")
+    for id in entries.iter().flat_map(|entry| &entry.nodes) {
+        let index = unassigned.iter().position(|member| member == id);
+        unassigned.remove(index.with_context(|| {
+            format!("{id} is listed twice, or is not in the plan, which has {member_names}")
         })?);
     }
-    let mut places: Vec<_> = listed.iter().map(|entry| entry.nodes.clone()).collect();
-    let mut open = (0..listed.len())
-        .filter(|index| listed[*index].nodes.is_empty())
+    let mut members_by_host: Vec<_> = entries.iter().map(|entry| entry.nodes.clone()).collect();
+    let mut open_hosts = (0..entries.len())
+        .filter(|index| entries[*index].nodes.is_empty())
         .cycle();
-    for id in left {
-        places[open
+    for id in unassigned {
+        let host = open_hosts
             .next()
-            .with_context(|| format!("no host has {id}; add it to the nodes of one"))?]
-        .push(id);
+            .with_context(|| format!("no host has {id}; add it to the nodes of one"))?;
+        members_by_host[host].push(id);
     }
-    Ok(places)
+    Ok(members_by_host)
 }
 
 /// Starts an agent, and returns its port. The token goes through its standard input, where other users cannot see it.
@@ -229,7 +231,7 @@ async fn launch(
     agents: &mut Vec<Child>,
 ) -> anyhow::Result<u16> {
     let mut command = Command::new(&words[0]);
-    // In a process group of its own, it outlives Ctrl-C, so that the run can end in order.
+    // In a process group of its own, the agent survives Ctrl-C, so that the run can shut down cleanly.
     command
         .args(&words[1..])
         .stdin(Stdio::piped())
@@ -241,14 +243,17 @@ async fn launch(
             .spawn()
             .with_context(|| format!("cannot run {}", words[0]))?,
     );
-    let (stdin, stdout) = (agent.stdin.as_mut(), agent.stdout.as_mut());
-    let (stdin, stdout) = stdin.zip(stdout).context("they are piped")?;
-    // If it has failed already, it says why on standard error.
+    let (stdin, stdout) = agent
+        .stdin
+        .as_mut()
+        .zip(agent.stdout.as_mut())
+        .context("they are piped")?;
+    // If the agent has failed already, it says why on standard error.
     let _ = stdin
         .write_all(format!("{}\n", token.secret()).as_bytes())
         .await;
     let mut lines = BufReader::new(stdout).lines();
-    let heard = timeout(STARTED_WITHIN, async {
+    let announced = timeout(STARTED_WITHIN, async {
         // A login shell may print something first.
         while let Some(line) = lines.next_line().await.ok()? {
             if let Some(address) = line.strip_prefix(LISTENS) {
@@ -257,7 +262,7 @@ async fn launch(
         }
         None
     });
-    let address = heard.await.ok().flatten();
+    let address = announced.await.ok().flatten();
     let command = words
         .iter()
         .map(|word| quoted(word))

@@ -25,14 +25,14 @@ use tidemark_support::bundle;
 enum TunnelRequest {
     /// Begins a run, which lasts as long as this tunnel. The agent answers every line with a reading of its clock; see [`AgentMessage`].
     Run { version: String },
-    /// Starts a node, which lives as long as this tunnel. It takes [`NodeCommand`]s, and sends [`NodeEvent`].
+    /// Starts a node, which lives as long as this tunnel. The tunnel carries [`NodeCommand`]s to the agent, and [`NodeEvent`]s back.
     Node {
         /// What the node adds to its clock, so that it shows about the runner's time.
         shift_ns: i64,
     },
-    /// Leads to a port of one of the run's nodes.
+    /// Connects the tunnel to this port of one of the run's nodes.
     Port(u16),
-    /// Leads to the node that made the call with this number.
+    /// Connects the tunnel to the node that made the [`AgentMessage::Call`] with this number.
     Answer(u64),
     /// Asks whether a node has anything on disk.
     HasData(NodeId),
@@ -44,9 +44,9 @@ enum TunnelRequest {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum AgentMessage {
-    /// The name of its clock, and the time on it.
+    /// The name of the agent's clock, and the time on that clock in nanoseconds.
     Reading(String, u64),
-    /// A node dials this address of the runner's host, and needs a tunnel. The call has this number.
+    /// A node has dialled this address on the runner's host, and needs a tunnel. The second field is the number of the call.
     Call(SocketAddr, u64),
 }
 
@@ -57,22 +57,23 @@ pub(crate) enum NodeCommand {
     Start(Box<NodeStartup>),
     Conditions(MachineConditions),
     Signal(i32),
-    /// Asks it to end.
+    /// Asks the node to end.
     End,
 }
 
-/// What the runner hears of a node.
+/// What an agent tells the runner about a node.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum NodeEvent {
-    /// Its process id.
+    /// The node has started, with this process id.
     Started(u32),
+    /// The node has printed this status.
     Said(super::child::ChildStatus),
-    /// Its status, as `wait` returns it.
+    /// The node has ended, with this raw status from `wait`.
     Ended(i32),
 }
 
-/// The runner and the agent must have the same version.
+/// The version and commit of this program. An agent refuses a runner whose version differs from its own.
 fn version() -> String {
     format!("{} ({})", env!("CARGO_PKG_VERSION"), bundle::commit())
 }

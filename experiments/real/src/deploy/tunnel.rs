@@ -36,6 +36,7 @@ use tokio_rustls::rustls::{
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
+/// An encrypted connection between the runner and an agent.
 pub(super) type Tunnel = BufReader<TlsStream<TcpStream>>;
 
 /// The TLS configuration that is derived from a token.
@@ -47,6 +48,7 @@ pub(super) struct TlsKeys {
 }
 
 impl TlsKeys {
+    /// Derives the agent's key pair from the token, and builds the TLS configurations of both sides.
     pub(super) fn of(token: AuthToken) -> anyhow::Result<Self> {
         let provider = Arc::new(provider());
         let secret = [ED25519, &token.key("tidemark agent")].concat();
@@ -67,7 +69,7 @@ impl TlsKeys {
             ClientConfig::builder_with_provider(provider).with_protocol_versions(&[&TLS13])?;
         let client = client
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(PinnedKeyVerifier(public)));
+            .with_custom_certificate_verifier(Arc::new(PinnedKeyVerifier { public_key: public }));
         Ok(Self {
             token,
             acceptor: Arc::new(server).into(),
@@ -94,7 +96,7 @@ impl TlsKeys {
             let answer: Result<bool, String> = receive(&mut tunnel).await?;
             Ok((tunnel, answer.map_err(|reason| anyhow!(reason))?))
         };
-        timeout(PATIENCE, dialled)
+        timeout(TUNNEL_TIMEOUT, dialled)
             .await
             .context("no answer in time")?
     }
@@ -112,20 +114,21 @@ impl TlsKeys {
                 .await
                 .context("the TLS handshake failed")?;
             let mut tunnel = BufReader::new(TlsStream::from(stream));
-            let shown: String = receive(&mut (&mut tunnel).take(LONGEST_TOKEN)).await?;
+            let shown: String = receive(&mut (&mut tunnel).take(MAX_TOKEN_BYTES)).await?;
             if !self.token.is(&shown) {
+                // `answer` returns the error that it sends, so the connection ends here.
                 answer(&mut tunnel, Err(anyhow!("the token is wrong"))).await?;
             }
             let request = receive(&mut tunnel).await?;
             Ok((tunnel, request))
         };
-        timeout(PATIENCE, accepted)
+        timeout(TUNNEL_TIMEOUT, accepted)
             .await
             .context("the caller sent no token in time")?
     }
 }
 
-/// Tells the caller whether its tunnel is open, and returns the error if it is not.
+/// Sends the agent's answer to a tunnel request. If the answer is an error, that error is also returned.
 pub(super) async fn answer(
     tunnel: &mut Tunnel,
     answer: anyhow::Result<bool>,
@@ -153,7 +156,7 @@ pub(super) async fn receive<T: DeserializeOwned>(
     from: &mut (impl AsyncBufRead + Unpin),
 ) -> anyhow::Result<T> {
     let mut line = String::new();
-    from.take(LONGEST_LINE).read_line(&mut line).await?;
+    from.take(MAX_LINE_BYTES).read_line(&mut line).await?;
     ensure!(line.ends_with('\n'), "the connection was closed");
     Ok(serde_json::from_str(&line)?)
 }
@@ -167,7 +170,9 @@ pub(super) async fn join(mut tunnel: Tunnel, mut stream: TcpStream) -> anyhow::R
 
 /// Trusts exactly one public key.
 #[derive(Debug)]
-struct PinnedKeyVerifier(Vec<u8>);
+struct PinnedKeyVerifier {
+    public_key: Vec<u8>,
+}
 
 impl ServerCertVerifier for PinnedKeyVerifier {
     fn verify_server_cert(
@@ -178,11 +183,12 @@ impl ServerCertVerifier for PinnedKeyVerifier {
         _: &[u8],
         _: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        match key[..] == self.0 {
-            true => Ok(ServerCertVerified::assertion()),
-            false => Err(Error::General(
+        if key[..] == self.public_key {
+            Ok(ServerCertVerified::assertion())
+        } else {
+            Err(Error::General(
                 "the agent uses a different token".to_owned(),
-            )),
+            ))
         }
     }
 
@@ -201,10 +207,8 @@ impl ServerCertVerifier for PinnedKeyVerifier {
         _: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        let (key, algorithms) = (
-            SubjectPublicKeyInfoDer::from(&self.0[..]),
-            provider().signature_verification_algorithms,
-        );
+        let key = SubjectPublicKeyInfoDer::from(&self.public_key[..]);
+        let algorithms = provider().signature_verification_algorithms;
         verify_tls13_signature_with_raw_key(message, &key, signature, &algorithms)
     }
 
@@ -219,9 +223,10 @@ impl ServerCertVerifier for PinnedKeyVerifier {
 
 /// What precedes the 32 bytes of an Ed25519 key in PKCS #8 (RFC 8410, §7).
 const ED25519: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
-pub(super) const PATIENCE: Duration = Duration::from_secs(10);
-const LONGEST_TOKEN: u64 = 1 << 12;
-const LONGEST_LINE: u64 = 1 << 24;
+/// How long opening a tunnel may take.
+pub(super) const TUNNEL_TIMEOUT: Duration = Duration::from_secs(10);
+const MAX_TOKEN_BYTES: u64 = 1 << 12;
+const MAX_LINE_BYTES: u64 = 1 << 24;
 
 /// Listens on any free port of loopback.
 pub(crate) fn listen() -> std::io::Result<(TcpListener, SocketAddr)> {
@@ -244,7 +249,7 @@ mod tests {
             token: keys("b").token,
             ..keys("a")
         };
-        for (caller, told, noted) in [
+        for (caller, caller_sees, agent_sees) in [
             (keys("a"), "true", "true"),
             (careless, "the token is wrong", "the token is wrong"),
             (
@@ -261,8 +266,12 @@ mod tests {
             };
             let (dialled, accepted) =
                 tokio::join!(caller.dial(&address, TunnelRequest::Port(1)), agent);
-            for (found, expected) in [(dialled.map(|it| it.1), told), (accepted, noted)] {
-                let found = found.map_or_else(|error| error.to_string(), |it| it.to_string());
+            for (found, expected) in [
+                (dialled.map(|(_, answer)| answer), caller_sees),
+                (accepted, agent_sees),
+            ] {
+                let found =
+                    found.map_or_else(|error| error.to_string(), |answer| answer.to_string());
                 assert!(found.ends_with(expected), "{found}");
             }
         }
