@@ -21,16 +21,19 @@ use tidemark_core::clock::Clock;
 use tidemark_core::skew::Skew;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 
+/// A server's wall clock, which a fault can make wrong.
 pub(crate) struct FakeClock {
     library: PathBuf,
+    /// The folder of the file from which libfaketime reads the offset.
     folder: PathBuf,
     fault: Option<ActiveSkew>,
 }
 
+/// A clock fault that is in force.
 struct ActiveSkew {
-    /// It has something to read once the server has read the offset.
+    /// An inotify watch, which becomes readable once the server has read the offset.
     reads: File,
-    /// Dropping it ends the thread.
+    /// Dropping this sender ends the thread that updates the offset.
     stop: Sender<()>,
     thread: JoinHandle<io::Result<()>>,
 }
@@ -50,13 +53,14 @@ impl FakeClock {
 
     /// The arguments of `env` that give a program this clock.
     pub(super) fn variables(&self) -> Vec<String> {
-        // With libc next, the library starts on libc's allocator. jemalloc, as in Debian's Redis, would ask it for the time too early.
+        // libc comes right after libfaketime, so that libfaketime starts on libc's allocator. jemalloc, as in Debian's Redis, would ask
+        // libfaketime for the time before it is ready.
         let preload = format!(
             "{}:libc.so.6:{}",
             self.library.display(),
             env::var("LD_PRELOAD").unwrap_or_default()
         );
-        let file = self.folder.join(OFFSET).display().to_string();
+        let file = self.folder.join(OFFSET_FILE).display().to_string();
         let variables = [
             ("LD_PRELOAD", &*preload),
             ("FAKETIME_TIMESTAMP_FILE", &file),
@@ -71,10 +75,10 @@ impl FakeClock {
             .into()
     }
 
-    /// Makes the clock wrong. `run` is the clock of the run.
-    pub(crate) fn skew(&mut self, skew: Skew, run: Clock) -> anyhow::Result<()> {
+    /// Makes the clock wrong by `skew`, and starts a thread that keeps the offset up to date as `run_clock` advances.
+    pub(crate) fn skew(&mut self, skew: Skew, run_clock: Clock) -> anyhow::Result<()> {
         self.mend()?;
-        let mut offset = skew.ahead(run.elapsed());
+        let mut offset = skew.ahead(run_clock.elapsed());
         write_offset(&self.folder, offset)?;
         let reads =
             inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK).context("inotify")?;
@@ -84,10 +88,11 @@ impl FakeClock {
             WatchFlags::ACCESS | WatchFlags::ONESHOT,
         )
         .context("inotify")?;
-        let (folder, (stop, stopped)) = (self.folder.clone(), channel());
+        let folder = self.folder.clone();
+        let (stop, stopped) = channel();
         let thread = thread::spawn(move || {
-            while stopped.recv_timeout(MOVED_EVERY) == Err(RecvTimeoutError::Timeout) {
-                let before = std::mem::replace(&mut offset, skew.ahead(run.elapsed()));
+            while stopped.recv_timeout(UPDATE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                let before = std::mem::replace(&mut offset, skew.ahead(run_clock.elapsed()));
                 if offset != before {
                     write_offset(&folder, offset)?;
                 }
@@ -102,7 +107,7 @@ impl FakeClock {
         Ok(())
     }
 
-    /// Sets the clock right. Returns whether the server has read it while it was wrong.
+    /// Sets the clock right. Returns true if the server has read the clock while it was wrong.
     pub(crate) fn mend(&mut self) -> anyhow::Result<bool> {
         let Some(ActiveSkew {
             mut reads,
@@ -123,22 +128,22 @@ impl FakeClock {
     }
 }
 
-/// Why a process does not get its time from libfaketime, to follow the name of its server; `None` if it does, or has ended.
+/// Explains why a process does not get its time from libfaketime, as in `runs etcd, which is written in Go`. Returns `None` if the process
+/// does use libfaketime, or has ended.
 pub(crate) fn ignores_faketime(process: u32) -> Option<String> {
     let maps = fs::read_to_string(format!("/proc/{process}/maps")).ok()?;
     let program = PathBuf::from(format!("/proc/{process}/exe"));
-    let why = match () {
-        () if has_section(&program, b".go.buildinfo") == Some(true) => {
-            "is written in Go, which reads the clock without libc"
-        }
-        // A process that is just starting has only its loader.
-        () if !maps.is_empty() && !maps.contains("/ld-") && !maps.contains("libfaketime") => {
-            "is linked statically"
-        }
-        () if maps.contains("/libc.") && !maps.contains("libfaketime") => {
-            "has not loaded libfaketime"
-        }
-        () => return None,
+    let has_faketime = maps.contains("libfaketime");
+    // A dynamically linked process that is just starting has mapped only its loader, so a missing libc proves nothing.
+    let is_static = !maps.is_empty() && !maps.contains("/ld-");
+    let why = if has_section(&program, b".go.buildinfo") == Some(true) {
+        "is written in Go, which reads the clock without libc"
+    } else if is_static && !has_faketime {
+        "is linked statically"
+    } else if maps.contains("/libc.") && !has_faketime {
+        "has not loaded libfaketime"
+    } else {
+        return None;
     };
     Some(format!(
         "runs {}, which {why}",
@@ -146,6 +151,7 @@ pub(crate) fn ignores_faketime(process: u32) -> Option<String> {
     ))
 }
 
+/// Finds libfaketime: at the path in `TIDEMARK_LIBFAKETIME` if that is set, and otherwise in the usual folders.
 pub(super) fn library() -> anyhow::Result<PathBuf> {
     let usual = [
         format!("/usr/lib/{}-linux-gnu/faketime", env::consts::ARCH),
@@ -154,45 +160,56 @@ pub(super) fn library() -> anyhow::Result<PathBuf> {
         "/usr/local/lib/faketime".to_owned(),
     ];
     let usual = usual.map(|folder| Path::new(&folder).join("libfaketimeMT.so.1"));
-    let found = match env::var_os(LIBRARY) {
+    let found = match env::var_os(LIBRARY_VARIABLE) {
         Some(path) => fs::canonicalize(path).ok(),
         None => usual.into_iter().find(|path| path.is_file()),
     };
     let missing = || {
         format!(
-            "a wrong clock needs libfaketime; on Debian and Ubuntu: apt-get install libfaketime, or set {LIBRARY} to its libfaketimeMT.so.1"
+            "a wrong clock needs libfaketime; on Debian and Ubuntu: apt-get install libfaketime, or set {LIBRARY_VARIABLE} to its libfaketimeMT.so.1"
         )
     };
     found.with_context(missing).class(ErrorClass::Process)
 }
 
+/// Writes the file that tells libfaketime how far ahead the clock is.
 fn write_offset(folder: &Path, nanoseconds: i64) -> io::Result<()> {
-    // No server may read half of it.
+    // Replace the file by renaming, so that no server reads half of it.
     let new = folder.join("new");
     fs::write(&new, format!("{:+.9}\n", nanoseconds as f64 / 1e9))?;
     fs::set_permissions(&new, Permissions::from_mode(0o644))?;
-    fs::rename(new, folder.join(OFFSET))
+    fs::rename(new, folder.join(OFFSET_FILE))
 }
 
-/// Looks among the section names of a little-endian ELF64 file; `None` for any other file.
+/// Whether a little-endian ELF64 file has a section with this name; `None` if its section names cannot be read.
 fn has_section(program: &Path, name: &[u8]) -> Option<bool> {
+    // The offsets of fields in the file's header and in a section's header, named as in elf(5).
+    const E_SHOFF: u64 = 0x28;
+    const E_SHENTSIZE: u64 = 0x3a;
+    const E_SHSTRNDX: u64 = 0x3e;
+    const SH_OFFSET: u64 = 0x18;
+    const SH_SIZE: u64 = 0x20;
+
     let file = File::open(program).ok()?;
     let number = |offset: u64, length: usize| {
         let mut bytes = [0; 8];
         file.read_exact_at(&mut bytes[..length], offset).ok()?;
         Some(u64::from_le_bytes(bytes))
     };
-    // e_shoff + e_shentsize × e_shstrndx, and there sh_offset and sh_size.
-    let header = number(0x28, 8)?.checked_add(number(0x3a, 2)? * number(0x3e, 2)?)?;
-    let (offset, length) = (
-        number(header.checked_add(0x18)?, 8)?,
-        number(header + 0x20, 8)?,
-    );
+    // Find the header of the section that holds the names of all sections.
+    let header =
+        number(E_SHOFF, 8)?.checked_add(number(E_SHENTSIZE, 2)? * number(E_SHSTRNDX, 2)?)?;
+    let offset = number(header.checked_add(SH_OFFSET)?, 8)?;
+    let length = number(header + SH_SIZE, 8)?;
     let mut names = vec![0; length.min(1 << 16) as usize];
     file.read_exact_at(&mut names, offset).ok()?;
-    Some(names.split(|byte| *byte == 0).any(|it| it == name))
+    Some(
+        names
+            .split(|byte| *byte == 0)
+            .any(|section| section == name),
+    )
 }
 
-const OFFSET: &str = "offset";
-const LIBRARY: &str = "TIDEMARK_LIBFAKETIME";
-const MOVED_EVERY: Duration = Duration::from_millis(2);
+const OFFSET_FILE: &str = "offset";
+const LIBRARY_VARIABLE: &str = "TIDEMARK_LIBFAKETIME";
+const UPDATE_INTERVAL: Duration = Duration::from_millis(2);

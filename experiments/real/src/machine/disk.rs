@@ -1,4 +1,4 @@
-//! The disk of a server: it can lose power, be full, or sync slowly. The runner serves it, and sees the real folder below it.
+//! The disk of a server, which can lose power, be full, or sync slowly. The runner serves it through FUSE, on top of a real folder.
 
 use super::disk_state::{DiskState, lock};
 use super::filesystem::DiskMount;
@@ -14,6 +14,7 @@ use std::time::Duration;
 use std::{fs, io, mem, thread};
 use tidemark_core::socket::raise_file_limit;
 
+/// The runner's handle to a server's disk, through which faults are applied.
 pub(crate) struct Disk {
     data: PathBuf,
     state: Arc<Mutex<DiskState>>,
@@ -21,7 +22,7 @@ pub(crate) struct Disk {
 
 impl Disk {
     pub(super) fn new(data: &Path) -> Self {
-        // Each file that a server uses is open here too.
+        // The runner holds a descriptor for each file that a server uses.
         raise_file_limit();
         Self {
             data: data.to_owned(),
@@ -29,10 +30,11 @@ impl Disk {
         }
     }
 
-    /// Waits in the background for the next launcher, and serves its mount until that ends. Returns the folder to mount.
+    /// Starts a thread that waits for the server's next launcher to mount the disk, and then serves that mount until it ends. Returns the
+    /// folder to mount.
     pub(super) fn attach(&self) -> io::Result<PathBuf> {
         let (_folder, path) = socket_path(&socket(&self.data))?;
-        // Only the first life finds none.
+        // Remove the socket of the server's previous life, if there was one.
         let _ = fs::remove_file(&path);
         let listener = UnixListener::bind(path)?;
         set_socket_timeout(&listener, Timeout::Recv, Some(LAUNCHED_WITHIN))?;
@@ -48,13 +50,14 @@ impl Disk {
         Ok(self.data.clone())
     }
 
-    /// Fetches the changes to mapped pages, which are still with the kernel, without making them durable. `server` is a process of
-    /// the server. A slow sync would hold them back, so they are left where they are meanwhile.
+    /// Makes the kernel write the server's changes to memory-mapped pages to the disk, without making them durable. `server` is the id of
+    /// one of the server's processes. Does nothing while syncs are slow, because they would hold the pages back.
     pub(crate) fn fetch_mapped_pages(&self, server: u32) {
         if lock(&self.state).sync_delay.is_zero() {
             let mount = format!("/proc/{server}/root{}", self.data.display());
-            // Another process asks: if this one were killed while it waited for its own threads, it would never end. That fails if
-            // the server has just ended, which is noticed elsewhere.
+            // The calls come from other processes: if the runner were killed while it waited for its own FUSE threads, it would never end.
+            // They fail if the server has just ended, which is noticed elsewhere.
+            //
             // `sync` only queues the pages. The request of `stat` is answered after them.
             for program in ["sync", "stat"] {
                 let _ = Command::new(program).args(["-f", &mount]).output();
@@ -62,7 +65,7 @@ impl Disk {
         }
     }
 
-    /// To be called before the first fault. All that has reached the disk so far counts as synced.
+    /// Treats everything written so far as synced, and resets the disk's counters. Call this before the first fault.
     pub(crate) fn sync_all(&self) {
         let mut state = lock(&self.state);
         *state = DiskState {
@@ -71,48 +74,51 @@ impl Disk {
         };
     }
 
-    /// Whether any file was written since then.
+    /// True if any file was written since [`Self::sync_all`].
     pub(crate) fn was_written(&self) -> bool {
         lock(&self.state).was_written
     }
 
-    /// Whether any sync has arrived since then.
+    /// True if the server has asked for a sync since [`Self::sync_all`].
     pub(crate) fn was_synced(&self) -> bool {
         lock(&self.state).was_synced
     }
 
-    /// No sync returns until the power is cut. If it failed instead, the server could react before it is killed.
+    /// Blocks every sync until the power is cut. If syncs failed instead, the server could react before it is killed.
     pub(crate) fn hold_syncs(&self) {
         lock(&self.state).holds_syncs = true;
     }
 
-    /// Ends the delay of the syncs that are under way. A killed server cannot end before them.
+    /// Ends the delay of the syncs that are under way. A killed server cannot exit until they have returned.
     pub(crate) fn release_syncs(&self) {
         lock(&self.state).releases += 1;
     }
 
-    /// From now on, nothing that the present server does reaches the disk.
+    /// Cuts the power: nothing that the server's current processes do reaches the disk any more.
     pub(crate) fn cut_power(&self) {
         let mut state = lock(&self.state);
-        (state.power_losses, state.holds_syncs) = (state.power_losses + 1, false);
+        state.power_losses += 1;
+        state.holds_syncs = false;
     }
 
-    /// Discards what was not synced when the power was cut, and returns in how many files.
+    /// Discards the writes that were not synced when the power was cut. Returns the number of files that this changed.
     pub(crate) fn discard_unsynced(&self) -> io::Result<u64> {
         lock(&self.state).unsynced.undo()
     }
 
-    /// Returns how many calls have failed for lack of space since the last change.
+    /// Makes the disk full, or frees it. Returns how many calls have failed for lack of space since this was last called.
     pub(crate) fn set_full(&self, is_full: bool) -> u64 {
         let mut state = lock(&self.state);
         state.is_full = is_full;
         mem::take(&mut state.refusals)
     }
 
-    /// Returns how many syncs were delayed since the last change.
+    /// Sets the extra time that each sync takes, and releases the waiting syncs. Returns how many syncs were delayed since this was last
+    /// called.
     pub(crate) fn set_sync_delay(&self, delay: Duration) -> u64 {
         let mut state = lock(&self.state);
-        (state.sync_delay, state.releases) = (delay, state.releases + 1);
+        state.sync_delay = delay;
+        state.releases += 1;
         mem::take(&mut state.slow_syncs)
     }
 }

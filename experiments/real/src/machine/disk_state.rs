@@ -13,15 +13,15 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-/// What outlives a server's process.
+/// The state of a server's disk. It survives the server's restarts.
 #[derive(Default)]
 pub(super) struct DiskState {
     pub(super) unsynced: UnsyncedFiles,
-    /// A mount from before the last power loss fails every call.
+    /// How often the power was cut. A mount that was made before the latest power loss fails every call.
     pub(super) power_losses: u64,
     /// Whether any file was written since the load began.
     pub(super) was_written: bool,
-    /// Whether any sync has arrived since then.
+    /// True if the server has asked for a sync since the load began.
     pub(super) was_synced: bool,
     /// Whether the power is about to be cut. No sync finishes meanwhile.
     pub(super) holds_syncs: bool,
@@ -30,14 +30,15 @@ pub(super) struct DiskState {
     pub(super) is_full: bool,
     /// How much longer a sync takes.
     pub(super) sync_delay: Duration,
-    /// Raising it ends the delay of the syncs that are under way.
+    /// A counter. Incrementing it ends the delay of the syncs that are under way.
     pub(super) releases: u64,
-    /// How many calls have failed for lack of space, and how many syncs were delayed.
+    /// How many calls have failed for lack of space.
     pub(super) refusals: u64,
+    /// How many syncs were delayed.
     pub(super) slow_syncs: u64,
 }
 
-/// A sync, with the state of the disk at its start.
+/// A sync that is under way. It has the disk's counters from its start, to notice a release or a power loss since then.
 pub(super) struct PendingSync {
     inode: u64,
     due: Instant,
@@ -46,6 +47,7 @@ pub(super) struct PendingSync {
 }
 
 impl DiskState {
+    /// Registers the start of a sync of this inode. [`complete_sync`] finishes it.
     pub(super) fn pending_sync(&mut self, inode: u64) -> PendingSync {
         self.was_synced = true;
         PendingSync {
@@ -56,43 +58,51 @@ impl DiskState {
         }
     }
 
-    /// Returns how far a write gets. On a full disk, it can only fill the blocks that its file has.
+    /// Returns the offset up to which a write of `bytes` succeeds. On a full disk, a write can only fill blocks that its file already has,
+    /// and fails if it cannot write anything.
     pub(super) fn make_room(&mut self, file: &File, bytes: Range<u64>) -> io::Result<u64> {
         if !self.is_full {
             return Ok(bytes.end);
         }
-        let about = file.metadata()?;
-        let allocated = match about.blocks() * 512 {
-            // Only a sparse file is asked for its holes, because space that was set aside looks like one too.
-            size if size < about.len() => {
-                seek(file, SeekFrom::Hole(bytes.start)).map_or(0, |hole| match hole {
-                    hole if hole == bytes.start => 0,
-                    hole => hole.next_multiple_of(PAGE),
-                })
-            }
-            // Blocks beyond the end may only be the guess of the file system below.
-            size => {
-                let reserved = self
-                    .reserved
-                    .get(&about.ino())
-                    .map_or(0, |it| size.min(*it));
-                about.len().max(reserved).next_multiple_of(PAGE)
-            }
-        };
-        match allocated {
-            _ if allocated >= bytes.end => Ok(bytes.end),
-            _ if allocated > bytes.start => self.allocate().map(|()| bytes.end).or(Ok(allocated)),
-            _ => self.allocate().map(|()| bytes.end),
+        let allocated_end = self.allocated_end(file, bytes.start)?;
+        if allocated_end >= bytes.end {
+            return Ok(bytes.end);
+        }
+        match self.allocate() {
+            Ok(()) => Ok(bytes.end),
+            // A part of the write fits, so it is a short write.
+            Err(_) if allocated_end > bytes.start => Ok(allocated_end),
+            Err(error) => Err(error),
         }
     }
 
-    /// Fails if the disk is full.
-    pub(super) fn allocate(&mut self) -> io::Result<()> {
-        self.refusals += u64::from(self.is_full);
-        match self.is_full {
-            true => Err(Errno::NOSPC.into()),
-            false => Ok(()),
+    /// The offset at which the file's allocated blocks end, going forward from `start`. It is at most `start` if there is no block there.
+    fn allocated_end(&self, file: &File, start: u64) -> io::Result<u64> {
+        let metadata = file.metadata()?;
+        let allocated_bytes = metadata.blocks() * 512;
+        // Only a sparse file is asked for its holes, because space that was reserved looks like a hole too.
+        let is_sparse = allocated_bytes < metadata.len();
+        if is_sparse {
+            return Ok(match seek(file, SeekFrom::Hole(start)) {
+                Ok(hole) if hole != start => hole.next_multiple_of(PAGE),
+                Ok(_) | Err(_) => 0,
+            });
         }
+        // Blocks beyond the end count only if the server has reserved them. The real file system may have added others as a guess.
+        let reserved = self
+            .reserved
+            .get(&metadata.ino())
+            .map_or(0, |reserved| allocated_bytes.min(*reserved));
+        Ok(metadata.len().max(reserved).next_multiple_of(PAGE))
+    }
+
+    /// Asks for new space. If the disk is full, this fails and counts a refusal.
+    pub(super) fn allocate(&mut self) -> io::Result<()> {
+        if self.is_full {
+            self.refusals += 1;
+            return Err(Errno::NOSPC.into());
+        }
+        Ok(())
     }
 }
 
@@ -110,9 +120,12 @@ pub(super) fn complete_sync(
     }
     file.sync_data()?;
     let mut disk = loop {
-        if let Some(state) = Some(lock(disk)).filter(|it| !it.holds_syncs) {
+        let state = lock(disk);
+        if !state.holds_syncs {
             break state;
         }
+        // The power is about to be cut, which needs the lock.
+        drop(state);
         thread::sleep(Duration::from_millis(1));
     };
     if disk.power_losses != sync.power_losses {

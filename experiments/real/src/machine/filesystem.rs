@@ -23,8 +23,10 @@ use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 use std::{io, thread};
 
+/// One mount of a server's disk. Each life of the server has its own.
 pub(super) struct DiskMount {
     disk: Arc<Mutex<DiskState>>,
+    /// The disk's count of power losses when this mount was made.
     power_losses: u64,
     inodes: Mutex<Inodes>,
     /// The entries of each open folder, as they were when it was last read from its start.
@@ -41,26 +43,29 @@ impl DiskMount {
         })
     }
 
-    /// Does something while the power cannot fail.
-    fn with<T>(
+    /// Runs `work` with the disk locked, so that the power cannot fail meanwhile. Fails with `EIO` if it has failed since this mount was
+    /// made.
+    fn if_powered<T>(
         &self,
         work: impl FnOnce(&mut Inodes, &mut DiskState) -> io::Result<T>,
     ) -> Result<T, Errno> {
         let mut disk = lock(&self.disk);
-        match disk.power_losses == self.power_losses {
-            true => Ok(work(&mut lock(&self.inodes), &mut disk)?),
-            false => Err(Errno::EIO),
+        if disk.power_losses != self.power_losses {
+            return Err(Errno::EIO);
         }
+        Ok(work(&mut lock(&self.inodes), &mut disk)?)
     }
 
-    /// Has `make` create something at a path, and gives that to its owner.
+    /// Creates the entry `name` in the folder `parent` by calling `make` with its path, and then sets its owner and mode.
     fn create_entry(
         &self,
-        (parent, name): (INodeNo, &OsStr),
-        (owner, mode): (Owner, Option<u32>),
+        parent: INodeNo,
+        name: &OsStr,
+        owner: Owner,
+        mode: Option<u32>,
         make: impl FnOnce(&Path, &mut DiskState) -> io::Result<Option<File>>,
     ) -> Result<FileAttr, Errno> {
-        self.with(|inodes, disk| {
+        self.if_powered(|inodes, disk| {
             let path = inodes.path(parent)?.join(name);
             let contents = make(&path, disk)?;
             lchown(&path, Some(owner.uid), Some(owner.gid))?;
@@ -71,37 +76,39 @@ impl DiskMount {
         })
     }
 
-    fn at(
+    /// Removes the entry `name` from the folder `parent` by calling `remove` with its path, and replies.
+    fn remove_entry(
         &self,
         parent: INodeNo,
         name: &OsStr,
-        work: fn(PathBuf) -> io::Result<()>,
+        remove: fn(PathBuf) -> io::Result<()>,
         reply: ReplyEmpty,
     ) {
-        done(
-            self.with(|inodes, _| work(inodes.path(parent)?.join(name))),
-            reply,
-        );
+        let removed = self.if_powered(|inodes, _| remove(inodes.path(parent)?.join(name)));
+        done(removed, reply);
     }
 
+    /// Syncs the file or folder that `open` returns. The reply comes from a new thread, so that a slow sync holds up no other call.
     fn sync(
         &self,
         inode: INodeNo,
         open: fn(&mut Inodes, INodeNo) -> io::Result<Arc<File>>,
         reply: ReplyEmpty,
     ) {
-        let begun = self.with(|inodes, disk| {
-            disk.slow_syncs += u64::from(!disk.sync_delay.is_zero());
+        let begun = self.if_powered(|inodes, disk| {
+            if !disk.sync_delay.is_zero() {
+                disk.slow_syncs += 1;
+            }
             Ok((open(inodes, inode)?, disk.pending_sync(inode.0)))
         });
         let disk = Arc::clone(&self.disk);
         match begun {
-            Ok((file, sync)) => drop(thread::spawn(move || {
-                done(
-                    complete_sync(&disk, &file, &sync).map_err(Errno::from),
-                    reply,
-                );
-            })),
+            Ok((file, sync)) => {
+                thread::spawn(move || {
+                    let synced = complete_sync(&disk, &file, &sync);
+                    done(synced.map_err(Errno::from), reply);
+                });
+            }
             Err(error) => reply.error(error),
         }
     }
@@ -109,10 +116,9 @@ impl DiskMount {
 
 impl Filesystem for DiskMount {
     fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        entry(
-            self.with(|inodes, _| inodes.look_up(&inodes.path(parent)?.join(name), None)),
-            reply,
-        );
+        let found =
+            self.if_powered(|inodes, _| inodes.look_up(&inodes.path(parent)?.join(name), None));
+        entry(found, reply);
     }
 
     fn forget(&self, _: &Request, inode: INodeNo, lookups: u64) {
@@ -121,7 +127,7 @@ impl Filesystem for DiskMount {
     }
 
     fn getattr(&self, _: &Request, inode: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
-        attributes(self.with(|inodes, _| inodes.attributes(inode)), reply);
+        attributes(self.if_powered(|inodes, _| inodes.attributes(inode)), reply);
     }
 
     fn setattr(
@@ -143,7 +149,7 @@ impl Filesystem for DiskMount {
         _: bool,
         reply: ReplyAttr,
     ) {
-        let changed = self.with(|inodes, disk| {
+        let changed = self.if_powered(|inodes, disk| {
             let path = inodes.path(inode)?;
             if let Some(size) = size {
                 let file = inodes.contents(inode)?;
@@ -169,12 +175,10 @@ impl Filesystem for DiskMount {
     }
 
     fn readlink(&self, _: &Request, inode: INodeNo, reply: ReplyData) {
-        data(
-            self.with(|inodes, _| {
-                Ok(system::readlinkat(inodes.place(inode)?, "", Vec::new())?.into_bytes())
-            }),
-            reply,
-        );
+        let target = self.if_powered(|inodes, _| {
+            Ok(system::readlinkat(inodes.place(inode)?, "", Vec::new())?.into_bytes())
+        });
+        data(target, reply);
     }
 
     fn mknod(
@@ -188,14 +192,9 @@ impl Filesystem for DiskMount {
         owner: Owner,
         reply: ReplyEntry,
     ) {
-        let made = self.create_entry((parent, name), (owner, Some(mode)), |path, _| {
-            system::mknodat(
-                CWD,
-                path,
-                system::FileType::from_raw_mode(mode),
-                Mode::empty(),
-                0,
-            )?;
+        let made = self.create_entry(parent, name, owner, Some(mode), |path, _| {
+            let kind = system::FileType::from_raw_mode(mode);
+            system::mknodat(CWD, path, kind, Mode::empty(), 0)?;
             Ok(None)
         });
         entry(made, reply);
@@ -211,7 +210,7 @@ impl Filesystem for DiskMount {
         owner: Owner,
         reply: ReplyEntry,
     ) {
-        let made = self.create_entry((parent, name), (owner, Some(mode)), |path, disk| {
+        let made = self.create_entry(parent, name, owner, Some(mode), |path, disk| {
             disk.allocate()?;
             fs::create_dir(path).map(|()| None)
         });
@@ -227,12 +226,10 @@ impl Filesystem for DiskMount {
         owner: Owner,
         reply: ReplyEntry,
     ) {
-        entry(
-            self.create_entry((parent, name), (owner, None), |path, _| {
-                symlink(target, path).map(|()| None)
-            }),
-            reply,
-        );
+        let made = self.create_entry(parent, name, owner, None, |path, _| {
+            symlink(target, path).map(|()| None)
+        });
+        entry(made, reply);
     }
 
     fn create(
@@ -247,7 +244,7 @@ impl Filesystem for DiskMount {
         owner: Owner,
         reply: ReplyCreate,
     ) {
-        match self.create_entry((parent, name), (owner, Some(mode)), |path, _| {
+        match self.create_entry(parent, name, owner, Some(mode), |path, _| {
             File::create_new(path).map(Some)
         }) {
             Ok(made) => reply.created(
@@ -262,7 +259,7 @@ impl Filesystem for DiskMount {
     }
 
     fn link(&self, _: &Request, inode: INodeNo, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        let linked = self.with(|inodes, _| {
+        let linked = self.if_powered(|inodes, _| {
             let path = inodes.path(parent)?.join(name);
             system::linkat(
                 CWD,
@@ -277,11 +274,11 @@ impl Filesystem for DiskMount {
     }
 
     fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        self.at(parent, name, fs::remove_file, reply);
+        self.remove_entry(parent, name, fs::remove_file, reply);
     }
 
     fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        self.at(parent, name, fs::remove_dir, reply);
+        self.remove_entry(parent, name, fs::remove_dir, reply);
     }
 
     fn rename(
@@ -296,18 +293,14 @@ impl Filesystem for DiskMount {
         reply: ReplyEmpty,
     ) {
         let flags = system::RenameFlags::from_bits_retain(flags.bits());
-        done(
-            self.with(|inodes, _| {
-                Ok(system::renameat_with(
-                    inodes.place(from)?,
-                    old,
-                    inodes.place(to)?,
-                    new,
-                    flags,
-                )?)
-            }),
-            reply,
-        );
+        let renamed = self.if_powered(|inodes, _| {
+            let old_folder = inodes.place(from)?;
+            let new_folder = inodes.place(to)?;
+            Ok(system::renameat_with(
+                old_folder, old, new_folder, new, flags,
+            )?)
+        });
+        done(renamed, reply);
     }
 
     fn read(
@@ -321,7 +314,7 @@ impl Filesystem for DiskMount {
         _: Option<LockOwner>,
         reply: ReplyData,
     ) {
-        let read = self.with(|inodes, _| {
+        let read = self.if_powered(|inodes, _| {
             let mut bytes = vec![0; size as usize];
             let length = inodes.contents(inode)?.read_at(&mut bytes, offset)?;
             bytes.truncate(length);
@@ -342,9 +335,10 @@ impl Filesystem for DiskMount {
         _: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
-        let written = self.with(|inodes, disk| {
-            let (file, mut end) = (inodes.contents(inode)?, offset + bytes.len() as u64);
-            // The server would not hear of an error in writing back a page that it has mapped.
+        let written = self.if_powered(|inodes, disk| {
+            let file = inodes.contents(inode)?;
+            let mut end = offset + bytes.len() as u64;
+            // Writing back a memory-mapped page never fails for lack of space, because the server would not hear of the error.
             if !flags.contains(WriteFlags::FUSE_WRITE_CACHE) {
                 end = disk.make_room(&file, offset..end)?;
             }
@@ -369,16 +363,15 @@ impl Filesystem for DiskMount {
         mode: i32,
         reply: ReplyEmpty,
     ) {
-        let (mode, end) = (
-            FallocateFlags::from_bits_retain(mode as u32),
-            offset.saturating_add(length),
-        );
-        let allocated = self.with(|inodes, disk| {
+        let mode = FallocateFlags::from_bits_retain(mode as u32);
+        let end = offset.saturating_add(length);
+        let allocated = self.if_powered(|inodes, disk| {
             let file = inodes.contents(inode)?;
             if end > file.metadata()?.len() && !mode.contains(FallocateFlags::PUNCH_HOLE) {
                 disk.allocate()?;
             }
             let erases = mode.intersects(FallocateFlags::PUNCH_HOLE | FallocateFlags::ZERO_RANGE);
+            // Even if no bytes are erased, the file's old length must be saved.
             disk.unsynced
                 .keep(inode.0, &file, if erases { offset..end } else { 0..0 })?;
             system::fallocate(&file, mode, offset, length)?;
@@ -391,7 +384,8 @@ impl Filesystem for DiskMount {
         done(allocated, reply);
     }
 
-    /// The kernel also sends this for `fdatasync`, for `msync`, and after each write to a file that is open with `O_SYNC` or `O_DSYNC`.
+    /// Makes a file durable. The kernel also calls this for `fdatasync`, for `msync`, and after each write to a file that is open with
+    /// `O_SYNC` or `O_DSYNC`.
     fn fsync(&self, _: &Request, inode: INodeNo, _: FileHandle, _: bool, reply: ReplyEmpty) {
         self.sync(inode, Inodes::contents, reply);
     }
@@ -422,13 +416,14 @@ impl Filesystem for DiskMount {
         let mut listings = lock(&self.listings);
         let entries = listings.entry(handle.0).or_default();
         if offset == 0 {
-            match self.with(|inodes, _| list(inode, &inodes.path(inode)?)) {
+            match self.if_powered(|inodes, _| list(inode, &inodes.path(inode)?)) {
                 Ok(listed) => *entries = listed,
                 Err(error) => return reply.error(error),
             }
         }
-        for ((inode, kind, name), next) in entries.iter().zip(1..).skip(offset as usize) {
-            if reply.add(*inode, next, *kind, name) {
+        for (entry, next_offset) in entries.iter().zip(1..).skip(offset as usize) {
+            let is_reply_full = reply.add(entry.inode, next_offset, entry.kind, &entry.name);
+            if is_reply_full {
                 break;
             }
         }
@@ -448,22 +443,22 @@ impl Filesystem for DiskMount {
     }
 
     fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
-        match self.with(|inodes, disk| {
+        match self.if_powered(|inodes, disk| {
             Ok((
                 system::fstatvfs(inodes.place(INodeNo::ROOT)?)?,
                 disk.is_full,
             ))
         }) {
-            Ok((it, is_full)) => {
-                let free = if is_full { 0 } else { it.f_bavail };
+            Ok((stats, is_full)) => {
+                let free = if is_full { 0 } else { stats.f_bavail };
                 let [block, name, fragment] =
-                    [it.f_bsize, it.f_namemax, it.f_frsize].map(|size| size as u32);
+                    [stats.f_bsize, stats.f_namemax, stats.f_frsize].map(|size| size as u32);
                 reply.statfs(
-                    it.f_blocks,
+                    stats.f_blocks,
                     free,
                     free,
-                    it.f_files,
-                    it.f_ffree,
+                    stats.f_files,
+                    stats.f_ffree,
                     block,
                     name,
                     fragment,

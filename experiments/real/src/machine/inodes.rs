@@ -12,16 +12,25 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-/// Each has the number of the real inode, except for the root. An open descriptor keeps that number from being reused.
-pub(super) struct Inodes(BTreeMap<u64, Inode>);
+/// The inodes that the kernel has looked up, by number. Each has the number of the real inode below it, except for the root. An open
+/// descriptor keeps that number from being reused.
+pub(super) struct Inodes {
+    by_number: BTreeMap<u64, Inode>,
+}
 
-pub(super) type FolderEntry = (INodeNo, FileType, OsString);
+/// One name in a folder.
+pub(super) struct FolderEntry {
+    pub(super) inode: INodeNo,
+    pub(super) kind: FileType,
+    pub(super) name: OsString,
+}
 
 struct Inode {
-    /// Opened with `O_PATH`.
+    /// The real file or folder, opened with `O_PATH`: it can be located, but not read or written.
     place: File,
-    /// For reading and writing, once it was needed.
+    /// The real file, opened for reading and writing when that is first needed.
     contents: Option<Arc<File>>,
+    /// The kernel's reference count: lookups that it has not forgotten yet.
     lookups: u64,
 }
 
@@ -32,48 +41,58 @@ impl Inodes {
             contents: None,
             lookups: u64::MAX,
         };
-        Ok(Self([(INodeNo::ROOT.0, root)].into()))
+        Ok(Self {
+            by_number: [(INodeNo::ROOT.0, root)].into(),
+        })
     }
 
+    /// A path to the real file or folder, which stays valid if it is renamed.
     pub(super) fn path(&self, inode: INodeNo) -> io::Result<PathBuf> {
         self.place(inode).map(path_of)
     }
 
+    /// The descriptor that locates the real file or folder. Fails with `ESTALE` if the kernel has forgotten the inode.
     pub(super) fn place(&self, inode: INodeNo) -> io::Result<&File> {
-        Ok(&self.0.get(&inode.0).ok_or(rustix::io::Errno::STALE)?.place)
+        Ok(&self
+            .by_number
+            .get(&inode.0)
+            .ok_or(rustix::io::Errno::STALE)?
+            .place)
     }
 
     pub(super) fn attributes(&self, inode: INodeNo) -> io::Result<FileAttr> {
         Ok(attributes(inode, &self.place(inode)?.metadata()?))
     }
 
-    /// Counts a lookup of what is at this path. `contents` is that file, if it has just been created.
+    /// Counts a lookup of the file or folder at this path, and returns its attributes. `contents` is the open file, if it has just been
+    /// created.
     pub(super) fn look_up(&mut self, path: &Path, contents: Option<File>) -> io::Result<FileAttr> {
         let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let place = File::from(open(path, flags, Mode::empty())?);
-        let about = place.metadata()?;
-        let inode = self.0.entry(about.ino()).or_insert(Inode {
+        let metadata = place.metadata()?;
+        let inode = self.by_number.entry(metadata.ino()).or_insert(Inode {
             place,
             contents: contents.map(Arc::new),
             lookups: 0,
         });
         inode.lookups += 1;
-        Ok(attributes(INodeNo(about.ino()), &about))
+        Ok(attributes(INodeNo(metadata.ino()), &metadata))
     }
 
+    /// Subtracts lookups that the kernel has forgotten, and closes the inode when none is left.
     pub(super) fn forget(&mut self, inode: INodeNo, lookups: u64) {
-        if let Some(known) = self.0.get_mut(&inode.0) {
+        if let Some(known) = self.by_number.get_mut(&inode.0) {
             known.lookups = known.lookups.saturating_sub(lookups);
             if known.lookups == 0 {
-                self.0.remove(&inode.0);
+                self.by_number.remove(&inode.0);
             }
         }
     }
 
-    /// The open file. The kernel has checked the server's rights already.
+    /// The real file, open for reading and, if possible, writing. The kernel has already checked the server's permissions.
     pub(super) fn contents(&mut self, inode: INodeNo) -> io::Result<Arc<File>> {
         let path = self.path(inode)?;
-        let known = self.0.get_mut(&inode.0).expect("it has a path");
+        let known = self.by_number.get_mut(&inode.0).expect("it has a path");
         if let Some(file) = &known.contents {
             return Ok(Arc::clone(file));
         }
@@ -84,16 +103,26 @@ impl Inodes {
     }
 }
 
+/// Lists the folder that has this inode and path, including `.` and `..`.
 pub(super) fn list(inode: INodeNo, folder: &Path) -> io::Result<Vec<FolderEntry>> {
-    let mut entries = Vec::from([".", ".."].map(|name| (inode, FileType::Directory, name.into())));
+    let mut entries = Vec::from([".", ".."].map(|name| FolderEntry {
+        inode,
+        kind: FileType::Directory,
+        name: name.into(),
+    }));
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let kind = FileType::from_std(entry.file_type()?).unwrap_or(FileType::RegularFile);
-        entries.push((INodeNo(entry.ino()), kind, entry.file_name()));
+        entries.push(FolderEntry {
+            inode: INodeNo(entry.ino()),
+            kind,
+            name: entry.file_name(),
+        });
     }
     Ok(entries)
 }
 
+/// Converts a time from FUSE for `utimensat`. `None` leaves the file's time unchanged.
 pub(super) fn timespec(time: Option<TimeOrNow>) -> Timespec {
     let (tv_sec, tv_nsec) = match time {
         None => (0, UTIME_OMIT),
@@ -106,23 +135,26 @@ pub(super) fn timespec(time: Option<TimeOrNow>) -> Timespec {
     Timespec { tv_sec, tv_nsec }
 }
 
-fn attributes(ino: INodeNo, about: &Metadata) -> FileAttr {
-    let changed = Duration::new(about.ctime().unsigned_abs(), about.ctime_nsec() as u32);
+fn attributes(ino: INodeNo, metadata: &Metadata) -> FileAttr {
+    let changed = Duration::new(
+        metadata.ctime().unsigned_abs(),
+        metadata.ctime_nsec() as u32,
+    );
     FileAttr {
         ino,
-        size: about.len(),
-        blocks: about.blocks(),
-        atime: about.accessed().unwrap_or(UNIX_EPOCH),
-        mtime: about.modified().unwrap_or(UNIX_EPOCH),
+        size: metadata.len(),
+        blocks: metadata.blocks(),
+        atime: metadata.accessed().unwrap_or(UNIX_EPOCH),
+        mtime: metadata.modified().unwrap_or(UNIX_EPOCH),
         ctime: UNIX_EPOCH + changed,
         crtime: UNIX_EPOCH,
-        kind: FileType::from_std(about.file_type()).unwrap_or(FileType::RegularFile),
-        perm: (about.mode() & 0o7777) as u16,
-        nlink: about.nlink() as u32,
-        uid: about.uid(),
-        gid: about.gid(),
+        kind: FileType::from_std(metadata.file_type()).unwrap_or(FileType::RegularFile),
+        perm: (metadata.mode() & 0o7777) as u16,
+        nlink: metadata.nlink() as u32,
+        uid: metadata.uid(),
+        gid: metadata.gid(),
         rdev: 0,
-        blksize: about.blksize() as u32,
+        blksize: metadata.blksize() as u32,
         flags: 0,
     }
 }

@@ -21,7 +21,7 @@ use tidemark_support::scratch::ScratchFolder;
 /// The launcher's orders.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Launch {
-    /// Empty to only try whether the mounts can be made.
+    /// The server's command. If it is empty, the launcher only tests whether the mounts can be made.
     pub(super) command: Vec<String>,
     /// The data folder. The runner listens beside it, at [`socket`].
     pub(super) disk: Option<PathBuf>,
@@ -29,6 +29,7 @@ pub(super) struct Launch {
 }
 
 impl Launch {
+    /// The command line that starts a launcher with these orders.
     pub(super) fn command_line(&self) -> anyhow::Result<Vec<String>> {
         let program = std::env::current_exe()?.display().to_string();
         Ok(vec![
@@ -40,7 +41,8 @@ impl Launch {
     }
 }
 
-/// The launcher's side. It returns only if it fails, or has no command.
+/// Runs the launcher: makes the mounts that `orders` ask for, and replaces this process with the server. It returns only if it fails, or
+/// has no command.
 pub fn launch(orders: &str) -> anyhow::Result<()> {
     let Launch {
         command,
@@ -57,7 +59,8 @@ pub fn launch(orders: &str) -> anyhow::Result<()> {
         }
     }
     if has_faketime {
-        // libfaketime leaves files there when a process is killed, and stops at those of another process with the same id.
+        // The server gets a private `/dev/shm`. libfaketime leaves files there when a process is killed, and fails if it finds those of an
+        // earlier process with the same id.
         let is_hidden = std::env::temp_dir()
             .canonicalize()?
             .starts_with(SHARED_MEMORY);
@@ -81,12 +84,12 @@ pub fn launch(orders: &str) -> anyhow::Result<()> {
     bail!("{program} cannot be run: {error}")
 }
 
-/// Where the runner waits for the connection to a data folder.
+/// The Unix socket at which the runner waits for the FUSE connection of this data folder.
 pub(super) fn socket(data: &Path) -> PathBuf {
     data.with_extension("disk")
 }
 
-/// Fails, and says what is needed, unless a launcher can make its namespace, and mount a disk if that is asked for.
+/// Tests whether a launcher can make its namespace and, with `has_disk`, mount FUSE. The error says which rights are missing.
 pub(super) fn try_out(has_disk: bool) -> anyhow::Result<()> {
     let folder = ScratchFolder::new()?;
     let launch = Launch {
@@ -102,26 +105,31 @@ pub(super) fn try_out(has_disk: bool) -> anyhow::Result<()> {
     if tried.status.success() {
         return Ok(());
     }
-    let (faults, fuse) = match has_disk {
-        true => (
-            "power_loss, disk_full and slow_sync need",
-            ", and the right to read and write /dev/fuse",
-        ),
-        false => ("a wrong clock needs", ""),
+    let faults = if has_disk {
+        "power_loss, disk_full and slow_sync need"
+    } else {
+        "a wrong clock needs"
     };
-    let said = String::from_utf8_lossy(&tried.stderr);
-    let said = said.trim().trim_start_matches("tidemark: ");
+    let fuse = if has_disk {
+        ", and the right to read and write /dev/fuse"
+    } else {
+        ""
+    };
+    let stderr = String::from_utf8_lossy(&tried.stderr);
+    let stderr = stderr.trim().trim_start_matches("tidemark: ");
     Err(anyhow!(
-        "{faults} root or user namespaces{fuse} (in a container: --privileged), but {said}"
+        "{faults} root or user namespaces{fuse} (in a container: --privileged), but {stderr}"
     ))
     .class(ErrorClass::Process)
 }
 
-/// Returns whether it has the rights of root. If not, it takes a user namespace in which the user keeps the same id.
+/// Moves this process into a private mount namespace. Returns true if it has the rights of root. Without them, it also enters a user
+/// namespace, in which the user keeps the same id.
 fn enter_namespace() -> anyhow::Result<bool> {
     let is_root = unshare(CloneFlags::CLONE_NEWNS).is_ok();
     if !is_root {
-        let (user, group) = (geteuid().as_raw(), getegid().as_raw());
+        let user = geteuid().as_raw();
+        let group = getegid().as_raw();
         unshare(CloneFlags::CLONE_NEWUSER | CloneFlags::CLONE_NEWNS)?;
         fs::write("/proc/self/setgroups", "deny")?;
         fs::write("/proc/self/uid_map", format!("{user} {user} 1"))?;
@@ -134,10 +142,12 @@ fn enter_namespace() -> anyhow::Result<bool> {
     Ok(is_root)
 }
 
+/// Mounts FUSE over the data folder, and returns the connection on which its requests arrive.
 fn mount_fuse(data: &Path, is_root: bool) -> anyhow::Result<File> {
     let connection = File::options().read(true).write(true).open("/dev/fuse");
     let connection = connection.context("/dev/fuse cannot be opened")?;
-    // A server that root starts may become another user. In a user namespace, the option would shut the runner out.
+    // `allow_other` is needed because a server that root starts may become another user. In a user namespace, the option would shut the
+    // runner out.
     let others = if is_root { ",allow_other" } else { "" };
     let options = CString::new(format!(
         "fd={},rootmode=40000,user_id={},group_id={},default_permissions{others}",
@@ -150,6 +160,6 @@ fn mount_fuse(data: &Path, is_root: bool) -> anyhow::Result<File> {
     Ok(connection)
 }
 
-/// The word in place of a command that starts the launcher.
+/// The hidden subcommand of `tidemark` that runs the launcher.
 pub const ROLE: &str = "machine";
 const SHARED_MEMORY: &str = "/dev/shm";

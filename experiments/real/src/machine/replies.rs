@@ -12,14 +12,14 @@ pub(super) fn done(result: Result<(), Errno>, reply: ReplyEmpty) {
 
 pub(super) fn entry(result: Result<FileAttr, Errno>, reply: ReplyEntry) {
     match result {
-        Ok(found) => reply.entry(&CACHED_FOR, &found, Generation(0)),
+        Ok(attributes) => reply.entry(&CACHED_FOR, &attributes, Generation(0)),
         Err(error) => reply.error(error),
     }
 }
 
 pub(super) fn attributes(result: Result<FileAttr, Errno>, reply: ReplyAttr) {
     match result {
-        Ok(found) => reply.attr(&CACHED_FOR, &found),
+        Ok(attributes) => reply.attr(&CACHED_FOR, &attributes),
         Err(error) => reply.error(error),
     }
 }
@@ -31,5 +31,5 @@ pub(super) fn data(result: Result<Vec<u8>, Errno>, reply: ReplyData) {
     }
 }
 
-/// After this time, a server sees what a command has done to the real folder.
+/// How long the kernel may cache names and attributes. After this time, a server sees what a fault's command has done to the real folder.
 pub(super) const CACHED_FOR: Duration = Duration::from_millis(100);

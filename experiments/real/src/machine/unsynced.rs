@@ -1,6 +1,7 @@
-//! What it takes to undo the writes that were not synced.
+//! An undo log for the writes that were not synced, so that a power loss can discard them.
 //!
-//! Writes go straight to their files. Before the first change after a sync, a file's length is kept, and so is each page that changes.
+//! Writes go straight to their files. Before the first change after a sync, the file's length is saved, and so is each page before it
+//! changes.
 //!
 //! Reference: LazyFS, <https://github.com/dsrhaslab/lazyfs>, which holds the new pages back instead.
 
@@ -14,17 +15,20 @@ use std::sync::Arc;
 
 /// The files that have changed since their last sync, by their inodes.
 #[derive(Default)]
-pub(super) struct UnsyncedFiles(BTreeMap<u64, SyncedState>);
+pub(super) struct UnsyncedFiles {
+    by_inode: BTreeMap<u64, SyncedState>,
+}
 
+/// The state of a file at its last sync, as far as it has changed since.
 struct SyncedState {
     file: Arc<File>,
     length: u64,
-    /// By their offsets.
+    /// The old contents of the pages that have changed, by their offsets.
     pages: BTreeMap<u64, Vec<u8>>,
 }
 
 impl UnsyncedFiles {
-    /// To be called before these bytes of a file, or its length, change.
+    /// Saves what is needed to undo a change. Call this before these bytes of the file, or its length, change.
     pub(super) fn keep(
         &mut self,
         inode: u64,
@@ -32,43 +36,48 @@ impl UnsyncedFiles {
         bytes: Range<u64>,
     ) -> io::Result<()> {
         let length = file.metadata()?.len();
-        let synced = self.0.entry(inode).or_insert_with(|| SyncedState {
+        let synced = self.by_inode.entry(inode).or_insert_with(|| SyncedState {
             file: Arc::clone(file),
             length,
             pages: BTreeMap::new(),
         });
-        // Pages beyond the present end were kept when the file was shortened.
+        // Pages beyond the current end were saved when the file was shortened.
         let end = synced.length.min(length);
         if bytes.start >= end {
             return Ok(());
         }
         for offset in (bytes.start / PAGE * PAGE..bytes.end.min(end)).step_by(PAGE as usize) {
-            if let Entry::Vacant(place) = synced.pages.entry(offset) {
+            if let Entry::Vacant(slot) = synced.pages.entry(offset) {
                 let mut page = vec![0; PAGE.min(end - offset) as usize];
                 file.read_exact_at(&mut page, offset)?;
-                place.insert(page);
+                slot.insert(page);
             }
         }
         Ok(())
     }
 
+    /// Makes a file's changes permanent, by dropping its undo information.
     pub(super) fn sync(&mut self, inode: u64) {
-        self.0.remove(&inode);
+        self.by_inode.remove(&inode);
     }
 
-    /// Frees what was kept of a file, if it has no name any more.
+    /// Drops the undo information of a file if the file has been deleted.
     pub(super) fn forget_if_deleted(&mut self, inode: u64) {
-        if self.0.get(&inode).is_some_and(SyncedState::is_deleted) {
-            self.0.remove(&inode);
+        if self
+            .by_inode
+            .get(&inode)
+            .is_some_and(SyncedState::is_deleted)
+        {
+            self.by_inode.remove(&inode);
         }
     }
 
-    /// Returns every file to its last sync. Returns how many there were.
+    /// Restores every file to its state at its last sync. Returns the number of restored files.
     pub(super) fn undo(&mut self) -> io::Result<u64> {
         let mut count = 0;
-        for synced in std::mem::take(&mut self.0)
+        for synced in std::mem::take(&mut self.by_inode)
             .into_values()
-            .filter(|it| !it.is_deleted())
+            .filter(|synced| !synced.is_deleted())
         {
             synced.file.set_len(synced.length)?;
             for (offset, page) in &synced.pages {
@@ -82,7 +91,9 @@ impl UnsyncedFiles {
 
 impl SyncedState {
     fn is_deleted(&self) -> bool {
-        self.file.metadata().is_ok_and(|it| it.nlink() == 0)
+        self.file
+            .metadata()
+            .is_ok_and(|metadata| metadata.nlink() == 0)
     }
 }
 
@@ -102,11 +113,12 @@ mod tests {
         let folder = ScratchFolder::new().unwrap();
         let path = folder.path().join("file");
         let file = Arc::new(File::create_new(&path).unwrap());
-        let (mut unsynced, mut synced) = (UnsyncedFiles::default(), Vec::new());
-        let mut chance = random::stream(1, "test", NodeId::node(1));
+        let mut unsynced = UnsyncedFiles::default();
+        let mut synced = Vec::new();
+        let mut rng = random::stream(1, "test", NodeId::node(1));
         for step in 0..5_000_u32 {
             let [kind, offset, length] =
-                [12, 5 * PAGE, 2 * PAGE].map(|most| chance.next_u64() % most);
+                [12, 5 * PAGE, 2 * PAGE].map(|limit| rng.next_u64() % limit);
             match kind {
                 0 => {
                     unsynced.sync(1);
