@@ -11,13 +11,14 @@ use tidemark_core::id::NodeId;
 use tidemark_replica::request::{Refusal, Reply, Request, RequestKind, StatusCode};
 use tidemark_store::{found, written};
 
-/// The keys and values that were sent so far, with their numbers.
+/// Translates between Tidemark's keys and values and the integers that nodes see. It remembers every key and value sent so far.
 #[derive(Default)]
 pub(super) struct KeyValueEncoding {
     keys: Interner,
     values: Interner,
 }
 
+/// Gives each distinct byte string a number, from 1.
 #[derive(Default)]
 struct Interner {
     numbers: BTreeMap<Bytes, u64>,
@@ -25,12 +26,13 @@ struct Interner {
 }
 
 impl KeyValueEncoding {
-    /// The body of a request; `None` if there are no such messages.
+    /// The message body for a client's request, with `id` as its `msg_id`; `None` if `lin-kv` has no such operation.
     pub(super) fn ask(&mut self, id: u64, request: &Request) -> Option<Value> {
         Some(match &request.call {
             RequestKind::Get { .. } | RequestKind::Probe => self.read(id, &request.key),
             RequestKind::Put { value, .. } => {
-                let (key, value) = (self.keys.number(&request.key), self.values.number(value));
+                let key = self.keys.number(&request.key);
+                let value = self.values.number(value);
                 json!({ "type": "write", "msg_id": id, "key": key, "value": value })
             }
             RequestKind::Delete { .. }
@@ -41,16 +43,18 @@ impl KeyValueEncoding {
         })
     }
 
+    /// The message body for a read of `key`, with `id` as its `msg_id`.
     pub(super) fn read(&mut self, id: u64, key: &Bytes) -> Value {
         let key = self.keys.number(key);
         json!({ "type": "read", "msg_id": id, "key": key })
     }
 
-    /// Every key so far.
+    /// Every key that has been sent so far.
     pub(super) fn keys(&self) -> &[Bytes] {
         &self.keys.texts
     }
 
+    /// Translates the body of a node's answer into a reply for the client.
     pub(super) fn reply(&self, node: NodeId, body: &Value) -> Reply {
         let value = body.get("value").filter(|value| !value.is_null());
         let refuse = |code, text: &str| Reply::Refused(Refusal::new(code, text.to_owned()));
@@ -79,35 +83,40 @@ impl KeyValueEncoding {
         }
     }
 
-    /// Says so if no client has written a value that a node returns.
+    /// If no client has written the value that a node returned, returns a sentence that says so.
     pub(super) fn invented(&self, value: &Value) -> Option<String> {
         if value.is_null() || self.written(value).is_some() {
             return None;
         }
+        // The node may have changed the value's type, such as 3 to 3.0 or "3".
         let number = value.as_f64().or_else(|| value.as_str()?.parse().ok());
         let meant = number
-            .filter(|it| it.fract() == 0.0)
-            .map(|it| json!(it as u64));
+            .filter(|number| number.fract() == 0.0)
+            .map(|number| json!(number as u64));
         let meant = meant.filter(|meant| self.written(meant).is_some());
-        let meant = meant.map_or_else(String::new, |it| format!("; it was written as {it}"));
+        let meant = meant.map_or_else(String::new, |original| {
+            format!("; it was written as {original}")
+        });
         Some(format!(
             "It returned {value}, which no client wrote{meant}."
         ))
     }
 
+    /// The bytes that a returned value stands for. A value that no client wrote becomes its JSON text.
     fn value(&self, value: &Value) -> Bytes {
         let written = self.written(value).cloned();
         written.unwrap_or_else(|| value.to_string().into())
     }
 
+    /// The bytes that a client wrote under this number; `None` if no client did.
     fn written(&self, value: &Value) -> Option<&Bytes> {
         let index = usize::try_from(value.as_u64()?).ok()?;
         self.values.texts.get(index.checked_sub(1)?)
     }
 }
 
-/// Whether the answer to a read has other results in place of "value". With none at all, it says that the key has no value: that is
-/// what JavaScript makes of `undefined`.
+/// True if the answer to a read has no "value" but some unknown field, which suggests a wrong field name. An answer with no further field
+/// at all means that the key has no value, because JavaScript leaves out fields that are `undefined`.
 pub(super) fn lacks_value(body: &Value) -> bool {
     let mut fields = body.as_object().into_iter().flat_map(|body| body.keys());
     body.get("value").is_none()
@@ -115,7 +124,7 @@ pub(super) fn lacks_value(body: &Value) -> bool {
 }
 
 impl Interner {
-    /// The number of a text, from 1.
+    /// The number of a byte string. A new string gets the next free number.
     fn number(&mut self, text: &Bytes) -> u64 {
         let next = self.texts.len() as u64 + 1;
         let number = *self.numbers.entry(text.clone()).or_insert(next);
@@ -126,8 +135,9 @@ impl Interner {
     }
 }
 
+/// Maelstrom's error code for a key that does not exist.
 const NO_SUCH_KEY: u64 = 20;
-/// The node cannot serve now, for example because it knows no leader. Clients may retry.
+/// Maelstrom's error code for a node that cannot serve now, for example because it knows no leader. Clients may retry.
 const TRY_LATER: u64 = 11;
 
 #[cfg(test)]
@@ -138,10 +148,11 @@ mod tests {
 
     #[test]
     fn errors_say_whether_an_operation_may_have_happened() {
-        let (dialect, node) = (KeyValueEncoding::default(), NodeId::node(1));
+        let encoding = KeyValueEncoding::default();
+        let node = NodeId::node(1);
         let reply = |code: u64| {
             let error = json!({ "type": "error", "code": code, "text": "no" });
-            dialect.reply(node, &error)
+            encoding.reply(node, &error)
         };
         for (code, expected) in [(11, false), (22, false), (0, true), (13, true), (99, true)] {
             let Reply::Refused(refusal) = reply(code) else {
@@ -154,7 +165,7 @@ mod tests {
 
     #[test]
     fn each_key_and_value_keeps_its_number() {
-        let mut dialect = KeyValueEncoding::default();
+        let mut encoding = KeyValueEncoding::default();
         let mut ask = |key: &'static str, call| {
             let request = Request {
                 operation: OperationId::NONE,
@@ -164,7 +175,7 @@ mod tests {
                 call,
                 options: Default::default(),
             };
-            dialect.ask(7, &request).unwrap()["key"].clone()
+            encoding.ask(7, &request).unwrap()["key"].clone()
         };
         let get = || RequestKind::Get {
             needs: ReadQuorumOptions::default(),
@@ -173,6 +184,6 @@ mod tests {
             [ask("a", get()), ask("b", get()), ask("a", get())],
             [1, 2, 1]
         );
-        assert_eq!(dialect.keys(), ["a", "b"]);
+        assert_eq!(encoding.keys(), ["a", "b"]);
     }
 }

@@ -1,4 +1,4 @@
-//! Machine faults: crashes, wiped disks and pauses.
+//! Machine faults on node programs: crashes, wiped disks and pauses.
 
 use super::World;
 use anyhow::{Context as _, bail};
@@ -10,11 +10,11 @@ use tidemark_plan::machine::FaultEffect;
 use tidemark_plan::{Fault, Plan};
 
 impl World<'_> {
-    /// Where the host has a node.
-    pub(super) fn place(&self, id: NodeId) -> anyhow::Result<usize> {
+    /// The index by which the host knows a node.
+    pub(super) fn index_of(&self, id: NodeId) -> anyhow::Result<usize> {
         self.nodes
             .iter()
-            .position(|it| *it == id)
+            .position(|node| *node == id)
             .context("it is a node")
     }
 }
@@ -51,7 +51,7 @@ impl FaultTarget for World<'_> {
 
     fn inject(&mut self, nodes: &[NodeId], effect: FaultEffect) -> anyhow::Result<()> {
         for id in nodes {
-            let index = self.place(*id)?;
+            let index = self.index_of(*id)?;
             match effect {
                 FaultEffect::Pause => self.host.set_paused(index, true),
                 FaultEffect::Crash | FaultEffect::Wipe => {
@@ -59,9 +59,12 @@ impl FaultTarget for World<'_> {
                     if effect == FaultEffect::Wipe {
                         self.data.wipe(*id)?;
                     }
+                    // The clients that wait for this node learn at once that it is down.
                     let calls = self.calls.iter().filter(|(_, call)| call.node == *id);
-                    let calls: Vec<_> = calls.map(|(attempt, _)| *attempt).collect();
-                    calls.into_iter().for_each(|attempt| self.give_up(attempt));
+                    let attempts: Vec<_> = calls.map(|(attempt, _)| *attempt).collect();
+                    for attempt in attempts {
+                        self.give_up(attempt);
+                    }
                 }
                 FaultEffect::PowerLoss
                 | FaultEffect::Rot(_)
@@ -71,7 +74,7 @@ impl FaultTarget for World<'_> {
                 | FaultEffect::Command(_) => bail!("this machine fault cannot be applied to {id}"),
             }
             if let Some(change) = effect.change() {
-                self.change(*id, change);
+                self.note_machine(*id, change);
             }
         }
         Ok(())
@@ -79,17 +82,18 @@ impl FaultTarget for World<'_> {
 
     fn recover(&mut self, nodes: &[NodeId], effect: FaultEffect) -> anyhow::Result<()> {
         for id in nodes {
-            let index = self.place(*id)?;
+            let index = self.index_of(*id)?;
             if effect == FaultEffect::Pause {
                 self.host.set_paused(index, false);
-                self.change(*id, MachineChange::Resumed);
+                self.note_machine(*id, MachineChange::Resumed);
                 continue;
             }
-            let change = match self.data.has_data(*id) {
-                true => MachineChange::Restarted,
-                false => MachineChange::RestartedEmpty,
+            let change = if self.data.has_data(*id) {
+                MachineChange::Restarted
+            } else {
+                MachineChange::RestartedEmpty
             };
-            self.change(*id, change);
+            self.note_machine(*id, change);
             self.host.boot(index)?;
             self.introduce(index)?;
         }

@@ -1,5 +1,5 @@
-//! After the load, every key is read from every node: that shows which writes were lost, and when the nodes have become equal.
-//! These reads do not pass the network.
+//! After the load, every key is read from every node. That shows which writes were lost, and when the nodes have converged. These reads
+//! bypass the network and its faults.
 
 use super::{RUNNER, ScheduledEvent, World};
 use bytes::Bytes;
@@ -12,119 +12,135 @@ use tidemark_harness::client::writer_of;
 use tidemark_harness::final_reads::FinalReads;
 use tidemark_replica::request::Reply;
 
+/// The progress of reading every key from every node after the load.
 #[derive(Default)]
 pub(super) struct FinalReadState {
-    census: FinalReads,
-    /// The keys that a node has not returned since it was last asked.
-    open: BTreeSet<(Bytes, NodeId)>,
-    /// Reads without an answer, by their numbers. A slow node may answer one after the next was sent.
-    asked: BTreeMap<u64, (Bytes, NodeId)>,
-    has_found: bool,
-    count: u64,
+    holdings: FinalReads,
+    /// The pairs of a key and a node for which the latest read has no successful answer yet.
+    missing: BTreeSet<(Bytes, NodeId)>,
+    /// The reads without an answer, by their message ids. A slow node may answer a read after the next one was sent.
+    pending: BTreeMap<u64, (Bytes, NodeId)>,
+    /// True once any read has succeeded.
+    has_any_answer: bool,
+    /// The message id of the latest read; 0 before the first round.
+    last_id: u64,
     /// When to give up the last reads; `None` before the end of the run.
-    until: Option<Duration>,
+    deadline: Option<Duration>,
 }
 
 impl FinalReadState {
     pub(super) fn has_begun(&self) -> bool {
-        self.count > 0
+        self.last_id > 0
     }
 
-    /// Whether reads were sent, and none has an answer yet.
+    /// True if reads were sent, and none has succeeded yet.
     pub(super) fn awaits_first(&self) -> bool {
-        !self.has_found && !self.open.is_empty()
+        !self.has_any_answer && !self.missing.is_empty()
     }
 }
 
 impl World<'_> {
-    /// Asks once, if there are few enough keys.
-    pub(super) fn look_first(&mut self) -> anyhow::Result<()> {
-        self.looks.count = FIRST;
-        match self.dialect.keys().len() {
-            0..=MOST_KEYS => self.look(),
-            _ => Ok(()),
+    /// Reads every key from every node before the faults end, unless there are too many keys.
+    pub(super) fn read_before_healing(&mut self) -> anyhow::Result<()> {
+        self.final_reads.last_id = FIRST_MESSAGE_ID;
+        if self.encoding.keys().len() > MAX_KEYS_PER_ROUND {
+            return Ok(());
         }
+        self.read_all_keys()
     }
 
-    /// Asks again until all nodes hold the same, or at the end of the run, until all of them have answered.
-    pub(super) fn look_again(&mut self) -> anyhow::Result<Option<Milestone>> {
-        let has_all = self.looks.open.is_empty();
-        let is_over = match self.looks.until {
-            Some(until) => has_all || self.host.now() >= until,
-            None => {
-                has_all && self.looks.census.is_equal() || self.dialect.keys().len() > MOST_KEYS
+    /// Sends the next round of reads, if one is needed. Returns [`Milestone::Ended`] when the last reads of the run are complete.
+    ///
+    /// While the nodes settle, rounds repeat until all nodes hold the same. At the end of the run, only the missing reads are repeated,
+    /// until all are answered or the deadline has passed.
+    pub(super) fn repeat_reads(&mut self) -> anyhow::Result<Option<Milestone>> {
+        let all_answered = self.final_reads.missing.is_empty();
+        let Some(deadline) = self.final_reads.deadline else {
+            let has_converged = all_answered && self.final_reads.holdings.is_equal();
+            if !has_converged && self.encoding.keys().len() <= MAX_KEYS_PER_ROUND {
+                self.read_all_keys()?;
+                self.schedule_next_round();
             }
+            return Ok(None);
         };
-        if !is_over {
-            match self.looks.until {
-                Some(_) => self.ask(self.looks.open.iter().cloned().collect())?,
-                None => self.look()?,
-            }
-            self.host
-                .set_alarm(self.host.now() + LOOK_EVERY, ScheduledEvent::Look);
+        if !all_answered && self.host.now() < deadline {
+            self.send_reads(self.final_reads.missing.iter().cloned().collect())?;
+            self.schedule_next_round();
             return Ok(None);
         }
-        if self.looks.until.is_none() {
-            return Ok(None);
-        }
-        for (key, node) in std::mem::take(&mut self.looks.open) {
-            self.find(key, node, Some(OperationId::NONE));
+        // What a node holds is recorded as unknown if it has not answered.
+        for (key, node) in std::mem::take(&mut self.final_reads.missing) {
+            self.record_holding(key, node, Some(OperationId::NONE));
         }
         Ok(Some(Milestone::Ended))
     }
 
-    /// Asks one last time.
-    pub(super) fn look_last(&mut self) -> anyhow::Result<()> {
-        self.looks.until = Some(self.host.now() + ANSWERED_WITHIN);
-        self.looks.asked.clear();
-        self.look()?;
-        self.host.set_alarm(self.host.now(), ScheduledEvent::Look);
+    fn schedule_next_round(&mut self) {
+        self.host
+            .set_alarm(self.host.now() + POLL_INTERVAL, ScheduledEvent::FinalReads);
+    }
+
+    /// Begins the last round of reads, at the end of the run.
+    pub(super) fn read_at_end(&mut self) -> anyhow::Result<()> {
+        self.final_reads.deadline = Some(self.host.now() + ANSWERED_WITHIN);
+        self.final_reads.pending.clear();
+        self.read_all_keys()?;
+        self.host
+            .set_alarm(self.host.now(), ScheduledEvent::FinalReads);
         Ok(())
     }
 
     /// Reads every key from every node.
-    fn look(&mut self) -> anyhow::Result<()> {
-        let keys = self.dialect.keys().iter();
-        let all = keys.flat_map(|key| self.nodes.iter().map(|node| (key.clone(), *node)));
-        self.ask(all.collect())
+    fn read_all_keys(&mut self) -> anyhow::Result<()> {
+        let keys = self.encoding.keys().iter();
+        let reads = keys.flat_map(|key| self.nodes.iter().map(|node| (key.clone(), *node)));
+        self.send_reads(reads.collect())
     }
 
-    fn ask(&mut self, reads: Vec<(Bytes, NodeId)>) -> anyhow::Result<()> {
+    /// Sends a read for each pair of a key and a node.
+    fn send_reads(&mut self, reads: Vec<(Bytes, NodeId)>) -> anyhow::Result<()> {
         for (key, node) in reads {
-            self.looks.count += 1;
-            let body = self.dialect.read(self.looks.count, &key);
-            self.looks.open.insert((key.clone(), node));
-            self.looks.asked.insert(self.looks.count, (key, node));
-            self.host.express(RUNNER, self.place(node)?, &body)?;
+            self.final_reads.last_id += 1;
+            let body = self.encoding.read(self.final_reads.last_id, &key);
+            self.final_reads.missing.insert((key.clone(), node));
+            self.final_reads
+                .pending
+                .insert(self.final_reads.last_id, (key, node));
+            self.host.express(RUNNER, self.index_of(node)?, &body)?;
         }
         Ok(())
     }
 
-    /// Takes the answer to such a read. After an error, it is asked again later.
-    pub(super) fn found(&mut self, body: &Value) {
+    /// Handles a node's answer to a final read. After an error, the read stays missing, so that it is repeated later.
+    pub(super) fn on_final_read_answer(&mut self, body: &Value) {
         let id = body.get("in_reply_to").and_then(|id| id.as_u64());
-        let asked = id.and_then(|id| self.looks.asked.remove(&id));
-        if let Some((key, node)) = asked
-            && let Reply::Got(answer) = self.dialect.reply(node, body)
+        let pending = id.and_then(|id| self.final_reads.pending.remove(&id));
+        if let Some((key, node)) = pending
+            && let Reply::Got(answer) = self.encoding.reply(node, body)
         {
-            self.looks.open.remove(&(key.clone(), node));
-            self.looks.has_found = true;
+            self.final_reads.missing.remove(&(key.clone(), node));
+            self.final_reads.has_any_answer = true;
             let write = answer.versions.first();
             let write = write.and_then(|version| writer_of(&version.value));
-            self.find(key, node, write);
+            self.record_holding(key, node, write);
         }
     }
 
-    fn find(&mut self, key: Bytes, node: NodeId, write: Option<OperationId>) {
-        if let Some(event) = self.looks.census.find(self.host.now(), key, node, write) {
+    /// Records which write a node holds for a key, if that has changed.
+    fn record_holding(&mut self, key: Bytes, node: NodeId, write: Option<OperationId>) {
+        if let Some(event) = self
+            .final_reads
+            .holdings
+            .find(self.host.now(), key, node, write)
+        {
             (self.note)(event);
         }
     }
 }
 
-/// Requests of clients have smaller numbers. All fit into a signed integer of 32 bits.
-const FIRST: u64 = 1_000_000_000;
+/// Final reads have message ids above this, and the requests of clients below. All ids fit into a signed 32-bit integer.
+const FIRST_MESSAGE_ID: u64 = 1_000_000_000;
 /// More keys than this are read only at the end.
-const MOST_KEYS: usize = 1_000;
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+const MAX_KEYS_PER_ROUND: usize = 1_000;
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const ANSWERED_WITHIN: Duration = Duration::from_secs(10);

@@ -13,22 +13,23 @@ use tidemark_harness::backend::Progress;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::scratch::ScratchFolder;
 
-/// What a program says of itself.
+/// What a node program says about itself in its answer to `init`.
 pub struct InitReply {
-    /// What it promises, in its own words.
+    /// The guarantees that the program claims, as it names them.
     pub promises: Vec<String>,
-    /// Whether it can run in the simulator.
+    /// True if the program speaks lockstep, and so can run in the simulator.
     pub has_lockstep: bool,
 }
 
-/// Starts the nodes once, and passes on their messages until the first of them has answered `init`.
+/// Starts the nodes for a trial, and returns what the first one to answer `init` says about itself.
 pub fn introduce(
     command: &[String],
     nodes: &[NodeId],
     init_timeout: Duration,
     progress: &Progress,
 ) -> anyhow::Result<InitReply> {
-    let (data, command) = (ScratchFolder::new()?, Command::find(command)?);
+    let data = ScratchFolder::new()?;
+    let command = Command::find(command)?;
     let mut host = ProgramHost::start(HostOptions {
         command: &command,
         names: nodes.iter().map(NodeId::to_string).collect(),
@@ -51,13 +52,14 @@ pub fn introduce(
         match host.step()? {
             Some(HostEvent::Message(post)) => host.post(&post, &[Duration::ZERO], None)?,
             Some(HostEvent::Answer(post)) if promises.is_none() => {
-                let (dest, body) = (post.message.dest.as_str(), post.message.fields());
+                let dest = post.message.dest.as_str();
+                let body = post.message.fields();
                 match (dest, text(&body, "type")) {
-                    (RUNNER, "init_ok") => promises = Some(claimed(&body)),
+                    (RUNNER, "init_ok") => promises = Some(claimed_promises(&body)),
                     (RUNNER, _) => return Err(refused_init(&post.from, &post.line)),
                     _ => bail!(stray(&post.from, &post.line, (dest, &body), (RUNNER, INIT))),
                 }
-                // A node without lockstep says nothing more.
+                // Wait a moment for the node to report that it is idle. A node without lockstep never does.
                 host.begin();
                 host.set_alarm(IDLE_WITHIN, ());
             }
@@ -71,10 +73,12 @@ pub fn introduce(
     })
 }
 
-fn claimed(body: &Value) -> Vec<String> {
+/// The promises that an `init_ok` lists.
+fn claimed_promises(body: &Value) -> Vec<String> {
     let promises = body.get("promises").and_then(Value::as_array);
     let promises = promises.into_iter().flatten().filter_map(Value::as_str);
     promises.map(str::to_owned).collect()
 }
 
+/// How long to wait after `init_ok` for a sign that the program speaks lockstep.
 const IDLE_WITHIN: Duration = Duration::from_millis(500);

@@ -10,6 +10,7 @@ use std::io::{BufRead as _, BufReader, BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+/// The writer of the file with all messages of a test.
 pub struct Journal {
     path: PathBuf,
     file: BufWriter<File>,
@@ -20,12 +21,12 @@ pub struct Journal {
 #[derive(Serialize, Deserialize)]
 pub struct Entry<'a> {
     pub sent_ms: f64,
-    /// `None` if it was lost.
+    /// When the message arrives; `None` if it was lost.
     pub arrives_ms: Option<f64>,
-    /// Who sent it. That is not its `src` if a node forwards a request.
+    /// The name of the actual sender. It differs from the message's `src` if a node forwards a request.
     pub from: Cow<'a, str>,
     pub dest: Cow<'a, str>,
-    /// The operation of which it is the request or the answer.
+    /// The client operation that this message requests or answers, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operation: Option<String>,
     /// If a service answered from an old state: the latest value of the key.
@@ -55,9 +56,9 @@ impl Journal {
         Ok(lines.map(|line| Ok(serde_json::from_str(&line?)?)))
     }
 
-    /// Adds a message. Once the journal is full, it takes only those of operations.
+    /// Adds a message. Once the journal has reached its size limit, it takes only the requests and answers of client operations.
     pub fn write(&mut self, entry: &Entry<'_>) -> anyhow::Result<()> {
-        if entry.operation.is_none() && self.bytes >= MOST_BYTES {
+        if entry.operation.is_none() && self.bytes >= MAX_BYTES {
             return Ok(());
         }
         let mut line = serde_json::to_vec(entry)?;
@@ -67,13 +68,13 @@ impl Journal {
         written.with_context(|| self.path.display().to_string())
     }
 
-    /// Whether the journal in a folder may lack messages.
+    /// True if the journal in this folder has reached its size limit, and so may lack messages.
     #[must_use]
     pub fn is_cut_short(folder: &Path) -> bool {
         folder
             .join(FILE)
             .metadata()
-            .is_ok_and(|it| it.len() >= MOST_BYTES as u64)
+            .is_ok_and(|metadata| metadata.len() >= MAX_BYTES as u64)
     }
 
     pub fn close(mut self) -> anyhow::Result<()> {
@@ -82,11 +83,11 @@ impl Journal {
     }
 }
 
-/// A time as the journal has it: in milliseconds, exact to a microsecond.
+/// Converts a time to the journal's unit: milliseconds, exact to a microsecond.
 #[must_use]
 pub fn ms(time: Duration) -> f64 {
     time.as_micros() as f64 / 1e3
 }
 
 const FILE: &str = "messages.jsonl";
-const MOST_BYTES: usize = 100 << 20;
+const MAX_BYTES: usize = 100 << 20;

@@ -1,4 +1,4 @@
-//! A message as a node prints it, and what to tell its author if a line is none.
+//! A message as a node prints it, and the advice for the node's author if a line is not a valid message.
 
 pub use crate::log::clipped;
 use anyhow::{anyhow, bail};
@@ -9,10 +9,10 @@ use serde_json::{Value, error::Category};
 /// A message of a node.
 #[derive(Deserialize)]
 pub struct Message {
-    /// Who the receiver is to answer: a client, if the node forwards a request. By default, the node itself.
+    /// The name to which the receiver should answer: a client, if the node forwards a request. By default, the node itself.
     pub src: Option<String>,
     pub dest: String,
-    /// Between nodes, it can be any JSON, and is passed on as it is.
+    /// The body. Between nodes it can be any JSON, and is passed on unchanged.
     pub body: Box<RawValue>,
 }
 
@@ -41,14 +41,17 @@ impl Message {
     }
 }
 
+/// Explains to a node's author why a line could not be parsed as a message, and how to mend that.
 fn advice(line: &str, error: &serde_json::Error) -> String {
     let mut values = serde_json::Deserializer::from_str(line).into_iter::<Value>();
     let begins_with_json = matches!(values.next(), Some(Ok(Value::Object(_))));
+    if line.starts_with('\u{feff}') {
+        return "It begins with a byte order mark; print UTF-8 without one.".to_owned();
+    }
+    if !line.starts_with('{') {
+        return TO_STDERR.to_owned();
+    }
     match error.classify() {
-        _ if line.starts_with('\u{feff}') => {
-            "It begins with a byte order mark; print UTF-8 without one.".to_owned()
-        }
-        _ if !line.starts_with('{') => TO_STDERR.to_owned(),
         Category::Eof => {
             "Its JSON does not end there. Print each message on one line, without indentation.".to_owned()
         }
@@ -75,14 +78,15 @@ pub fn misaddressed(node: &str, line: &str, dest: &str, nodes: &[String]) -> any
         few => few.join(", "),
     };
     let is_service = dest.ends_with("kv") || dest.ends_with("tso");
-    let choices = match is_service {
-        true => format!(
+    let choices = if is_service {
+        format!(
             "That service is not offered. The services are {}.",
             SERVICES.join(", ")
-        ),
-        false => format!(
+        )
+    } else {
+        format!(
             r#"The nodes are {nodes}, as "init" says in "node_ids". An answer goes to the "src" of its request."#
-        ),
+        )
     };
     anyhow!(
         "{node} sent a message to {dest:?}, which does not exist: {}\n{choices}",
@@ -97,24 +101,24 @@ pub fn is_client(name: &str) -> bool {
         .is_some_and(|number| number.parse::<u64>().is_ok())
 }
 
-/// A field of a body; empty if it is missing or not a text.
+/// The string in a field of a body; empty if the field is missing or not a string.
 #[must_use]
 pub fn text<'a>(body: &'a Value, field: &str) -> &'a str {
     body.get(field).and_then(Value::as_str).unwrap_or_default()
 }
 
-/// Whether an operation certainly did not happen after the error with this code.
+/// True if this Maelstrom error code means that the operation certainly did not happen.
 #[must_use]
 pub const fn is_definite(code: u64) -> bool {
     matches!(code, 1 | 10..=12 | 14 | 20..=22 | 30)
 }
 
-/// Where a node says that it is idle.
+/// The `dest` of the message with which a node reports that it is idle.
 pub const SIMULATOR: &str = "tidemark";
 const TO_STDERR: &str =
     "Standard output is only for messages. Print anything else to standard error.";
 
-/// The names of the services.
+/// The names of Maelstrom's key-value services that nodes can use.
 pub const SERVICES: [&str; 3] = ["lin-kv", "seq-kv", "lww-kv"];
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Runs a plan on programs that exchange messages as lines of JSON, as the nodes of Maelstrom do.
 //!
-//! There is no proxy: every message passes the fault model here. In real time, any node of Maelstrom runs unchanged. In virtual time,
-//! a node says when it has worked off a message and when it wants to be woken, so that the same seed gives the same run.
+//! There is no proxy: every message passes the fault model here. In real time, any node of Maelstrom runs unchanged. In virtual time, a
+//! node reports when it has finished with a message and when it wants to be woken, so that the same seed gives the same run.
 //!
 //! Reference: <https://github.com/jepsen-io/maelstrom/blob/main/doc/protocol.md>.
 
@@ -58,33 +58,35 @@ pub fn command_of(plan: &Plan) -> anyhow::Result<Option<Vec<String>>> {
     }))
 }
 
+/// Carries out a run in which `command` starts each node, in real or virtual time.
 pub fn run(
     run: &RunContext,
     folder: &RunDir,
     command: &[String],
     time: TimeMode,
-    steering: &mut dyn LiveFaultInjector,
+    live_faults: &mut dyn LiveFaultInjector,
 ) -> anyhow::Result<Milestone> {
-    run_or_test(run, folder, (command, time), None, steering)
+    run_or_test(run, folder, command, time, None, live_faults)
 }
 
-/// Does what [`run`] does, but keeps a journal, and stops at the first mistake of a node, which may be a [`WrongAnswer`].
+/// Like [`run`], but keeps a journal of all messages, and stops at the first mistake of a node. The error may then be a [`WrongAnswer`].
 pub fn test(
     run: &RunContext,
     folder: &RunDir,
     (command, time): (&[String], TimeMode),
     init_timeout: Duration,
 ) -> anyhow::Result<Milestone> {
-    run_or_test(run, folder, (command, time), Some(init_timeout), &mut ())
+    run_or_test(run, folder, command, time, Some(init_timeout), &mut ())
 }
 
-/// `test` is the time that nodes have for `init`, if the run is a test.
+/// Carries out a run. If `test_init_timeout` is given, the run is a test, and nodes have that long to answer `init`.
 fn run_or_test(
     run: &RunContext,
     folder: &RunDir,
-    (command, time): (&[String], TimeMode),
-    test: Option<Duration>,
-    steering: &mut dyn LiveFaultInjector,
+    command: &[String],
+    time: TimeMode,
+    test_init_timeout: Option<Duration>,
+    live_faults: &mut dyn LiveFaultInjector,
 ) -> anyhow::Result<Milestone> {
     let command = Command::find(command)?;
     let mut recorder = HistoryRecorder::create(folder)?;
@@ -102,21 +104,17 @@ fn run_or_test(
         names: run.plan.nodes().iter().map(NodeId::to_string).collect(),
         time,
         folder: folder.path(),
-        has_journal: test.is_some(),
+        has_journal: test_init_timeout.is_some(),
         tells_time: true,
         shows_logs: false,
-        init_timeout: test.unwrap_or(INIT_TIMEOUT),
+        init_timeout: test_init_timeout.unwrap_or(INIT_TIMEOUT),
         seed: run.plan.seed,
     };
-    let ended =
-        World::start(run, options, &data, &mut note).and_then(|world| world.go(run, steering));
-    for log in run
-        .plan
-        .nodes()
-        .iter()
-        .map(|node| folder.path().join(format!("{node}.log")))
-    {
-        if log.metadata().is_ok_and(|it| it.len() == 0) {
+    let ended = World::start(run, options, &data, &mut note)
+        .and_then(|world| world.run_to_end(run, live_faults));
+    for node in run.plan.nodes() {
+        let log = folder.path().join(format!("{node}.log"));
+        if log.metadata().is_ok_and(|metadata| metadata.len() == 0) {
             fs::remove_file(log)?;
         }
     }
@@ -127,29 +125,32 @@ fn run_or_test(
     }
 }
 
+/// Everything in a run on node programs: the nodes, the clients, and the network between them.
 struct World<'a> {
     plan: &'a Plan,
     progress: &'a Progress,
     note: &'a mut dyn FnMut(Event),
     host: ProgramHost<'a, ScheduledEvent>,
-    /// The nodes, in the order of the host.
+    /// The ids of the nodes, in the order of the host's indices.
     nodes: Vec<NodeId>,
     network: Network,
-    /// The number of messages on each lane.
+    /// How many messages were sent on each lane.
     sent: BTreeMap<LaneId, u64>,
-    /// How many of them were lost.
+    /// How many messages were lost, on all lanes.
     lost: u64,
     data: &'a ScratchFolder,
     clients: Clients,
+    /// The time of the earliest alarm that is set for the clients.
     clients_alarm: Option<Duration>,
-    dialect: KeyValueEncoding,
-    /// Requests of clients that were not answered yet, by their numbers.
+    encoding: KeyValueEncoding,
+    /// The clients' requests that have no answer yet, by their attempt numbers.
     calls: BTreeMap<u64, OpenCall>,
-    looks: FinalReadState,
-    /// `None` unless the run is a test.
-    suspicions: Option<MalformedReplies>,
+    final_reads: FinalReadState,
+    /// The nodes' suspected mistakes; `None` unless the run is a test.
+    malformed_replies: Option<MalformedReplies>,
 }
 
+/// What happens when one of the run's alarms goes off.
 enum ScheduledEvent {
     /// An answer reaches a client.
     Answer {
@@ -158,11 +159,12 @@ enum ScheduledEvent {
     },
     /// The clients' alarm goes off.
     Clients,
+    /// A network fault begins. It only needs to be recorded, because the network applies it by itself.
     Begin(Box<FaultSpan>),
     Inject(Vec<NodeId>, FaultEffect, Box<FaultSpan>),
     Recover(Vec<NodeId>, FaultEffect),
-    /// The nodes are asked again what they hold.
-    Look,
+    /// The next round of final reads is due.
+    FinalReads,
     Milestone(Milestone),
 }
 
@@ -178,7 +180,7 @@ impl<'a> World<'a> {
         let mut world = Self {
             progress: &run.progress,
             note,
-            suspicions: options.has_journal.then(MalformedReplies::default),
+            malformed_replies: options.has_journal.then(MalformedReplies::default),
             network: Network::new(plan.seed, &plan.spec())?,
             host: ProgramHost::start(options)?,
             nodes: plan.nodes(),
@@ -187,26 +189,26 @@ impl<'a> World<'a> {
             data,
             clients: Clients::new(plan)?,
             clients_alarm: None,
-            dialect: KeyValueEncoding::default(),
+            encoding: KeyValueEncoding::default(),
             calls: BTreeMap::new(),
-            looks: FinalReadState::default(),
+            final_reads: FinalReadState::default(),
             plan,
         };
-        let places = 0..world.nodes.len();
-        places
-            .clone()
-            .try_for_each(|index| world.introduce(index))?;
-        // A node may need a service or its peers before it answers.
-        while !places.clone().all(|index| world.host.is_ready(index)) {
+        let node_count = world.nodes.len();
+        for index in 0..node_count {
+            world.introduce(index)?;
+        }
+        // Keep passing messages, because a node may need a service or its peers before it answers.
+        while !(0..node_count).all(|index| world.host.is_ready(index)) {
             if run.progress.is_stopped() {
                 return Err(anyhow!("interrupted")).class(ErrorClass::Interrupted);
             }
             world.step()?;
         }
         for node in plan.nodes() {
-            world.change(node, MachineChange::Started);
+            world.note_machine(node, MachineChange::Started);
         }
-        world.plan_ahead();
+        world.schedule_plan();
         Ok(world)
     }
 
@@ -220,7 +222,8 @@ impl<'a> World<'a> {
         )
     }
 
-    fn plan_ahead(&mut self) {
+    /// Sets an alarm for each fault and milestone of the plan, and for the clients' first action.
+    fn schedule_plan(&mut self) {
         let mut push = |at, event| self.host.set_alarm(at, event);
         for span in self.network.fault_spans() {
             push(span.from, ScheduledEvent::Begin(Box::new(span)));
@@ -231,7 +234,7 @@ impl<'a> World<'a> {
             span,
         } in injections(self.plan)
         {
-            let (from, until) = (span.from, span.until);
+            let FaultSpan { from, until, .. } = span;
             push(
                 from,
                 ScheduledEvent::Inject(nodes.clone(), effect, Box::new(span)),
@@ -249,41 +252,44 @@ impl<'a> World<'a> {
         self.arm_clients();
     }
 
-    fn go(
+    /// Runs the plan to its end, records the operations that are still open and the last milestone, and ends the nodes.
+    fn run_to_end(
         mut self,
         run: &RunContext,
-        steering: &mut dyn LiveFaultInjector,
+        live_faults: &mut dyn LiveFaultInjector,
     ) -> anyhow::Result<Milestone> {
         if let Some(clock) = self.host.begin() {
-            steering.begin(clock, BTreeMap::new())?;
+            live_faults.begin(clock, BTreeMap::new())?;
         }
-        let ended = self.execute(run, steering);
-        let ended = steering.end(&mut self).and(ended);
+        let ended = self.execute(run, live_faults);
+        let ended = live_faults.end(&mut self).and(ended);
         let mut actions = Vec::new();
         self.clients.abandon(self.host.now(), &mut actions);
-        let notes = actions.into_iter().filter_map(|action| match action {
-            ClientAction::Note(event) => Some(event),
-            ClientAction::Send { .. } => None,
-        });
-        notes.for_each(&mut *self.note);
+        for action in actions {
+            match action {
+                ClientAction::Note(event) => (self.note)(event),
+                ClientAction::Send { .. } => {}
+            }
+        }
         (self.note)(Event::Milestone {
             at: self.host.now(),
             milestone: *ended.as_ref().unwrap_or(&Milestone::Aborted),
         });
-        let kept = self.host.end();
-        ended.and_then(|ended| kept.map(|()| ended))
+        let host_ended = self.host.end();
+        ended.and_then(|ended| host_ended.map(|()| ended))
     }
 
+    /// Takes steps until the run ends, is interrupted, or reaches the plan's limit of events.
     fn execute(
         &mut self,
         run: &RunContext,
-        steering: &mut dyn LiveFaultInjector,
+        live_faults: &mut dyn LiveFaultInjector,
     ) -> anyhow::Result<Milestone> {
         for _ in 0..self.plan.sim.happenings {
             if self.progress.is_stopped() {
                 return Ok(Milestone::Interrupted);
             }
-            steering.steer(run, self)?;
+            live_faults.steer(run, self)?;
             if let Some(end) = self.step()? {
                 return Ok(end);
             }
@@ -295,23 +301,24 @@ impl<'a> World<'a> {
         )
     }
 
-    /// Goes on for a moment; returns the last milestone if the run is over.
+    /// Handles the host's next event, if there is one. Returns the last milestone if the run is over.
     fn step(&mut self) -> anyhow::Result<Option<Milestone>> {
         let event = self.host.step()?;
         self.progress.reach(self.host.now());
-        self.suspicions
-            .as_ref()
-            .map_or(Ok(()), |it| it.judge(self.host.now()))?;
+        if let Some(malformed_replies) = &self.malformed_replies {
+            malformed_replies.judge(self.host.now())?;
+        }
         match event {
             Some(host::HostEvent::Alarm(_, due_event)) => return self.on_plan_event(due_event),
             Some(host::HostEvent::Message(post)) => self.send(&post)?,
             Some(host::HostEvent::Answer(post)) => self.reply(&post)?,
-            Some(host::HostEvent::Bounce(letter)) => self.bounce(&letter),
+            Some(host::HostEvent::Bounce(envelope)) => self.bounce(&envelope),
             None => {}
         }
         Ok(None)
     }
 
+    /// Handles an alarm. Returns the last milestone if the run is over.
     fn on_plan_event(&mut self, event: ScheduledEvent) -> anyhow::Result<Option<Milestone>> {
         match event {
             ScheduledEvent::Answer { attempt, reply } => {
@@ -321,6 +328,7 @@ impl<'a> World<'a> {
                 self.apply_actions(actions)?;
             }
             ScheduledEvent::Clients => {
+                // Alarms cannot be cancelled, so this one may have been replaced since it was set.
                 if self
                     .clients_alarm
                     .is_some_and(|alarm| alarm <= self.host.now())
@@ -337,7 +345,7 @@ impl<'a> World<'a> {
                 self.inject(&nodes, effect)?;
             }
             ScheduledEvent::Recover(nodes, effect) => self.recover(&nodes, effect)?,
-            ScheduledEvent::Look => return self.look_again(),
+            ScheduledEvent::FinalReads => return self.repeat_reads(),
             ScheduledEvent::Milestone(milestone) => self.reach(milestone)?,
         }
         Ok(None)
@@ -364,6 +372,7 @@ impl<'a> World<'a> {
         Ok(())
     }
 
+    /// Sets an alarm for the clients' next action, unless an earlier one is set.
     fn arm_clients(&mut self) {
         if let Some(due) = self.clients.next_due()
             && self.clients_alarm.is_none_or(|alarm| due < alarm)
@@ -373,27 +382,29 @@ impl<'a> World<'a> {
         }
     }
 
+    /// Acts on a milestone that has become due, and records it. The end of the faults and the end of the run first wait for final reads.
     fn reach(&mut self, milestone: Milestone) -> anyhow::Result<()> {
         let is_early = self.host.now()
             < self.plan.duration.0 + FIRST_ANSWER_WITHIN.min(self.plan.settle.0 / 2);
+        let waits_for_reads =
+            !self.final_reads.has_begun() || (self.final_reads.awaits_first() && is_early);
         match milestone {
-            Milestone::Healed
-                if !self.looks.has_begun() || self.looks.awaits_first() && is_early =>
-            {
-                // What the nodes hold when the faults end is known only if they are asked before.
-                if !self.looks.has_begun() {
-                    self.look_first()?;
+            Milestone::Healed if waits_for_reads => {
+                // To know what the nodes hold when the faults end, read it first, and postpone the milestone until an answer has come.
+                if !self.final_reads.has_begun() {
+                    self.read_before_healing()?;
                 }
-                let soon = self.host.now() + ANSWERED_WITHIN;
+                let soon = self.host.now() + FIRST_ANSWER_POLL_INTERVAL;
                 self.host
                     .set_alarm(soon, ScheduledEvent::Milestone(milestone));
                 return Ok(());
             }
             Milestone::Healed => {
                 self.network.heal(self.host.now());
-                self.host.set_alarm(self.host.now(), ScheduledEvent::Look);
+                self.host
+                    .set_alarm(self.host.now(), ScheduledEvent::FinalReads);
             }
-            Milestone::Ended => return self.look_last(),
+            Milestone::Ended => return self.read_at_end(),
             Milestone::Started | Milestone::Interrupted | Milestone::Aborted => {}
         }
         let at = self.host.now();
@@ -401,35 +412,36 @@ impl<'a> World<'a> {
         Ok(())
     }
 
-    fn change(&mut self, node: NodeId, change: MachineChange) {
+    fn note_machine(&mut self, node: NodeId, change: MachineChange) {
         let at = self.host.now();
         (self.note)(Event::Machine { at, node, change });
     }
 }
 
-/// The body of `init`. It makes the node's folder. With a seed, the simulator keeps the time.
+/// Creates a node's data folder, and returns the body of its `init` message. With a seed, the message asks for lockstep.
 fn init(
     id: NodeId,
-    all: &[NodeId],
+    all_nodes: &[NodeId],
     data: &ScratchFolder,
     seed: Option<u64>,
 ) -> anyhow::Result<Value> {
     let folder = data.of(id);
     fs::create_dir_all(&folder)?;
-    let mut init =
-        json!({ "type": "init", "msg_id": INIT, "node_id": id, "node_ids": all, "folder": folder });
+    let mut init = json!({ "type": "init", "msg_id": INIT, "node_id": id, "node_ids": all_nodes, "folder": folder });
     if let Some(seed) = seed {
-        (init["lockstep"], init["seed"]) = (true.into(), seed.into());
+        init["lockstep"] = true.into();
+        init["seed"] = seed.into();
     }
     Ok(init)
 }
 
-/// Who sends what does not come from a client or a node.
+/// The client name under which the runner itself sends messages, such as `init` and the final reads.
 const RUNNER: &str = "c0";
+/// The `msg_id` of `init`.
 const INIT: u64 = 1;
 /// How long a node may take to answer `init`, as in Maelstrom.
 pub const INIT_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long the end of the faults waits for any node to say what it holds.
+/// The longest time for which the end of the faults is postponed, waiting for any node to answer a final read.
 const FIRST_ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// How long it waits at a time.
-const ANSWERED_WITHIN: Duration = Duration::from_millis(50);
+/// How often to check whether that first answer to a final read has come.
+const FIRST_ANSWER_POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -21,12 +21,13 @@ pub(super) struct OpenCall {
     pub(super) kind: &'static str,
     operation: OperationId,
     /// The lane of the answer.
-    answers: LaneId,
+    response_lane: LaneId,
     /// The request's number on its lane.
     k: u64,
 }
 
 impl World<'_> {
+    /// Sends a client's request to a node through the fault model. If the request cannot be sent, the client gets a refusal at once.
     pub(super) fn request(
         &mut self,
         attempt: u64,
@@ -34,7 +35,7 @@ impl World<'_> {
         node: NodeId,
         request: &Request,
     ) -> anyhow::Result<()> {
-        let Some(body) = self.dialect.ask(attempt, request) else {
+        let Some(body) = self.encoding.ask(attempt, request) else {
             let reason = "lin-kv has no deletes";
             self.answer(
                 attempt,
@@ -43,15 +44,15 @@ impl World<'_> {
             );
             return Ok(());
         };
-        let method = path(&body);
-        let asks = self.network.lane(client, node, &method, Direction::Request);
-        let answers = self
+        let method = method_of(&body);
+        let request_lane = self.network.lane(client, node, &method, Direction::Request);
+        let response_lane = self
             .network
             .lane(client, node, &method, Direction::Response);
-        let k = self.count(asks);
+        let k = self.next_number(request_lane);
         let fields = body.as_object().into_iter().flat_map(|body| body.values());
         let size = fields.map(|value| value.to_string().len()).sum();
-        let fate = self.fate(asks, k, size);
+        let fate = self.fate(request_lane, k, size);
         if let Some(refusal) = intercepted(&fate) {
             self.answer(attempt, Duration::ZERO, Reply::Refused(refusal));
             return Ok(());
@@ -65,7 +66,7 @@ impl World<'_> {
                 "write"
             },
             operation: request.operation,
-            answers,
+            response_lane,
             k,
         };
         self.calls.insert(attempt, call);
@@ -74,18 +75,22 @@ impl World<'_> {
             .post(&post, &delays(&fate), Some(call.operation.to_string()))
     }
 
-    /// Sends a message of a node or a service. No fault touches what a node sends to itself, nor the services.
+    /// Sends a message from a node or a service to another. Faults apply only between two different nodes.
     pub(super) fn send(&mut self, post: &OutgoingMessage) -> anyhow::Result<()> {
         let ends = [&post.from, &post.message.dest].map(|name| self.host.place(name));
         let fate = match ends.map(|index| index.map(|index| self.nodes[index])) {
             [Some(from), Some(to)] if from != to => {
-                let lane =
-                    self.network
-                        .lane(from, to, &path(&post.message.fields()), Direction::Request);
-                let k = self.count(lane);
+                let lane = self.network.lane(
+                    from,
+                    to,
+                    &method_of(&post.message.fields()),
+                    Direction::Request,
+                );
+                let k = self.next_number(lane);
                 self.fate(lane, k, post.line.len())
             }
             [Some(_), Some(_)] => {
+                // A message to itself may be a node's failed attempt to answer a client.
                 self.suspect(post, &post.message.fields())?;
                 Fate::delivered()
             }
@@ -94,49 +99,51 @@ impl World<'_> {
         self.host.post(post, &delays(&fate), None)
     }
 
-    /// A node or a service answers a client. Only the first answer counts, and only if it goes to the client that has asked.
+    /// Handles a message from a node or a service to a client. Only the first answer to a request counts, and only if it goes to the
+    /// client that asked.
     pub(super) fn reply(&mut self, post: &OutgoingMessage) -> anyhow::Result<()> {
-        let (body, index) = (post.message.fields(), self.host.place(&post.from));
+        let body = post.message.fields();
+        let index = self.host.place(&post.from);
         if post.message.dest == RUNNER {
+            // At the start, a node that is still not ready after answering the runner has not said `init_ok`.
             if self.host.now().is_zero() && index.is_some_and(|index| !self.host.is_ready(index)) {
                 return Err(refused_init(&post.from, &post.line));
             }
-            self.found(&body);
+            self.on_final_read_answer(&body);
             return Ok(());
         }
-        let open = body["in_reply_to"]
+        let open_call = body["in_reply_to"]
             .as_u64()
             .and_then(|id| Some((id, *self.calls.get(&id)?)));
         let Some((attempt, call)) =
-            open.filter(|(_, call)| call.client.to_string() == post.message.dest)
+            open_call.filter(|(_, call)| call.client.to_string() == post.message.dest)
         else {
             return self.suspect(post, &body);
         };
         self.calls.remove(&attempt);
         self.examine(post, &call, &body)?;
-        let fate = self.fate(call.answers, call.k, post.line.len());
+        let fate = self.fate(call.response_lane, call.k, post.line.len());
         if let Some(refusal) = intercepted(&fate) {
             self.answer(attempt, Duration::ZERO, Reply::Refused(refusal));
             return Ok(());
         }
-        let (delays, node) = (
-            delays(&fate),
-            index.map_or(call.node, |index| self.nodes[index]),
-        );
+        let delays = delays(&fate);
+        let node = index.map_or(call.node, |index| self.nodes[index]);
         if let Some(delay) = delays.first() {
-            self.answer(attempt, *delay, self.dialect.reply(node, &body));
+            self.answer(attempt, *delay, self.encoding.reply(node, &body));
         }
         self.host
             .post(post, &delays, Some(call.operation.to_string()))
     }
 
-    /// Tells a client at once that the node it asked is down. It does not learn that of a node to which its request was forwarded.
-    pub(super) fn bounce(&mut self, letter: &Envelope) {
-        let body: Value = serde_json::from_str(letter.body.get()).unwrap_or_default();
+    /// Handles a message that has reached a node that is down. A client that sent it straight to that node is told at once; a client whose
+    /// request was forwarded there is not.
+    pub(super) fn bounce(&mut self, envelope: &Envelope) {
+        let body: Value = serde_json::from_str(envelope.body.get()).unwrap_or_default();
         let is_asked = |attempt: &u64| {
             let call = self.calls.get(attempt);
             call.is_some_and(|call| {
-                call.node.to_string() == letter.dest && call.client.to_string() == letter.src
+                call.node.to_string() == envelope.dest && call.client.to_string() == envelope.src
             })
         };
         if let Some(attempt) = body["msg_id"].as_u64().filter(is_asked) {
@@ -144,6 +151,7 @@ impl World<'_> {
         }
     }
 
+    /// Fails a client's open request, because its node is down.
     pub(super) fn give_up(&mut self, attempt: u64) {
         if self.calls.remove(&attempt).is_some() {
             let reply = refused(StatusCode::Unavailable, "the node is down");
@@ -151,25 +159,30 @@ impl World<'_> {
         }
     }
 
+    /// Schedules a reply to reach a client after `delay`.
     fn answer(&mut self, attempt: u64, delay: Duration, reply: Reply) {
         let reply = Box::new(reply);
         let answer = ScheduledEvent::Answer { attempt, reply };
         self.host.set_alarm(self.host.now() + delay, answer);
     }
 
-    fn count(&mut self, lane: LaneId) -> u64 {
+    /// Counts a message on a lane, and returns its number, from 1.
+    fn next_number(&mut self, lane: LaneId) -> u64 {
         let sent = self.sent.entry(lane).or_default();
         *sent += 1;
         *sent
     }
 
+    /// Lets the fault model decide what happens to message `k` on a lane, and records that if the plan asks for such events.
     fn fate(&mut self, lane: LaneId, k: u64, size: usize) -> Fate {
         let fate = self.network.fate(self.host.now(), lane, k, size, 0);
-        self.lost += u64::from(fate.copies.is_empty());
+        if fate.copies.is_empty() {
+            self.lost += 1;
+        }
         let detail = self.plan.events;
-        if detail == DetailLevel::All
-            || detail >= DetailLevel::Faults && self.network.is_faulty(fate.touched_by)
-        {
+        let is_recorded = detail == DetailLevel::All
+            || (detail >= DetailLevel::Faults && self.network.is_faulty(fate.touched_by));
+        if is_recorded {
             let achieved = fate.copies.first().map(|copy| copy.delay);
             let message_record =
                 self.network
@@ -180,7 +193,7 @@ impl World<'_> {
     }
 }
 
-/// The delays of the copies that arrive intact. A network drops others, since their checksums are wrong.
+/// The delays of the copies that arrive intact. Corrupted copies are left out, because a real network drops them for their checksums.
 fn delays(fate: &Fate) -> Vec<Duration> {
     let intact = fate.copies.iter().filter(|copy| copy.corruption.is_none());
     intact.map(|copy| copy.delay).collect()
@@ -190,7 +203,7 @@ fn refused(code: StatusCode, reason: impl Into<std::borrow::Cow<'static, str>>) 
     Reply::Refused(Refusal::new(code, reason))
 }
 
-/// The type of a message, as rules know methods that are not Tidemark's own: `/read`.
-fn path(body: &Value) -> String {
+/// The method by which network rules refer to a message: its type after a slash, as in `/read`.
+fn method_of(body: &Value) -> String {
     format!("/{}", text(body, "type"))
 }

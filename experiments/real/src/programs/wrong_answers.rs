@@ -9,53 +9,58 @@ use super::network::OpenCall;
 use anyhow::{bail, ensure};
 use serde_json::Value;
 
-/// An answer that cannot be right, whatever else has happened.
+/// The error for a node's answer that is wrong in any history, such as a value that no client has written.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct WrongAnswer(String);
 
 impl World<'_> {
-    /// Looks at a message that answers no request. Requests have different numbers, so the number of another client's proves a mistake.
+    /// In a test, checks whether a message that answers no open request is a failed attempt to answer one.
     pub(super) fn suspect(&mut self, post: &OutgoingMessage, body: &Value) -> anyhow::Result<()> {
-        let Some(suspicions) = &mut self.suspicions else {
+        let Some(malformed_replies) = &mut self.malformed_replies else {
             return Ok(());
         };
-        let (id, dest) = (body["in_reply_to"].as_u64(), post.message.dest.as_str());
+        let id = body["in_reply_to"].as_u64();
+        let dest = post.message.dest.as_str();
         let calls = self
             .calls
             .iter()
             .rev()
             .filter(|(_, call)| is_meant_for(call.kind, body));
         let by_number = calls.clone().find(|(attempt, _)| id == Some(**attempt));
-        if let Some((attempt, call)) = by_number.or_else(|| {
+        let by_client = || {
             calls
                 .clone()
                 .find(|(_, call)| call.client.to_string() == dest)
-        }) {
+        };
+        if let Some((attempt, call)) = by_number.or_else(by_client) {
             let mistake = stray(
                 &post.from,
                 &post.line,
                 (dest, body),
                 (&call.client.to_string(), *attempt),
             );
+            // Requests have unique numbers, so an answer that goes to another client with this number is certainly wrong. Anything else,
+            // including a node's message to itself, is only suspected.
             ensure!(by_number.is_none() || dest == post.from, mistake);
-            suspicions.raise(self.host.now(), call.kind, || mistake);
+            malformed_replies.raise(self.host.now(), call.kind, || mistake);
         }
         Ok(())
     }
 
-    /// Looks at the answer to a request.
+    /// In a test, checks a node's answer to a request. Fails if it cannot be right, and otherwise raises or clears suspicions.
     pub(super) fn examine(
         &mut self,
-        OutgoingMessage {
-            from: node, line, ..
-        }: &OutgoingMessage,
+        post: &OutgoingMessage,
         call: &OpenCall,
         body: &Value,
     ) -> anyhow::Result<()> {
-        let Some(suspicions) = &mut self.suspicions else {
+        let Some(malformed_replies) = &mut self.malformed_replies else {
             return Ok(());
         };
+        let OutgoingMessage {
+            from: node, line, ..
+        } = post;
         let kind = call.kind;
         let mistake = |expected: &str| {
             format!(
@@ -64,25 +69,29 @@ impl World<'_> {
             )
         };
         let value = body.get("value");
-        match text(body, "type") {
-            // Some nodes refuse like this until they have a leader.
-            _ if is_unsupported(body) => suspicions.raise(self.host.now().max(self.plan.warmup.0), kind, || mistake(OTHER_WORKLOAD)),
-            _ if !is_meant_for(kind, body) => {
-                let expected = format!("Expected the type \"{kind}_ok\" or \"error\".");
-                bail!(WrongAnswer(mistake(&expected)));
+        let is_read = text(body, "type") == "read_ok";
+        if is_unsupported(body) {
+            // Some nodes refuse like this until they have a leader, so the grace period begins only after the warm-up.
+            let since = self.host.now().max(self.plan.warmup.0);
+            malformed_replies.raise(since, kind, || mistake(OTHER_WORKLOAD));
+        } else if !is_meant_for(kind, body) {
+            let expected = format!("Expected the type \"{kind}_ok\" or \"error\".");
+            bail!(WrongAnswer(mistake(&expected)));
+        } else if is_read && lacks_value(body) {
+            malformed_replies.raise(self.host.now(), VALUE, || mistake(MISSING_VALUE));
+        } else if is_read && let Some(why) = value.and_then(|value| self.encoding.invented(value)) {
+            bail!(WrongAnswer(mistake(&why)));
+        } else {
+            if value.is_some() {
+                malformed_replies.clear(VALUE);
             }
-            "read_ok" if lacks_value(body) => suspicions.raise(self.host.now(), VALUE, || {
-                mistake("Expected the field \"value\"; for a key without one, the error 20. To test another workload, name it with -w.")
-            }),
-            "read_ok" if let Some(why) = value.and_then(|value| self.dialect.invented(value)) => {
-                bail!(WrongAnswer(mistake(&why)));
-            }
-            _ => value.map(|_| VALUE).into_iter().chain([kind]).for_each(|it| suspicions.clear(it)),
+            malformed_replies.clear(kind);
         }
         Ok(())
     }
 }
 
-/// What is suspected until a read has returned a value.
+/// Stands in for a type of request, for the suspicion that a node's reads lack the field "value". Any answer with that field clears it.
 const VALUE: &str = "value";
+const MISSING_VALUE: &str = "Expected the field \"value\"; for a key without one, the error 20. To test another workload, name it with -w.";
 const OTHER_WORKLOAD: &str = "Without -w, clients send \"read\" and \"write\". Name the program's workload, like -w broadcast.";
