@@ -21,16 +21,19 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::yield_now;
 
+/// A handle to the thread that runs the clients of a run.
 pub struct LoadGenerator {
-    tell: UnboundedSender<DriverEvent>,
+    events: UnboundedSender<DriverEvent>,
+    /// Returns the number of probes that the clients skipped.
     thread: JoinHandle<u64>,
 }
 
+/// What the clients' thread is told from outside.
 enum DriverEvent {
     Answer {
         at: Duration,
         attempt: u64,
-        /// With its session token.
+        /// The reply, including its session token.
         reply: Box<Reply>,
     },
     End,
@@ -48,7 +51,8 @@ impl LoadGenerator {
         Self::start_on(run, store, clock, note, Some(runtime))
     }
 
-    /// Does the same. Without a runtime, calls run on the clients' thread too, so that no other has to be woken for them.
+    /// Starts the clients' thread. Their calls run on `runtime`, or with `None` on the clients' own thread, which saves waking another
+    /// one.
     pub(super) fn start_on(
         run: &RunContext,
         store: Arc<dyn Store>,
@@ -56,79 +60,84 @@ impl LoadGenerator {
         note: EventSink,
         runtime: Option<&Handle>,
     ) -> anyhow::Result<Self> {
-        let (tell, told) = unbounded_channel();
+        let (events, inbox) = unbounded_channel();
         let mut clients = Clients::new(&run.plan)?;
         clients.set_epoch(Timestamp(clock.epoch_ns()));
-        let own = child::runtime()?;
-        let desk = ClientDriver {
+        let client_runtime = child::runtime()?;
+        let driver = ClientDriver {
             clients,
             clock,
-            alarm: own.block_on(async { Alarm::new() })?,
-            caller: RequestSender {
-                runtime: runtime.unwrap_or(own.handle()).clone(),
+            alarm: client_runtime.block_on(async { Alarm::new() })?,
+            sender: RequestSender {
+                runtime: runtime.unwrap_or(client_runtime.handle()).clone(),
                 store,
                 numbers: BTreeMap::new(),
                 timeout: run.plan.client.timeout.0,
                 clock,
-                tell: tell.clone(),
+                events: events.clone(),
                 note,
             },
             progress: Arc::clone(&run.progress),
         };
-        // In a task, because waking the future of `block_on` takes a system call.
-        let work = own.spawn(desk.work(told));
+        // The driver runs as a task, because waking the future of `block_on` takes a system call.
+        let work = client_runtime.spawn(driver.work(inbox));
         let thread = std::thread::Builder::new().name("clients".to_owned());
         let thread = thread
-            .spawn(move || own.block_on(work).unwrap_or(0))
+            .spawn(move || client_runtime.block_on(work).unwrap_or(0))
             .context("the clients' thread")?;
-        Ok(Self { tell, thread })
+        Ok(Self { events, thread })
     }
 
-    /// Ends the clients; the outcome of operations under way is unknown. Returns how many probes they left out for a slow store.
+    /// Ends the clients; operations that are still open get an unknown outcome. Returns how many probes were skipped because the store was
+    /// slow.
     pub fn end(self) -> u64 {
         // A thread that has ended needs no message; one that panicked has printed why.
-        let _ = self.tell.send(DriverEvent::End);
+        let _ = self.events.send(DriverEvent::End);
         self.thread.join().unwrap_or(0)
     }
 }
 
+/// Feeds time and replies to the clients' state machine, and carries out its actions.
 struct ClientDriver {
     clients: Clients,
     clock: Clock,
     alarm: Alarm,
-    caller: RequestSender,
+    sender: RequestSender,
     progress: Arc<Progress>,
 }
 
 impl ClientDriver {
-    async fn work(mut self, mut told: UnboundedReceiver<DriverEvent>) -> u64 {
-        let mut wants = Vec::new();
-        let mut set = None;
+    /// Runs the clients until they are told to end. Returns the number of probes that they skipped.
+    async fn work(mut self, mut inbox: UnboundedReceiver<DriverEvent>) -> u64 {
+        let mut actions = Vec::new();
+        let mut alarm_time = None;
         loop {
             let due = self.clients.next_due().unwrap_or(Duration::MAX);
             let is_due = due <= self.clock.elapsed();
-            if !is_due && set.replace(due) != Some(due) {
+            // Set the alarm only if its time has changed.
+            if !is_due && alarm_time.replace(due) != Some(due) {
                 let epoch = Duration::from_nanos(self.clock.epoch_ns());
                 self.alarm.set(epoch.saturating_add(due));
             }
             tokio::select! {
                 biased;
-                told = told.recv() => match told {
+                event = inbox.recv() => match event {
                     Some(DriverEvent::Answer { at, attempt, reply }) => {
-                        self.clients.answered(at, attempt, *reply, &mut wants);
+                        self.clients.answered(at, attempt, *reply, &mut actions);
                     }
                     Some(DriverEvent::End) | None => {
-                        self.clients.abandon(self.clock.elapsed(), &mut wants);
-                        self.apply_actions(&mut wants);
+                        self.clients.abandon(self.clock.elapsed(), &mut actions);
+                        self.apply_actions(&mut actions);
                         return self.clients.left_out();
                     }
                 },
                 () = self.alarm.rung() => {}
+                // If work is due already, only yield, so that calls on this thread can make progress.
                 () = yield_now(), if is_due => {}
             }
-            self.clients.hold(self.caller.store.is_slow());
-            self.clients.act(self.clock.elapsed(), &mut wants);
-            self.apply_actions(&mut wants);
+            self.clients.hold(self.sender.store.is_slow());
+            self.clients.act(self.clock.elapsed(), &mut actions);
+            self.apply_actions(&mut actions);
         }
     }
 
@@ -139,7 +148,7 @@ impl ClientDriver {
                     if matches!(event, Event::Returned(_)) {
                         self.progress.count_operation();
                     }
-                    (self.caller.note)(event);
+                    (self.sender.note)(event);
                 }
                 ClientAction::Send {
                     attempt,
@@ -147,13 +156,14 @@ impl ClientDriver {
                     node,
                     request,
                 } => {
-                    self.caller.call(attempt, client, node, request);
+                    self.sender.call(attempt, client, node, request);
                 }
             }
         }
     }
 }
 
+/// Sends the clients' requests to the store, and passes the replies to the clients' thread.
 struct RequestSender {
     runtime: Handle,
     store: Arc<dyn Store>,
@@ -161,17 +171,19 @@ struct RequestSender {
     numbers: BTreeMap<(NodeId, NodeId, Method), u64>,
     timeout: Duration,
     clock: Clock,
-    tell: UnboundedSender<DriverEvent>,
+    events: UnboundedSender<DriverEvent>,
     note: EventSink,
 }
 
 impl RequestSender {
+    /// Numbers a request, records that it was sent, and starts a task that waits for the reply.
     fn call(&mut self, attempt: u64, client: NodeId, node: NodeId, request: Request) {
         let operation = request.operation;
-        let (tell, clock) = (self.tell.clone(), self.clock);
+        let events = self.events.clone();
+        let clock = self.clock;
         let answer = move |reply: Reply| {
             // The thread is gone once the run is over.
-            let _ = tell.send(DriverEvent::Answer {
+            let _ = events.send(DriverEvent::Answer {
                 at: clock.elapsed(),
                 attempt,
                 reply: Box::new(reply),

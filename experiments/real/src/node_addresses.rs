@@ -1,4 +1,4 @@
-//! The addresses at which running nodes listen themselves, behind the proxy; all threads of the runner share them.
+//! The direct addresses of the running nodes, which bypass the proxy, and the membership requests that are sent to them.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -14,6 +14,7 @@ use tidemark_replica::membership_order::{MembershipOrder, OrderAction};
 use tidemark_replica::partitioner::MembershipChange;
 use tonic::transport::Endpoint;
 
+/// The direct address of each running node. All threads of the runner share this map.
 #[derive(Clone, Default)]
 pub(crate) struct NodeAddresses(Arc<Mutex<BTreeMap<NodeId, SocketAddr>>>);
 
@@ -23,10 +24,12 @@ impl NodeAddresses {
         self.lock().get(&id).copied()
     }
 
+    /// Records the addresses of nodes that have started.
     pub(super) fn open(&self, addresses: &BTreeMap<NodeId, SocketAddr>) {
         self.lock().extend(addresses);
     }
 
+    /// Forgets the address of a node that has gone down.
     pub(super) fn close(&self, id: NodeId) {
         self.lock().remove(&id);
     }
@@ -37,10 +40,10 @@ impl NodeAddresses {
     }
 }
 
-/// The address to dial for each directed link.
+/// The address to dial for each link, by its caller and its callee.
 pub(crate) type LinkAddresses = BTreeMap<(NodeId, NodeId), String>;
 
-/// Asks a node for the members or gives it an order, past the proxy.
+/// Sends a node a membership order, or with `None` only asks it for its membership configuration. The request bypasses the proxy.
 pub(crate) async fn ask(
     addresses: &NodeAddresses,
     node: NodeId,
@@ -52,7 +55,7 @@ pub(crate) async fn ask(
     ask_at(address, node, order).await
 }
 
-/// Asks the node that listens at `address` for the members, or gives it an order.
+/// Sends a membership order to the node at `address`, or with `None` only asks it for its membership configuration.
 pub async fn ask_at(
     address: SocketAddr,
     node: NodeId,
@@ -78,7 +81,8 @@ pub async fn ask_at(
             members.leave(LeaveRequest { node, without }).await
         }
         Some(OrderAction::Begin(MembershipChange::Replace { old, new })) => {
-            let (old, new) = (old.to_string(), new.to_string());
+            let old = old.to_string();
+            let new = new.to_string();
             members.replace(ReplaceRequest { old, new, without }).await
         }
         Some(OrderAction::Cancel) => members.cancel(CancelRequest { without }).await,
