@@ -1,4 +1,4 @@
-//! When writes arrive at the servers of another store, if the plan asks for it and the store can tell.
+//! Records when writes arrive at the servers of a foreign store, if the plan asks for such events and the store can report them.
 
 use super::cluster::Cluster;
 use bytes::Bytes;
@@ -14,28 +14,37 @@ use tokio::runtime::Handle;
 use tokio::time::sleep;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Listens to every server until the runtime ends, also after restarts.
+/// Subscribes to the writes that each server applies, and records them as events. It subscribes again after a server restarts, until the
+/// runtime ends.
 pub(super) fn listen(cluster: &Cluster, plan: &Plan, runtime: &Handle) -> anyhow::Result<()> {
-    let store = build(&plan.system)?.filter(|_| plan.events >= DetailLevel::Arrivals);
+    let store = build(&plan.system)?;
+    if plan.events < DetailLevel::Arrivals {
+        return Ok(());
+    }
     let Some(ForeignNodes::Servers(system)) = store.map(|store| store.nodes) else {
         return Ok(());
     };
-    let Some(listen) = system.arrivals() else {
+    let Some(subscribe) = system.arrivals() else {
         return Ok(());
     };
-    let known = Arc::new(Mutex::new(BTreeSet::new()));
+    let seen_keys = Arc::new(Mutex::new(BTreeSet::new()));
     for node in plan.nodes() {
-        let (clock, note, known) = (cluster.clock(), cluster.noted(), Arc::clone(&known));
+        let clock = cluster.clock();
+        let note = cluster.event_sink();
+        let seen_keys = Arc::clone(&seen_keys);
         let nodes = plan.nodes();
-        let heard: WriteCallback = Arc::new(move |key, value| {
+        let on_write: WriteCallback = Arc::new(move |key, value| {
             let Some(operation) = writer_of(value) else {
                 return;
             };
             let key = Bytes::copy_from_slice(key);
-            let is_new = (known.lock().unwrap_or_else(PoisonError::into_inner)).insert(key.clone());
+            let is_new =
+                (seen_keys.lock().unwrap_or_else(PoisonError::into_inner)).insert(key.clone());
             if is_new {
-                let (key, nodes) = (key.clone(), nodes.clone());
-                note(Event::Placed { key, nodes });
+                note(Event::Placed {
+                    key: key.clone(),
+                    nodes: nodes.clone(),
+                });
             }
             note(Event::Stored(Box::new(StoreEvent {
                 at: clock.elapsed(),
@@ -51,13 +60,14 @@ pub(super) fn listen(cluster: &Cluster, plan: &Plan, runtime: &Handle) -> anyhow
         runtime.spawn(async move {
             loop {
                 if let Some(address) = addresses.of(node) {
-                    listen(address.to_string(), Arc::clone(&heard)).await;
+                    subscribe(address.to_string(), Arc::clone(&on_write)).await;
                 }
-                sleep(RETRY).await;
+                sleep(RETRY_DELAY).await;
             }
         });
     }
     Ok(())
 }
 
-const RETRY: Duration = Duration::from_millis(50);
+/// The pause before subscribing again to a server that is down or has closed the connection.
+const RETRY_DELAY: Duration = Duration::from_millis(50);

@@ -1,4 +1,7 @@
 //! The processes of a run and the links between them.
+//!
+//! This file starts and watches them. The submodules open the links, apply faults, run the servers of a *foreign* store (one that is not
+//! Tidemark's own), and shut everything down.
 
 mod commands;
 mod fault_log;
@@ -6,14 +9,15 @@ mod foreign;
 mod links;
 mod machines;
 mod server_faults;
+mod shutdown;
 mod wiring;
 
 use crate::machine::ServerMachine;
 use crate::node_addresses::LinkAddresses;
-use commands::RunningCommand;
+use commands::{PendingUndo, RunningCommand};
 use fault_log::FaultLog;
 use foreign::ForeignServers;
-use server_faults::FileDamage;
+use server_faults::{FileDamage, TotalPowerLoss};
 use wiring::NetworkBackend;
 
 use super::child::{ChildRole, NodeStartup, OPEN_EPOCH_NS, ReportingConfig};
@@ -22,7 +26,6 @@ use super::deploy::{Host, Hosts};
 use super::node_addresses::NodeAddresses;
 use super::observer::{ObserverProcess, source, unreported};
 use super::process::{self, Process};
-use rustix::process::Signal;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -38,11 +41,11 @@ use tidemark_core::clock::Clock;
 use tidemark_core::event::{Event, MachineChange, Milestone};
 use tidemark_core::id::NodeId;
 use tidemark_core::time::nanoseconds;
-use tidemark_history::service::Reporter;
 use tidemark_replica::conditions::MachineConditions;
 use tidemark_server::Protocol;
 use tokio::runtime::Handle;
 
+/// The running processes of a run: its members (nodes and gateways), the network between them, and the observer.
 pub struct Cluster {
     plan: Plan,
     /// If set, client c1 dials member i through the proxy at this port + i.
@@ -50,14 +53,14 @@ pub struct Cluster {
     runtime: Handle,
     clock: Clock,
     members: BTreeMap<NodeId, Member>,
-    /// What is under each member, if the store is another one.
+    /// The disk and the clock of each member. Only the servers of a foreign store have them.
     machines: BTreeMap<NodeId, ServerMachine>,
     commands: Vec<RunningCommand>,
-    /// The node, the fault's place in the plan, and its name.
-    commands_to_undo: Vec<(NodeId, usize, String)>,
+    /// The command faults that are still in force.
+    commands_to_undo: Vec<PendingUndo>,
     damage: Vec<FileDamage>,
-    /// The power losses that struck all nodes before any had synced, with their times.
-    total_losses: Vec<(String, Duration)>,
+    /// The power losses that struck all nodes before any of them had synced.
+    total_losses: Vec<TotalPowerLoss>,
     /// When each member was last restarted.
     restarts: BTreeMap<NodeId, Duration>,
     pub(crate) faults: FaultLog,
@@ -72,7 +75,7 @@ pub struct Cluster {
     /// The process id of each member's last process.
     pids: BTreeMap<NodeId, u32>,
     note: Option<EventSink>,
-    /// A folder for each member's data. They outlive the processes and are deleted with the cluster.
+    /// Has a subfolder for each member's data. The data outlives restarts, and is deleted with the cluster.
     data: ScratchFolder,
     /// The run's folder.
     folder: RunDir,
@@ -82,6 +85,7 @@ pub struct Cluster {
     hosts: BTreeMap<NodeId, Arc<Host>>,
 }
 
+/// A function that records an event of a run.
 pub type EventSink = Arc<dyn Fn(Event) + Send + Sync>;
 
 /// Where the nodes of a run are.
@@ -95,13 +99,15 @@ pub(super) enum NodeLocation<'a> {
     Namespaces,
 }
 
+/// A node or gateway, across all its restarts.
 struct Member {
+    /// Counts the member's starts, from 1.
     life: u32,
-    /// `None` while it is down.
+    /// The member's process; `None` while it is down.
     process: Option<Process>,
-    /// Where its last process listens.
+    /// The address at which the member's latest process listens.
     address: SocketAddr,
-    /// Whether that process has ended by itself.
+    /// True if the latest process has ended by itself, and not through a fault.
     has_died: bool,
     is_paused: bool,
     conditions: MachineConditions,
@@ -112,20 +118,21 @@ impl Cluster {
     pub(super) fn start(
         run: &RunContext,
         folder: &RunDir,
-        place: NodeLocation<'_>,
+        location: NodeLocation<'_>,
         runtime: &Handle,
     ) -> anyhow::Result<Self> {
         let plan = &run.plan;
-        let _reserved = match place {
+        // Hold the fixed ports until the proxy has bound them, so that none of the processes started here takes one.
+        let _reserved = match location {
             NodeLocation::BehindProxy {
                 port: Some(port), ..
             } => links::reserve_ports(plan, port)?,
             NodeLocation::BehindProxy { .. } | NodeLocation::Namespaces => Vec::new(),
         };
-        let foreign = ForeignServers::of(plan, place)?;
+        let foreign = ForeignServers::of(plan, location)?;
         let observer = ObserverProcess::spawn()?;
         let observer = ObserverProcess::start(observer, folder.path().canonicalize()?)?;
-        let (wiring, port, hosts) = match place {
+        let (wiring, port, hosts) = match location {
             NodeLocation::BehindProxy { port, hosts } => (
                 NetworkBackend::proxy(plan, observer.address())?,
                 port,
@@ -163,7 +170,7 @@ impl Cluster {
             return Ok(cluster);
         };
         let error = cluster.wiring.root_cause(error);
-        // The error of the start matters more than one of copying.
+        // If the logs cannot be copied, report the start's error alone: it matters more.
         match cluster.keep_logs() {
             Ok(true) => Err(error.context(format!(
                 "the run did not start; {} has the logs",
@@ -173,6 +180,7 @@ impl Cluster {
         }
     }
 
+    /// Starts the process of every member, opens the links, chooses the run's epoch, and sends the nodes their orders.
     fn start_members(&mut self, run: &RunContext) -> anyhow::Result<()> {
         let plan = &run.plan;
         let mut processes = BTreeMap::new();
@@ -186,7 +194,7 @@ impl Cluster {
         }
         self.open(&addresses)?;
         self.start_foreign(&mut processes, &addresses, &run.progress)?;
-        self.ready_machines(&processes)?;
+        self.prepare_machines(&processes)?;
         // A protocol may take long to start, so the epoch is chosen afterwards.
         let starts_early =
             plan.replication.is_protocol() && self.foreign.is_none() && self.hosts.is_empty();
@@ -195,9 +203,9 @@ impl Cluster {
             for (id, process) in &mut processes {
                 process.send_orders(&self.orders(*id, 1, MachineConditions::default()))?;
             }
-            processes
-                .values_mut()
-                .try_for_each(|it| it.await_ready(STARTED_WITHIN))?;
+            for process in processes.values_mut() {
+                process.await_ready(STARTED_WITHIN)?;
+            }
         }
         // The nodes get their orders before the epoch; each order takes a few milliseconds.
         let ahead = START_AHEAD + ORDER_TIME * u32::try_from(processes.len())?;
@@ -205,9 +213,10 @@ impl Cluster {
         self.load()?;
         for (id, mut process) in processes {
             if self.foreign.is_none() {
-                match starts_early {
-                    true => process.send_epoch(self.clock.epoch_ns())?,
-                    false => process.order(&self.orders(id, 1, MachineConditions::default()))?,
+                if starts_early {
+                    process.send_epoch(self.clock.epoch_ns())?;
+                } else {
+                    process.order(&self.orders(id, 1, MachineConditions::default()))?;
                 }
                 self.open_fronts(id, &process)?;
             }
@@ -231,28 +240,30 @@ impl Cluster {
         let is_running = |id: &NodeId| {
             self.members
                 .get(id)
-                .is_some_and(|it| it.process.is_some() && !it.is_paused)
+                .is_some_and(|member| member.process.is_some() && !member.is_paused)
         };
         self.plan.nodes().into_iter().filter(is_running).collect()
     }
 
-    /// Puts a rule in the place of the plan's fault that has named a role.
-    pub(crate) fn bind_rule(&mut self, place: usize, rule: Fault) -> anyhow::Result<()> {
-        self.plan.fault[place] = rule;
+    /// Replaces the plan's fault at `index`, which names a role, by a network rule that names nodes, and reloads the rules.
+    pub(crate) fn bind_rule(&mut self, index: usize, rule: Fault) -> anyhow::Result<()> {
+        self.plan.fault[index] = rule;
         self.load()
     }
 
+    /// The run's clock.
     #[doc(hidden)]
     pub fn clock(&self) -> Clock {
         self.clock
     }
 
+    /// The observer's address.
     pub(super) fn observer(&self) -> SocketAddr {
         self.observer.address()
     }
 
     /// Sends events to `note` from now on, beginning with the start of every machine.
-    pub(super) fn note_with(&mut self, note: EventSink) {
+    pub(super) fn set_event_sink(&mut self, note: EventSink) {
         self.wiring.report_to(self.plan.events, &note);
         self.note = Some(note);
         for id in self.plan.members() {
@@ -260,6 +271,7 @@ impl Cluster {
         }
     }
 
+    /// Blocks until the run's clock shows `at`.
     #[doc(hidden)]
     pub fn wait_until(&self, at: Duration) {
         while let Some(left) = at
@@ -270,16 +282,18 @@ impl Cluster {
         }
     }
 
-    /// Whether it runs a store that is not Tidemark's own.
+    /// True if the cluster runs a store that is not Tidemark's own.
     #[doc(hidden)]
     pub fn is_foreign(&self) -> bool {
         self.foreign.is_some()
     }
 
-    pub(super) fn noted(&self) -> EventSink {
+    /// The function that records the run's events. It discards them if none has been set.
+    pub(super) fn event_sink(&self) -> EventSink {
         self.note.clone().unwrap_or_else(|| Arc::new(|_| {}))
     }
 
+    /// Records an event.
     #[doc(hidden)]
     pub fn note(&self, event: Event) {
         if let Some(note) = &self.note {
@@ -287,6 +301,7 @@ impl Cluster {
         }
     }
 
+    /// Records that the run has reached a milestone now.
     #[doc(hidden)]
     pub fn reach(&self, milestone: Milestone) {
         let at = self.clock.elapsed();
@@ -306,20 +321,22 @@ impl Cluster {
         })
     }
 
-    /// Finds processes that have died: notes and returns dead nodes, restarts the observer, and fails if the network or a client is gone.
+    /// Checks on all processes. Records and returns the nodes that have died, and restarts the observer if it has died. Fails if the
+    /// network or a client program no longer works.
     #[doc(hidden)]
     pub fn look_after(&mut self) -> anyhow::Result<Vec<(NodeId, ExitStatus)>> {
         let dead = self.note_deaths();
         self.check_commands();
         self.wiring.check()?;
         self.check_clients()?;
-        if let Some(gap) = self.observer.keep_up(self.clock)? {
+        if let Some(gap) = self.observer.restart_if_dead(self.clock)? {
             self.note(Event::Gap(Box::new(gap)));
         }
         Ok(dead)
     }
 
-    /// How a run ended, given that its network may have died since the last [`look_after`](Self::look_after).
+    /// Returns how the run ended. If the network has died since the last [`look_after`](Self::look_after), that is the error, unless the
+    /// run was interrupted.
     pub(super) fn outcome(
         &mut self,
         ended: anyhow::Result<Milestone>,
@@ -331,7 +348,8 @@ impl Cluster {
         }
     }
 
-    /// Notes and returns the nodes that have died by themselves since the last call, and saves their last lines.
+    /// Records and returns the nodes that have died by themselves since the last call. For a foreign server, it also saves the end of the
+    /// log.
     pub(super) fn note_deaths(&mut self) -> Vec<(NodeId, ExitStatus)> {
         let members = self.members.iter_mut();
         let dead: Vec<_> = members
@@ -339,7 +357,8 @@ impl Cluster {
             .collect();
         for (id, _) in &dead {
             if let Some(member) = self.members.get_mut(id) {
-                (member.process, member.has_died) = (None, true);
+                member.process = None;
+                member.has_died = true;
             }
             self.addresses.close(*id);
             self.note_machine(*id, MachineChange::Died);
@@ -351,65 +370,22 @@ impl Cluster {
         dead
     }
 
-    /// Ends the nodes and the proxy, after they have sent their last events to the observer if it still takes any.
-    pub(super) fn stop_members(&mut self) {
-        if self.observer.has_failed() {
-            self.members.clear();
-            return self.wiring.stop(Duration::ZERO, || {});
-        }
-        let note = self.note.take();
-        for id in self.plan.members() {
-            self.resume(id);
-        }
-        let mut processes: Vec<&mut Process> = self
-            .members
-            .values_mut()
-            .filter_map(|member| member.process.as_mut())
-            .collect();
-        processes
-            .iter_mut()
-            .for_each(|process| process.ask_to_end());
-        if self.foreign.is_some() {
-            let servers = processes.iter();
-            servers.for_each(|process| process.signal(Signal::TERM));
-        }
-        // If the observer cannot be kept up, `stop_observer` reports it.
-        let mut keep_up = || {
-            if let (Ok(Some(gap)), Some(note)) = (self.observer.keep_up(self.clock), &note) {
-                note(Event::Gap(Box::new(gap)));
-            }
-        };
-        // Foreign servers have no events to deliver, and etcd's leader would wait for seconds for a successor.
-        let within = match self.foreign {
-            Some(_) => FOREIGN_ENDED_WITHIN,
-            None => ENDED_WITHIN,
-        };
-        for process in processes {
-            process.wait_for_end_and_meanwhile(within, &mut keep_up);
-        }
-        self.wiring.stop(ENDED_WITHIN, &mut keep_up);
-    }
-
-    /// Waits until the observer has all events of the runner and its clients; returns how many did not arrive.
-    pub(super) fn close(&mut self, reporter: Reporter) -> u64 {
-        self.observer.take_last(reporter, self.clock, &self.runtime)
-    }
-
-    pub(super) fn stop_observer(&mut self) -> anyhow::Result<()> {
-        self.observer.stop(ENDED_WITHIN)
-    }
-
+    /// The folder for a member's data.
     #[doc(hidden)]
     pub fn data(&self, id: NodeId) -> PathBuf {
         self.data.of(id)
     }
 
-    /// Whether a node has anything on disk. With storage in memory it has not.
+    /// True if a node has anything on disk. A node whose storage is in memory never has.
     #[doc(hidden)]
     pub fn has_data(&self, id: NodeId) -> bool {
-        (self.hosts.get(&id)).map_or_else(|| self.data.has_data(id), |host| host.has_data(id))
+        match self.hosts.get(&id) {
+            Some(host) => host.has_data(id),
+            None => self.data.has_data(id),
+        }
     }
 
+    /// The orders that start one of Tidemark's own nodes in the given life.
     fn orders(&self, id: NodeId, life: u32, conditions: MachineConditions) -> ChildRole {
         let links = self.links.iter().filter(|((from, _), _)| *from == id);
         ChildRole::Node(Box::new(NodeStartup {
@@ -432,6 +408,8 @@ impl Cluster {
         }))
     }
 
+    /// Records a change of a node's machine. If one of Tidemark's own nodes was killed, it also records that its last events may be
+    /// missing.
     fn note_machine(&self, node: NodeId, change: MachineChange) {
         let at = self.clock.elapsed();
         self.note(Event::Machine { at, node, change });
@@ -441,10 +419,12 @@ impl Cluster {
     }
 }
 
-/// The clock shows 0 until the epoch, so a wait for a moment just after it checks again at this interval.
+/// The shortest sleep of [`Cluster::wait_until`]. The clock shows 0 until the epoch, so without a minimum, waiting for a time just
+/// after the epoch would spin.
 const SHORTEST_WAIT: Duration = Duration::from_millis(1);
+/// The least time between choosing the run's epoch and the epoch itself.
 const START_AHEAD: Duration = Duration::from_millis(200);
+/// How long a node may take to start its protocol.
 const STARTED_WITHIN: Duration = Duration::from_secs(60);
+/// The time that is allowed for sending one node its orders.
 const ORDER_TIME: Duration = Duration::from_millis(20);
-const ENDED_WITHIN: Duration = Duration::from_secs(10);
-const FOREIGN_ENDED_WITHIN: Duration = Duration::from_secs(2);

@@ -1,4 +1,7 @@
-//! What the servers of a store hold, for stores that report nothing themselves: every key is read from every server.
+//! Finds out what the servers of a foreign store hold, since they report nothing themselves: every key is read from every server.
+//!
+//! One round of reads comes just before the faults end. More rounds follow until all servers agree, and a last one ends the run. The reads
+//! become events, which show lost writes and the time to converge.
 
 use super::cluster::{Cluster, EventSink};
 use super::process::wait;
@@ -17,22 +20,33 @@ use tidemark_store::Store;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 
+/// Reads every key from every server of a foreign store, and records what each server holds.
 pub(super) struct FinalReader {
     store: Arc<dyn Store>,
     nodes: Vec<NodeId>,
     clock: Clock,
     note: EventSink,
     runtime: Handle,
-    written: Arc<Mutex<BTreeSet<Bytes>>>,
+    /// Every key that a client has used.
+    used_keys: Arc<Mutex<BTreeSet<Bytes>>>,
     /// When each write was acknowledged.
     acknowledged: Arc<Mutex<BTreeMap<OperationId, Duration>>>,
-    /// The nodes that have had their time to answer, and are asked no more.
+    /// The nodes that did not answer in time after a restart. They are not read again.
     given_up: BTreeSet<NodeId>,
-    census: FinalReads,
-    /// More keys than this are read only once, at the end, because reading them would hold up the end of the faults.
-    most_at_once: usize,
-    /// When to look again; `None` before the load has ended, and once all nodes hold the same.
+    holdings: FinalReads,
+    /// With more keys than this, they are read only at the end of the run, because reading them earlier would delay the end of the faults.
+    max_keys_per_round: usize,
+    /// When the next round of reads is due; `None` before the load has ended, and once all nodes hold the same.
     next: Option<Duration>,
+}
+
+/// The result of reading one key from one node.
+struct ReadResult {
+    at: Duration,
+    key: Bytes,
+    node: NodeId,
+    /// The writes that the node holds; `None` if it did not answer.
+    writes: Option<Vec<OperationId>>,
 }
 
 impl FinalReader {
@@ -42,75 +56,88 @@ impl FinalReader {
         runtime: &Handle,
     ) -> anyhow::Result<Self> {
         Ok(Self {
-            most_at_once: match cluster.has_client_programs() {
-                true => THROUGH_PROGRAMS / nodes.len(),
-                false => MOST_AT_ONCE,
+            max_keys_per_round: if cluster.has_client_programs() {
+                PROGRAM_READS_PER_ROUND / nodes.len()
+            } else {
+                MAX_KEYS_PER_ROUND
             },
             store: cluster.store()?,
             nodes,
             clock: cluster.clock(),
-            note: cluster.noted(),
+            note: cluster.event_sink(),
             runtime: runtime.clone(),
-            written: Arc::default(),
+            used_keys: Arc::default(),
             acknowledged: Arc::default(),
             given_up: BTreeSet::new(),
-            census: FinalReads::default(),
+            holdings: FinalReads::default(),
             next: None,
         })
     }
 
-    /// Passes events on, and remembers the keys that are written.
+    /// Returns an event sink that passes all events on. On the way, it collects the keys that clients use and the times at which writes
+    /// are acknowledged.
     pub(super) fn listening(&self) -> EventSink {
-        let (written, note) = (Arc::clone(&self.written), Arc::clone(&self.note));
+        let used_keys = Arc::clone(&self.used_keys);
+        let note = Arc::clone(&self.note);
         let acknowledged = Arc::clone(&self.acknowledged);
         Arc::new(move |event| {
-            if let Event::Returned(it) = &event
-                && (it.kind, it.outcome) == (OperationKind::Put, Outcome::Ok)
+            if let Event::Returned(operation) = &event
+                && operation.kind == OperationKind::Put
+                && operation.outcome == Outcome::Ok
             {
                 let mut times = acknowledged.lock().unwrap_or_else(PoisonError::into_inner);
-                times.insert(it.id, it.returned);
+                times.insert(operation.id, operation.returned);
             }
             if let Event::Invoked(invocation) = &event {
-                let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
-                written.insert(invocation.key.clone());
+                let mut used_keys = used_keys.lock().unwrap_or_else(PoisonError::into_inner);
+                used_keys.insert(invocation.key.clone());
             }
             note(event);
         })
     }
 
-    /// Looks once before all faults end, if there are few enough keys to read them at once.
-    pub(super) fn look_first(&mut self) {
-        if self.written().len() <= self.most_at_once {
-            self.look(SOON);
+    /// Reads all keys once before the faults end, unless there are too many keys to read quickly.
+    pub(super) fn read_before_healing(&mut self) {
+        if self.used_keys().len() <= self.max_keys_per_round {
+            self.read_all_keys(SHORT_READ_TIMEOUT);
         }
     }
 
-    /// From now on, [`Self::keep_looking`] looks again and again until all nodes hold the same.
-    pub(super) fn begin_looking(&mut self) {
-        let has_few_keys = self.written().len() <= self.most_at_once;
+    /// Makes the first round of [`Self::poll_until_equal`] due now, unless there are too many keys.
+    pub(super) fn start_polling(&mut self) {
+        let has_few_keys = self.used_keys().len() <= self.max_keys_per_round;
         self.next = has_few_keys.then(|| self.clock.elapsed());
     }
 
-    fn written(&self) -> MutexGuard<'_, BTreeSet<Bytes>> {
-        self.written.lock().unwrap_or_else(PoisonError::into_inner)
+    fn used_keys(&self) -> MutexGuard<'_, BTreeSet<Bytes>> {
+        self.used_keys
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn keep_looking(&mut self) {
+    /// Reads all keys if a round is due, and schedules another round unless all nodes hold the same.
+    pub(super) fn poll_until_equal(&mut self) {
         if self.next.is_some_and(|next| self.clock.elapsed() >= next) {
-            let is_equal = self.look(SOON).is_empty() && self.census.is_equal();
-            self.next = (!is_equal).then(|| self.clock.elapsed() + LOOK_EVERY);
+            let is_equal =
+                self.read_all_keys(SHORT_READ_TIMEOUT).is_empty() && self.holdings.is_equal();
+            self.next = (!is_equal).then(|| self.clock.elapsed() + POLL_INTERVAL);
         }
     }
 
-    /// Waits until every restarted server answers a read, or has had its time. Returns those that hang, each with the second of its restart.
+    /// Waits until every restarted server answers a read. Returns the servers that missed the deadline, each with the time of its restart
+    /// in seconds.
     pub(super) fn await_restarted(
         &mut self,
         cluster: &mut Cluster,
         progress: &Progress,
     ) -> BTreeMap<NodeId, f64> {
-        let (mut silent, keys) = (cluster.restarted(), self.written().clone());
-        let earliest = self.clock.elapsed() + READ_WITHIN;
-        let deadline = silent.iter().map(|it| it.2).fold(earliest, Duration::max);
+        let mut silent = cluster.restarted();
+        let keys = self.used_keys().clone();
+        let earliest = self.clock.elapsed() + READ_TIMEOUT;
+        let deadline = silent
+            .iter()
+            .map(|server| server.deadline)
+            .fold(earliest, Duration::max);
         for key in keys.iter().cycle() {
             let left = deadline.saturating_sub(self.clock.elapsed());
             // A server may rightly refuse reads while another one is dead.
@@ -123,95 +150,121 @@ impl FinalReader {
                 break;
             }
             if left.is_zero() {
-                self.given_up.extend(silent.iter().map(|it| it.0));
-                return silent.iter().map(|it| (it.0, it.1.as_secs_f64())).collect();
+                self.given_up
+                    .extend(silent.iter().map(|server| server.node));
+                return silent
+                    .iter()
+                    .map(|server| (server.node, server.restarted_at.as_secs_f64()))
+                    .collect();
             }
-            silent.retain(|(node, ..)| {
-                let within = left.clamp(SOON, READ_WITHIN);
-                let answer = async { held(read(&*self.store, key.clone(), *node, within)?.await) };
+            silent.retain(|server| {
+                let within = left.clamp(SHORT_READ_TIMEOUT, READ_TIMEOUT);
+                let answer = async {
+                    writes_in(read(&*self.store, key.clone(), server.node, within)?.await)
+                };
                 self.runtime.block_on(answer).is_none()
             });
             if !silent.is_empty() {
-                wait(LOOK_EVERY);
+                wait(POLL_INTERVAL);
                 cluster.note_deaths();
             }
         }
         BTreeMap::new()
     }
 
-    /// When the oldest write that a node holds was acknowledged.
+    /// The time at which the oldest write that any node still holds was acknowledged; `None` if no node holds an acknowledged write.
     pub(super) fn oldest_kept(&self) -> Option<Duration> {
         let times = self
             .acknowledged
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
-        self.census
+        self.holdings
             .writes()
-            .filter_map(|it| times.get(it))
+            .filter_map(|write| times.get(write))
             .min()
             .copied()
     }
 
-    /// Looks one last time. Where a node does not answer, it is unknown what it holds.
-    pub(super) fn look_last(&mut self) {
-        let deadline = self.clock.elapsed() + READ_WITHIN;
-        let mut unread = self.look(READ_WITHIN);
-        while unread.iter().any(|it| !self.given_up.contains(&it.1))
+    /// Reads all keys at the end of the run, and repeats that for a while if some node does not answer. What such a node holds is recorded
+    /// as unknown.
+    pub(super) fn read_at_end(&mut self) {
+        let deadline = self.clock.elapsed() + READ_TIMEOUT;
+        let mut unread = self.read_all_keys(READ_TIMEOUT);
+        while unread.iter().any(|(_, node)| !self.given_up.contains(node))
             && self.clock.elapsed() < deadline
         {
-            unread = self.look(READ_WITHIN);
+            unread = self.read_all_keys(READ_TIMEOUT);
         }
         for (key, node) in unread {
             self.report(self.clock.elapsed(), key, node, vec![OperationId::NONE]);
         }
     }
 
-    /// Reads every key from every node, and reports what has changed. Gives up a read after the given time. Returns what could
-    /// not be read.
-    fn look(&mut self, within: Duration) -> Vec<(Bytes, NodeId)> {
-        let keys = self.written().clone().into_iter();
+    /// Reads every key from every node, and records what has changed. Each read may take `within`. Returns the keys and nodes whose reads
+    /// got no answer.
+    fn read_all_keys(&mut self, within: Duration) -> Vec<(Bytes, NodeId)> {
+        let keys = self.used_keys().clone().into_iter();
         let nodes = self.nodes.clone();
-        let places = keys.flat_map(|key| {
+        let targets = keys.flat_map(|key| {
             nodes
                 .clone()
                 .into_iter()
                 .map(move |node| (key.clone(), node))
         });
         let store = Arc::clone(&self.store);
-        let found = self.runtime.block_on(async {
-            let (mut reads, mut found) = (JoinSet::new(), Vec::new());
+        let results = self.runtime.block_on(async {
+            let mut reads = JoinSet::<ReadResult>::new();
+            let mut results = Vec::new();
             let mut silent = self.given_up.clone();
-            for (key, node) in places {
-                if reads.len() == AT_ONCE {
+            for (key, node) in targets {
+                if reads.len() == CONCURRENT_READS {
                     let read = reads.join_next().await;
-                    if let Some(Ok((_, _, node, None))) = &read {
-                        silent.insert(*node);
+                    if let Some(Ok(result)) = &read
+                        && result.writes.is_none()
+                    {
+                        silent.insert(result.node);
                     }
-                    found.extend(read);
+                    results.extend(read);
                 }
-                // Its other keys would take as long.
+                // Skip a node that has failed a read: each of its other keys would take as long.
                 if silent.contains(&node) {
-                    found.push(Ok((self.clock.elapsed(), key, node, None)));
+                    results.push(Ok(ReadResult {
+                        at: self.clock.elapsed(),
+                        key,
+                        node,
+                        writes: None,
+                    }));
                     continue;
                 }
                 let read = read(&*store, key.clone(), node, within);
                 let clock = self.clock;
                 reads.spawn(async move {
-                    let held = match read {
-                        Some(read) => held(read.await),
+                    let writes = match read {
+                        Some(read) => writes_in(read.await),
                         None => None,
                     };
-                    (clock.elapsed(), key, node, held)
+                    ReadResult {
+                        at: clock.elapsed(),
+                        key,
+                        node,
+                        writes,
+                    }
                 });
             }
-            found.extend(reads.join_all().await.into_iter().map(Ok));
-            found
+            results.extend(reads.join_all().await.into_iter().map(Ok));
+            results
         });
         let mut unread = Vec::new();
         // A read that panicked has printed why.
-        for (at, key, node, held) in found.into_iter().flatten() {
-            match held {
-                Some(write) => self.report(at, key, node, write),
+        for ReadResult {
+            at,
+            key,
+            node,
+            writes,
+        } in results.into_iter().flatten()
+        {
+            match writes {
+                Some(writes) => self.report(at, key, node, writes),
                 None => unread.push((key, node)),
             }
         }
@@ -219,13 +272,14 @@ impl FinalReader {
     }
 
     /// Reports what a node holds, if that has changed.
-    fn report(&mut self, at: Duration, key: Bytes, node: NodeId, write: Vec<OperationId>) {
-        if let Some(event) = self.census.find(at, key, node, write) {
+    fn report(&mut self, at: Duration, key: Bytes, node: NodeId, writes: Vec<OperationId>) {
+        if let Some(event) = self.holdings.find(at, key, node, writes) {
             (self.note)(event);
         }
     }
 }
 
+/// Starts a read of a key at one node alone, as client c1. Returns `None` if there is no link to the node.
 fn read(
     store: &dyn Store,
     key: Bytes,
@@ -243,8 +297,8 @@ fn read(
     store.call(NodeId::client(1), node, request, 0, within)
 }
 
-/// The writes that a node holds; `None` if it did not answer.
-fn held(reply: Reply) -> Option<Vec<OperationId>> {
+/// The writes whose values a reply contains; `None` unless the reply is a successful read.
+fn writes_in(reply: Reply) -> Option<Vec<OperationId>> {
     match reply {
         Reply::Got(answer) => {
             let versions = answer.versions.iter();
@@ -263,11 +317,11 @@ fn held(reply: Reply) -> Option<Vec<OperationId>> {
     }
 }
 
-const AT_ONCE: usize = 16;
-const MOST_AT_ONCE: usize = 1_000;
+const CONCURRENT_READS: usize = 16;
+const MAX_KEYS_PER_ROUND: usize = 1_000;
 /// How many reads a client program manages in about half a second.
-const THROUGH_PROGRAMS: usize = 600;
-const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// How long to wait for a node while others go on.
-const SOON: Duration = Duration::from_millis(500);
-const READ_WITHIN: Duration = Duration::from_secs(10);
+const PROGRAM_READS_PER_ROUND: usize = 600;
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The timeout of a read while the run is still going on.
+const SHORT_READ_TIMEOUT: Duration = Duration::from_millis(500);
+const READ_TIMEOUT: Duration = Duration::from_secs(10);

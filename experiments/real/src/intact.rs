@@ -1,4 +1,4 @@
-//! Checks every byte of the values that another store returns, if a fault can damage its files.
+//! Checks every byte of the values that a foreign store returns, if a fault can damage its files.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,8 +9,11 @@ use tidemark_plan::machine::FaultKind;
 use tidemark_replica::request::{Refusal, Reply, Request};
 use tidemark_store::{BoxFuture, Store};
 
-/// A damaged value loses the name of its write, so that it counts as one that nobody has written.
-pub(crate) struct IntactValues(pub(crate) Arc<dyn Store>);
+/// Wraps a store, and replaces every damaged value that it returns. The replacement names no write, so it counts as a value that no
+/// client has written.
+pub(crate) struct IntactValues {
+    pub(crate) store: Arc<dyn Store>,
+}
 
 impl Store for IntactValues {
     fn call(
@@ -21,14 +24,14 @@ impl Store for IntactValues {
         k: u64,
         timeout: Duration,
     ) -> Option<BoxFuture<Reply>> {
-        let reply = self.0.call(client, node, request, k, timeout)?;
+        let reply = self.store.call(client, node, request, k, timeout)?;
         Some(Box::pin(async move {
             let mut reply = reply.await;
             if let Reply::Got(answer) = &mut reply {
                 for version in answer
                     .versions
                     .iter_mut()
-                    .filter(|it| !is_intact(&it.value))
+                    .filter(|version| !is_intact(&version.value))
                 {
                     version.value = "damaged".into();
                 }
@@ -38,10 +41,11 @@ impl Store for IntactValues {
     }
 
     fn leads(&self, node: NodeId, within: Duration) -> Option<BoxFuture<Result<bool, Refusal>>> {
-        self.0.leads(node, within)
+        self.store.leads(node, within)
     }
 }
 
+/// True if the plan has a fault that can damage a store's files.
 pub(crate) fn may_damage_values(plan: &Plan) -> bool {
     plan.machine_faults().any(|fault| {
         matches!(

@@ -7,16 +7,19 @@ use tidemark_core::clock::Clock;
 
 /// A shell that waits for the end of its input. It then kills the program's process group, and the processes that have left the group
 /// but still have the program's mark in their environment.
-pub(crate) struct Janitor(Child);
+pub(crate) struct Janitor {
+    shell: Child,
+}
 
 impl Janitor {
-    /// Gives the process of this command a mark that no other has, and returns it.
+    /// Adds a unique mark to the environment of this command, which all its descendants inherit. Returns the mark.
     pub(crate) fn mark(command: &mut Command) -> String {
         let mark = format!("{}-{}", std::process::id(), Clock::start().epoch_ns());
         command.env(MARK, &mark);
         mark
     }
 
+    /// Starts a janitor for the program with this process group and mark.
     pub(crate) fn start(group: u32, mark: &str) -> io::Result<Self> {
         Command::new("/bin/sh")
             .args(["-c", SCRIPT, &group.to_string(), &format!("{MARK}={mark}")])
@@ -25,22 +28,27 @@ impl Janitor {
             .stderr(Stdio::null())
             .process_group(0)
             .spawn()
-            .map(Self)
+            .map(|shell| Self { shell })
     }
 
-    /// Ends it without its work.
+    /// Stops the janitor without killing any process.
     pub(crate) fn dismiss(mut self) {
-        let _ = self.0.stdin.as_mut().map(|it| it.write_all(b"\n"));
+        // A line, unlike the end of its input, makes the shell exit at once.
+        if let Some(input) = &mut self.shell.stdin {
+            let _ = input.write_all(b"\n");
+        }
     }
 }
 
 impl Drop for Janitor {
     fn drop(&mut self) {
-        // Waiting closes its input.
-        let _ = self.0.wait();
+        // Waiting closes the shell's input, which makes it clean up.
+        let _ = self.shell.wait();
     }
 }
 
+/// The environment variable that holds a program's mark.
 const MARK: &str = "TIDEMARK_PROCESS";
+/// The janitor's shell script. `$0` is the process group, and `$1` is the mark as an entry of the environment.
 const SCRIPT: &str = r#"trap '' HUP INT TERM; read -r _ && exit; kill -9 "-$0"
 kill -9 $(grep -lzxF "$1" /proc/[0-9]*/environ | cut -d/ -f3)"#;

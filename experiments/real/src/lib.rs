@@ -1,6 +1,6 @@
 //! Runs a plan on processes: nodes or other servers behind the fault proxy, on this host or others, and programs for Maelstrom.
 //!
-//! Each node has a process, the fault proxy or a switch is between them, and an observer writes the history. It computes no figure.
+//! Each node has a process, the fault proxy or a switch is between them, and an observer writes the history. This crate computes no figures.
 //!
 //! Begin with [`run`].
 
@@ -49,18 +49,18 @@ use tidemark_history::service::Reporter;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tokio::runtime::{Handle, Runtime};
 
-/// Carries out a run. With `hosts`, the nodes run there.
+/// Carries out a run on real processes behind the fault proxy. With `hosts`, the nodes run on those hosts.
 pub fn run(
     run: &RunContext,
     folder: &RunDir,
     hosts: Option<&Hosts>,
-    steering: &mut dyn LiveFaultInjector,
+    live_faults: &mut dyn LiveFaultInjector,
 ) -> anyhow::Result<Milestone> {
     run_at(
         run,
         folder,
         NodeLocation::BehindProxy { port: None, hosts },
-        steering,
+        live_faults,
     )
 }
 
@@ -69,51 +69,56 @@ pub fn run_in_namespaces(run: &RunContext, folder: &RunDir) -> anyhow::Result<Mi
     run_at(run, folder, NodeLocation::Namespaces, &mut ())
 }
 
+/// Starts the cluster and the load, works through the schedule, and collects what the nodes hold and what the faults did.
 fn run_at(
     run: &RunContext,
     folder: &RunDir,
-    place: NodeLocation<'_>,
-    steering: &mut dyn LiveFaultInjector,
+    location: NodeLocation<'_>,
+    live_faults: &mut dyn LiveFaultInjector,
 ) -> anyhow::Result<Milestone> {
     let runtime = runtime()?;
     let schedule = Schedule::new(&run.plan, runtime.handle())?;
-    let ended = with_cluster_at(run, folder, place, runtime.handle(), |cluster| {
-        let mut inventory = match cluster.is_foreign() {
-            true => Some(FinalReader::new(
+    let ended = with_cluster_at(run, folder, location, runtime.handle(), |cluster| {
+        // A foreign store does not report what its servers hold, so the runner reads that.
+        let mut final_reader = if cluster.is_foreign() {
+            Some(FinalReader::new(
                 cluster,
                 run.plan.nodes(),
                 runtime.handle(),
-            )?),
-            false => None,
+            )?)
+        } else {
+            None
         };
-        let note = inventory.as_ref().map(FinalReader::listening);
+        let note = final_reader.as_ref().map(FinalReader::listening);
         let load = LoadGenerator::start_on(
             run,
             cluster.store()?,
             cluster.clock(),
-            note.unwrap_or_else(|| cluster.noted()),
+            note.unwrap_or_else(|| cluster.event_sink()),
             cluster.is_foreign().then(|| runtime.handle()),
         )?;
         let administrator = MembershipAdmin::of(&run.plan);
-        let changes = MembershipTask::start(administrator, cluster, runtime.handle())?;
-        steering.begin(cluster.clock(), cluster.addresses())?;
-        let ended = execute(run, schedule, cluster, &mut inventory, steering);
-        let mut ended = steering.end(cluster).and(ended);
-        changes.end();
+        let membership_task = MembershipTask::start(administrator, cluster, runtime.handle())?;
+        live_faults.begin(cluster.clock(), cluster.addresses())?;
+        let ended = execute(run, schedule, cluster, &mut final_reader, live_faults);
+        let mut ended = live_faults.end(cluster).and(ended);
+        membership_task.end();
         load.end();
-        if let (Ok(Milestone::Ended), Some(inventory)) = (&ended, &mut inventory) {
-            let hangs = inventory.await_restarted(cluster, &run.progress);
+        if let (Ok(Milestone::Ended), Some(final_reader)) = (&ended, &mut final_reader) {
+            let hangs = final_reader.await_restarted(cluster, &run.progress);
             if run.progress.is_stopped() {
                 ended = Ok(Milestone::Interrupted);
             } else if !hangs.is_empty() {
                 folder.write_json(HANGS, &hangs)?;
             }
         }
-        if ended.is_ok() {
-            inventory.as_mut().map(FinalReader::look_last);
+        if ended.is_ok()
+            && let Some(final_reader) = &mut final_reader
+        {
+            final_reader.read_at_end();
         }
         cluster.note_deaths();
-        cluster.conclude_faults(inventory.as_ref().and_then(FinalReader::oldest_kept));
+        cluster.conclude_faults(final_reader.as_ref().and_then(FinalReader::oldest_kept));
         let incidents = cluster.faults.incidents();
         if !incidents.is_empty() {
             folder.write_json(INCIDENTS, &incidents)?;
@@ -145,15 +150,15 @@ pub fn with_cluster(
 fn with_cluster_at(
     run: &RunContext,
     folder: &RunDir,
-    place: NodeLocation<'_>,
+    location: NodeLocation<'_>,
     runtime: &Handle,
     work: impl FnOnce(&mut Cluster) -> anyhow::Result<Milestone>,
 ) -> anyhow::Result<Milestone> {
     let _entered = runtime.enter();
-    let mut cluster = Cluster::start(run, folder, place, runtime)?;
+    let mut cluster = Cluster::start(run, folder, location, runtime)?;
     let reporter = Reporter::connect(cluster.observer(), RUNNER);
     let detail = run.plan.events;
-    cluster.note_with({
+    cluster.set_event_sink({
         let reporter = reporter.clone();
         Arc::new(move |event: Event| {
             if event.detail() <= detail {
@@ -163,17 +168,18 @@ fn with_cluster_at(
     });
     arrivals::listen(&cluster, &run.plan, runtime)?;
     let ended = work(&mut cluster);
-    // Nothing looks after the processes during the last reads.
+    // A node may have died during the final reads, when nothing checks on the processes.
     cluster.note_deaths();
     let ended = cluster.outcome(ended);
-    let kept = cluster.keep_logs();
-    let ended = ended.and_then(|ended| kept.map(|_| ended));
+    let logs_kept = cluster.keep_logs();
+    let ended = ended.and_then(|ended| logs_kept.map(|_| ended));
+    // Shut down in order even after an error, so that the history is complete. Errors are returned afterwards.
     cluster.reach(*ended.as_ref().unwrap_or(&Milestone::Aborted));
     cluster.stop_members();
     let lost = cluster.close(reporter);
-    let observed = cluster.stop_observer();
+    let observer_stopped = cluster.stop_observer();
     let ended = ended?;
-    observed?;
+    observer_stopped?;
     anyhow::ensure!(
         lost == 0,
         "{lost} events from clients did not reach the observer"
@@ -181,18 +187,20 @@ fn with_cluster_at(
     Ok(ended)
 }
 
+/// Builds the runner's multi-threaded runtime.
 pub fn runtime() -> std::io::Result<Runtime> {
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
 }
 
+/// Takes each step of the schedule when it is due, and watches the cluster in between. Returns when the run has ended or is interrupted.
 fn execute(
     run: &RunContext,
     mut schedule: Schedule<'_>,
     cluster: &mut Cluster,
-    inventory: &mut Option<FinalReader>,
-    steering: &mut dyn LiveFaultInjector,
+    final_reader: &mut Option<FinalReader>,
+    live_faults: &mut dyn LiveFaultInjector,
 ) -> anyhow::Result<Milestone> {
     let clock = cluster.clock();
     while let Some(at) = schedule.next_due() {
@@ -205,18 +213,24 @@ fn execute(
                 return Ok(Milestone::Interrupted);
             }
             cluster.look_after().class(ErrorClass::Process)?;
-            steering.steer(run, cluster)?;
-            inventory.as_mut().map(FinalReader::keep_looking);
-            process::wait(left.min(LOOK_EVERY));
+            live_faults.steer(run, cluster)?;
+            if let Some(final_reader) = final_reader {
+                final_reader.poll_until_equal();
+            }
+            process::wait(left.min(POLL_INTERVAL));
         }
         match schedule.step(cluster)? {
             Some(Milestone::Ended) => break,
             Some(milestone) => {
                 if milestone == Milestone::Healed {
-                    inventory.as_mut().map(FinalReader::look_first);
+                    if let Some(final_reader) = final_reader {
+                        final_reader.read_before_healing();
+                    }
                     cluster.heal()?;
                     schedule.settle_from(clock.elapsed());
-                    inventory.as_mut().map(FinalReader::begin_looking);
+                    if let Some(final_reader) = final_reader {
+                        final_reader.start_polling();
+                    }
                 }
                 cluster.reach(milestone);
             }
@@ -229,4 +243,4 @@ fn execute(
 /// The name under which the runner and its clients report.
 const RUNNER: &str = "runner";
 /// How often the runner checks that its processes are alive and whether it should stop.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -1,4 +1,4 @@
-//! Membership changes on real sockets: the administrator runs on its own thread and asks the nodes.
+//! Membership changes on real sockets: the administrator runs on its own thread, and sends its orders to the nodes.
 
 use super::cluster::{Cluster, EventSink};
 use super::node_addresses::{NodeAddresses, ask};
@@ -15,9 +15,9 @@ use tidemark_plan::members::ScheduledChange;
 use tidemark_replica::membership_order::MembershipOrder;
 use tokio::runtime::Handle;
 
-/// A running administrator.
+/// A handle to the thread that carries out a run's membership changes.
 pub struct MembershipTask {
-    /// Dropping it ends the thread.
+    /// Passes further changes to the thread. Dropping this sender ends the thread.
     wanted: Sender<ScheduledChange>,
     thread: JoinHandle<()>,
     addresses: NodeAddresses,
@@ -25,22 +25,23 @@ pub struct MembershipTask {
 }
 
 impl MembershipTask {
+    /// Starts the administrator's thread.
     pub fn start(
         administrator: MembershipAdmin,
         cluster: &Cluster,
         runtime: &Handle,
     ) -> anyhow::Result<Self> {
-        let (wanted, told) = channel();
-        let desk = MembershipDriver {
+        let (wanted, requested_changes) = channel();
+        let driver = MembershipDriver {
             administrator,
             clock: cluster.clock(),
             addresses: cluster.node_addresses(),
             runtime: runtime.clone(),
-            note: cluster.noted(),
+            note: cluster.event_sink(),
         };
         let thread = std::thread::Builder::new().name("administrator".to_owned());
         let thread = thread
-            .spawn(move || desk.work(&told))
+            .spawn(move || driver.work(&requested_changes))
             .context("the administrator's thread")?;
         Ok(Self {
             wanted,
@@ -50,17 +51,18 @@ impl MembershipTask {
         })
     }
 
-    /// Gives a node an order or, without one, asks it which nodes are members.
+    /// Sends a node a membership order, or with `None` only asks it for its membership configuration. Returns that configuration.
     pub fn ask(&self, node: NodeId, order: Option<MembershipOrder>) -> Result<RollReply, String> {
         self.runtime.block_on(ask(&self.addresses, node, order))
     }
 
+    /// Asks the administrator to carry out another membership change.
     pub fn want(&self, step: ScheduledChange) {
         // The thread lives as long as this sender.
         let _ = self.wanted.send(step);
     }
 
-    /// Ends the administrator; changes that are not over are noted as such.
+    /// Ends the administrator. Changes that are still in progress are recorded as unfinished.
     pub fn end(self) {
         drop(self.wanted);
         // A thread that panicked has printed why.
@@ -68,6 +70,7 @@ impl MembershipTask {
     }
 }
 
+/// Feeds time and the nodes' answers to the administrator's state machine, and sends its requests.
 struct MembershipDriver {
     administrator: MembershipAdmin,
     clock: Clock,
@@ -77,11 +80,12 @@ struct MembershipDriver {
 }
 
 impl MembershipDriver {
-    fn work(mut self, told: &Receiver<ScheduledChange>) {
+    /// Runs the administrator until the channel of requested changes is closed.
+    fn work(mut self, requested_changes: &Receiver<ScheduledChange>) {
         loop {
             let due = self.administrator.next_due().unwrap_or(Duration::MAX);
             let left = due.saturating_sub(self.clock.elapsed()).min(LONGEST_WAIT);
-            match told.recv_timeout(left) {
+            match requested_changes.recv_timeout(left) {
                 Ok(step) => self.administrator.want(step),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => break,
@@ -105,6 +109,7 @@ impl MembershipDriver {
         self.report_changes();
     }
 
+    /// Records the membership changes that the administrator has to report, as fault events.
     fn report_changes(&mut self) {
         for span in self.administrator.news() {
             (self.note)(Event::Fault(Box::new(span)));
@@ -112,5 +117,5 @@ impl MembershipDriver {
     }
 }
 
-/// The longest wait: the clock may stand still, because the run's epoch is still to come.
+/// The longest time that the thread sleeps. It cannot rely on one long sleep, because the clock stands still until the run's epoch.
 const LONGEST_WAIT: Duration = Duration::from_secs(1);

@@ -1,10 +1,11 @@
-//! Watches whether this machine keeps up with a run in real time: whether this process or one below it stands still, or waits for a core.
+//! Detects whether this machine is too busy to run a plan in real time: whether the runner or one of its descendants stalls, or waits for
+//! a core.
 //!
 //! Reference: Linux, `Documentation/scheduler/sched-stats.rst`. Without those files, only a stall of this process is seen.
 
 #![expect(clippy::disallowed_methods, reason = "a shell: a thread takes samples")]
 
-use crate::process_tree::{descendants, numbers_in, status};
+use crate::process_tree::{descendants, is_stopped, numbers_in};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
@@ -12,52 +13,63 @@ use std::{fs, thread};
 use tidemark_core::clock::Clock;
 use tidemark_verdict::Overload;
 
-/// Takes samples until it is dropped.
-pub struct OverloadMonitor(Arc<Mutex<CpuSamples>>);
+/// Watches for stalls and CPU contention. A thread takes samples until this is dropped.
+pub struct OverloadMonitor {
+    samples: Arc<Mutex<CpuSamples>>,
+}
 
+/// What the samples have shown so far.
 struct CpuSamples {
     clock: Clock,
-    /// When the last sample was taken, and when the current window began.
-    last: Duration,
-    window: Duration,
+    /// When the last sample was taken.
+    last_sample: Duration,
+    /// When the current window began. Waits for a core are measured per window.
+    window_start: Duration,
     /// How long each thread had waited for a core when the window began.
     waits: BTreeMap<u32, Duration>,
-    /// The processes of the run, each with the time since which it is stopped.
+    /// The runner and its descendants. A process that is stopped has the time since which it has been.
     processes: BTreeMap<u32, Option<Duration>>,
     longest_stall: Duration,
+    /// The largest share of a window, from 0 to 1, that any thread has spent waiting for a core.
     worst_wait: f64,
 }
 
 impl OverloadMonitor {
-    /// Samples count while `is_loaded` says so, which leaves out the start of processes. `has_pauses` says that the plan itself stops some.
+    /// Starts sampling. Samples count only while `is_loaded` returns true, which excludes the start of processes. If `has_pauses` is true,
+    /// the plan itself stops processes, so a stopped process is not counted as a stall.
     pub fn start(has_pauses: bool, is_loaded: impl Fn() -> bool + Send + 'static) -> Self {
         let samples = Arc::new(Mutex::new(CpuSamples::new()));
         let shared = Arc::downgrade(&samples);
         thread::spawn(move || {
             while let Some(samples) = Weak::upgrade(&shared) {
                 let mut locked = samples.lock().unwrap_or_else(PoisonError::into_inner);
-                match is_loaded() {
-                    true => locked.sample(has_pauses),
-                    false => *locked = CpuSamples::new(),
+                if is_loaded() {
+                    locked.sample(has_pauses);
+                } else {
+                    *locked = CpuSamples::new();
                 }
+                // Hold neither the lock nor the samples while asleep, so that dropping the monitor ends this thread.
                 drop(locked);
                 drop(samples);
-                thread::sleep(SAMPLE_EVERY);
+                thread::sleep(SAMPLE_INTERVAL);
             }
         });
-        Self(samples)
+        Self { samples }
     }
 
-    /// The worst that was seen so far, if that is enough to change a result.
+    /// The worst overload seen so far; `None` if none was bad enough to change a result.
     #[must_use]
     pub fn overload(&self) -> Option<Overload> {
-        let samples = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // After a stall, this thread may run before the one that samples.
-        let stall = samples.longest_stall.max(samples.since_last());
-        let (ms, share) = (stall.as_secs_f64() * 1e3, samples.worst_wait);
-        (stall >= LONGEST_STALL)
-            .then_some(Overload::Stall { ms })
-            .or((share >= MOST_WAIT).then_some(Overload::CoreWait { share }))
+        let samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
+        // After a stall, this thread may run before the sampling thread has noticed the stall.
+        let stall = samples.longest_stall.max(samples.sampling_delay());
+        if stall >= LONGEST_STALL {
+            return Some(Overload::Stall {
+                ms: stall.as_secs_f64() * 1e3,
+            });
+        }
+        let share = samples.worst_wait;
+        (share >= MAX_WAIT_SHARE).then_some(Overload::CoreWait { share })
     }
 }
 
@@ -65,8 +77,8 @@ impl CpuSamples {
     fn new() -> Self {
         Self {
             clock: Clock::start(),
-            last: Duration::ZERO,
-            window: Duration::ZERO,
+            last_sample: Duration::ZERO,
+            window_start: Duration::ZERO,
             waits: BTreeMap::new(),
             processes: BTreeMap::new(),
             longest_stall: Duration::ZERO,
@@ -74,26 +86,35 @@ impl CpuSamples {
         }
     }
 
-    fn since_last(&self) -> Duration {
+    /// How long the next sample is overdue, which shows that this process has stalled.
+    fn sampling_delay(&self) -> Duration {
         self.clock
             .elapsed()
-            .saturating_sub(self.last + SAMPLE_EVERY)
+            .saturating_sub(self.last_sample + SAMPLE_INTERVAL)
     }
 
+    /// Takes a sample: updates the longest stall and, at the end of a window, the worst wait for a core.
     fn sample(&mut self, has_pauses: bool) {
-        self.longest_stall = self.longest_stall.max(self.since_last());
+        self.longest_stall = self.longest_stall.max(self.sampling_delay());
         let now = self.clock.elapsed();
-        self.last = now;
-        if self.processes.is_empty() || now - self.window >= WINDOW {
+        self.last_sample = now;
+        if self.processes.is_empty() || now - self.window_start >= WINDOW {
             self.end_window(now);
         }
-        for (process, since) in self.processes.iter_mut().filter(|_| !has_pauses) {
-            let is_stopped = status(*process).is_some_and(|(state, _)| state == 'T');
-            *since = since.or(Some(now)).filter(|_| is_stopped);
-            self.longest_stall = self.longest_stall.max(now - since.unwrap_or(now));
+        if has_pauses {
+            return;
+        }
+        for (process, stopped_since) in &mut self.processes {
+            if is_stopped(*process) {
+                let since = *stopped_since.get_or_insert(now);
+                self.longest_stall = self.longest_stall.max(now - since);
+            } else {
+                *stopped_since = None;
+            }
         }
     }
 
+    /// Lists the processes again, measures how long each thread has waited for a core in this window, and begins the next window.
     fn end_window(&mut self, now: Duration) {
         let stopped = |process| (process, self.processes.get(&process).copied().flatten());
         self.processes = descendants(std::process::id())
@@ -105,16 +126,17 @@ impl CpuSamples {
             .keys()
             .flat_map(|process| numbers_in(&format!("/proc/{process}/task")));
         let waits: BTreeMap<_, _> = threads
-            .filter_map(|it| Some((it, core_wait(it)?)))
+            .filter_map(|thread| Some((thread, core_wait(thread)?)))
             .collect();
         for (thread, wait) in &waits {
             let before = self.waits.get(thread).unwrap_or(wait);
             let share = wait
                 .saturating_sub(*before)
-                .div_duration_f64((now - self.window).max(WINDOW));
+                .div_duration_f64((now - self.window_start).max(WINDOW));
             self.worst_wait = self.worst_wait.max(share.min(1.0));
         }
-        (self.waits, self.window) = (waits, now);
+        self.waits = waits;
+        self.window_start = now;
     }
 }
 
@@ -128,8 +150,10 @@ pub(crate) fn core_wait(thread: u32) -> Option<Duration> {
         .map(Duration::from_nanos)
 }
 
-const SAMPLE_EVERY: Duration = Duration::from_millis(100);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 const WINDOW: Duration = Duration::from_secs(2);
+/// A process that stands still for this long counts as stalled.
 pub(crate) const LONGEST_STALL: Duration = Duration::from_millis(250);
-/// A thread that always has work waits at least a third of the time once every core has another such thread.
-const MOST_WAIT: f64 = 0.25;
+/// A thread that waits for a core for this share of a window counts as overloaded. A thread that always has work waits at least a third of
+/// the time, once every core has another such thread.
+const MAX_WAIT_SHARE: f64 = 0.25;

@@ -13,34 +13,36 @@ use tidemark_history::service::Reporter;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tokio::runtime::Handle;
 
+/// The runner's handle to the observer process.
 pub(super) struct ObserverProcess {
     process: Process,
     address: SocketAddr,
     folder: PathBuf,
-    /// When it was last seen alive.
-    seen: Duration,
+    /// When the observer was last seen alive.
+    last_seen_alive: Duration,
     deaths: u32,
-    /// Why it cannot go on; `None` while it can.
-    failed: Option<String>,
+    /// Why the observer has failed for good; `None` while it works or can be restarted.
+    failure: Option<String>,
 }
 
 impl ObserverProcess {
-    /// Starts the process, which binds its port while others are started.
+    /// Starts the observer's process, without giving it orders yet. [`Self::start`] does that.
     pub(super) fn spawn() -> anyhow::Result<Process> {
         Process::start(ROLE, NAME, None)
     }
 
+    /// Tells a spawned process to write the history to `folder`. If the process has died, it is restarted.
     pub(super) fn start(process: Process, folder: PathBuf) -> anyhow::Result<Self> {
         let mut observer = Self {
             process,
             address: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
             folder,
-            seen: Duration::ZERO,
+            last_seen_alive: Duration::ZERO,
             deaths: 0,
-            failed: None,
+            failure: None,
         };
         if let Err(error) = observer.order() {
-            observer.start_again(&error)?;
+            observer.restart(&error)?;
         }
         Ok(observer)
     }
@@ -49,40 +51,47 @@ impl ObserverProcess {
         self.address
     }
 
-    /// Whether it cannot go on, so that restarting it would not help.
+    /// True if the observer has failed in a way that a restart would not mend.
     pub(super) fn has_failed(&self) -> bool {
-        self.failed.is_some()
+        self.failure.is_some()
     }
 
-    /// Restarts the observer if it has died; returns the time for which it was down. Fails if it cannot go on.
-    pub(super) fn keep_up(&mut self, clock: Clock) -> anyhow::Result<Option<EventGap>> {
+    /// Restarts the observer if it has died, and returns the time span for which it was down. Fails if it has failed for good.
+    pub(super) fn restart_if_dead(&mut self, clock: Clock) -> anyhow::Result<Option<EventGap>> {
         self.check()?;
         let Some(status) = self.process.ended() else {
-            self.seen = clock.elapsed();
+            self.last_seen_alive = clock.elapsed();
             return Ok(None);
         };
-        self.failed = self.process.last_words();
+        self.failure = self.process.last_words();
         self.check()?;
-        self.start_again(&anyhow::anyhow!("{status}"))?;
-        let from = std::mem::replace(&mut self.seen, clock.elapsed());
+        self.restart(&anyhow::anyhow!("{status}"))?;
+        let from = std::mem::replace(&mut self.last_seen_alive, clock.elapsed());
         Ok(Some(EventGap {
             source: EventGap::OBSERVER.to_owned(),
             from,
-            until: self.seen,
+            until: self.last_seen_alive,
             count: 0,
         }))
     }
 
     /// Waits until the observer has every reported event; returns how many did not arrive.
-    pub(super) fn take_last(&mut self, reporter: Reporter, clock: Clock, runtime: &Handle) -> u64 {
+    pub(super) fn flush_reports(
+        &mut self,
+        reporter: Reporter,
+        clock: Clock,
+        runtime: &Handle,
+    ) -> u64 {
         let closing = runtime.spawn(reporter.close(REPORTED_WITHIN));
         let mut gaps = Vec::new();
         while !closing.is_finished() {
             if self.has_failed() {
                 return 0;
             }
-            // If the observer cannot be kept up, `stop` reports it.
-            gaps.extend(self.keep_up(clock).ok().flatten());
+            // If the observer cannot be restarted, `stop` reports that.
+            if let Ok(Some(gap)) = self.restart_if_dead(clock) {
+                gaps.push(gap);
+            }
             process::wait(PAUSE);
         }
         let lost = runtime.block_on(closing);
@@ -90,6 +99,7 @@ impl ObserverProcess {
         if gaps.is_empty() {
             return lost;
         }
+        // The runner's own connection is closed by now, so the gaps need a new one.
         let reporter = Reporter::connect(self.address, RUNNER_AT_ITS_END);
         for gap in gaps {
             reporter.report(Event::Gap(Box::new(gap)));
@@ -97,9 +107,10 @@ impl ObserverProcess {
         lost + runtime.block_on(reporter.close(REPORTED_WITHIN))
     }
 
+    /// Ends the observer, and kills it after `within`. Fails unless it has shut down cleanly.
     pub(super) fn stop(&mut self, within: Duration) -> anyhow::Result<()> {
         let has_ended = self.process.wait_for_end(within);
-        self.failed = self.failed.take().or_else(|| self.process.last_words());
+        self.failure = self.failure.take().or_else(|| self.process.last_words());
         self.check()?;
         if has_ended {
             return Ok(());
@@ -107,18 +118,20 @@ impl ObserverProcess {
         bail!("the observer did not shut down cleanly: the history may lack its last events")
     }
 
+    /// Fails if the observer has failed for good.
     fn check(&self) -> anyhow::Result<()> {
-        match &self.failed {
+        match &self.failure {
             Some(reason) => Err(anyhow::anyhow!("{reason}")).class(ErrorClass::File),
             None => Ok(()),
         }
     }
 
-    fn start_again(&mut self, death: &anyhow::Error) -> anyhow::Result<()> {
+    /// Starts the observer again at the same address, until that works or it has died too often. `death` says how it last died.
+    fn restart(&mut self, death: &anyhow::Error) -> anyhow::Result<()> {
         let mut death = format!("{death:#}");
         loop {
             self.deaths += 1;
-            if self.deaths > MOST_DEATHS {
+            if self.deaths > MAX_DEATHS {
                 let deaths = self.deaths;
                 let error = anyhow::anyhow!("the observer died {deaths} times: {death}");
                 return Err(error).class(ErrorClass::Process);
@@ -133,6 +146,7 @@ impl ObserverProcess {
         }
     }
 
+    /// Waits for the process to listen, and tells it where to write the history.
     fn order(&mut self) -> anyhow::Result<()> {
         self.address = self.process.address()?;
         self.process.order(&ChildRole::Observer {
@@ -141,7 +155,8 @@ impl ObserverProcess {
     }
 }
 
-/// The name under which a node reports in one of its lives: a new process numbers its events from 0 again.
+/// The name under which a node reports events in one of its lives. Each life needs its own, because a new process numbers its events from
+/// 0.
 pub(super) fn source(id: NodeId, life: u32) -> String {
     format!("{id}~{life}")
 }
@@ -158,7 +173,7 @@ pub(super) fn unreported(id: NodeId, life: u32, until: Duration) -> Event {
 
 const ROLE: &str = "observer";
 const NAME: &str = "the observer";
-const MOST_DEATHS: u32 = 10;
+const MAX_DEATHS: u32 = 10;
 const PAUSE: Duration = Duration::from_millis(20);
 /// How long the last events may take to reach the observer.
 const REPORTED_WITHIN: Duration = Duration::from_secs(10);

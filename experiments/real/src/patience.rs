@@ -1,20 +1,28 @@
-//! Waits for another process, without counting the time in which this machine did not let it run.
+//! Timeouts for waiting on another process, which do not count the time in which this machine did not let the process run.
 
 use crate::monitor::{LONGEST_STALL, core_wait};
-use crate::process_tree::status;
+use crate::process_tree::is_stopped;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 use tidemark_core::clock::Clock;
 
-/// A clock that stands still while this process does, and while the awaited process is stopped or waits for a core.
+/// A clock for timeouts. It does not count the time in which this process stalls, or the awaited process is stopped or waits for a core.
 pub(crate) struct PatientClock {
     clock: Clock,
     last_tick: Duration,
-    /// The awaited process, and how long it had waited for a core at the last tick.
-    awaited: Option<(u32, Duration)>,
+    /// The awaited process at the last tick.
+    awaited: Option<AwaitedProcess>,
+    /// For how long awaited processes have been stopped, in total.
     stopped: Duration,
-    /// The time that was not counted.
+    /// The total time that this clock has not counted, because a process could not run.
     pub(crate) stalled: Duration,
+}
+
+#[derive(Clone, Copy)]
+struct AwaitedProcess {
+    id: u32,
+    /// How long the process has waited for a core since it began.
+    core_wait: Duration,
 }
 
 impl PatientClock {
@@ -33,30 +41,42 @@ impl PatientClock {
         self.last_tick.saturating_sub(self.stalled)
     }
 
-    /// Advances the clock. A long pause between two calls is a stall.
+    /// Advances the clock. `awaited` returns the id of the process that is being waited for. Call this often: a long pause between two
+    /// calls counts as a stall of this process.
     pub(crate) fn tick(&mut self, awaited: impl FnOnce() -> Option<u32>) {
         let passed = self.clock.elapsed().saturating_sub(self.last_tick);
         if passed < SLICE {
             return;
         }
         self.last_tick += passed;
-        let now = awaited().map(|id| (id, core_wait(id).unwrap_or_default()));
-        let is_stopped = |id| status(id).is_some_and(|(state, _)| state == 'T');
-        self.stalled += match (std::mem::replace(&mut self.awaited, now), now) {
-            _ if passed >= SLICE + LONGEST_STALL => passed.saturating_sub(SLICE),
-            (_, Some((id, _))) if self.stopped < LONGEST_STOP && is_stopped(id) => {
-                self.stopped += passed;
-                passed
-            }
-            (Some((same, before)), Some((id, wait))) if same == id => {
-                wait.saturating_sub(before).min(passed)
-            }
-            _ => Duration::ZERO,
-        };
+        let current = awaited().map(|id| AwaitedProcess {
+            id,
+            core_wait: core_wait(id).unwrap_or_default(),
+        });
+        let previous = std::mem::replace(&mut self.awaited, current);
+
+        // This process has stalled.
+        if passed >= SLICE + LONGEST_STALL {
+            self.stalled += passed.saturating_sub(SLICE);
+            return;
+        }
+        let Some(current) = current else { return };
+        if self.stopped < LONGEST_STOP && is_stopped(current.id) {
+            self.stopped += passed;
+            self.stalled += passed;
+        } else if let Some(previous) = previous
+            && previous.id == current.id
+        {
+            self.stalled += current
+                .core_wait
+                .saturating_sub(previous.core_wait)
+                .min(passed);
+        }
     }
 }
 
-/// Waits in slices, so that a stall uses up only one of them. Returns `None` once the time is up.
+/// Waits for `work` for about `within`, and returns `None` if the time runs out. It waits in short slices, so that a stall of this process
+/// uses up only one slice.
 pub(crate) async fn patiently<T>(within: Duration, work: impl Future<Output = T>) -> Option<T> {
     let mut work = std::pin::pin!(work);
     for _ in 0..=within.as_millis() / SLICE.as_millis() {
@@ -67,17 +87,20 @@ pub(crate) async fn patiently<T>(within: Duration, work: impl Future<Output = T>
     None
 }
 
-/// Like [`patiently`], for a channel.
+/// Receives from a channel within about `within`. It waits in short slices, so that a stall of this process uses up only one slice.
 pub(crate) fn receive_patiently<T>(
     within: Duration,
     channel: &Receiver<T>,
 ) -> Result<T, RecvTimeoutError> {
-    let mut tries =
-        (0..=within.as_millis() / SLICE.as_millis()).map(|_| channel.recv_timeout(SLICE));
-    let done = tries.find(|it| !matches!(it, Err(RecvTimeoutError::Timeout)));
-    done.unwrap_or(Err(RecvTimeoutError::Timeout))
+    for _ in 0..=within.as_millis() / SLICE.as_millis() {
+        match channel.recv_timeout(SLICE) {
+            Err(RecvTimeoutError::Timeout) => {}
+            received => return received,
+        }
+    }
+    Err(RecvTimeoutError::Timeout)
 }
 
 const SLICE: Duration = Duration::from_millis(100);
-/// A process may have stopped itself for good.
+/// After this much time in the stopped state, the clock counts again, because a process may have stopped itself for good.
 const LONGEST_STOP: Duration = Duration::from_secs(120);

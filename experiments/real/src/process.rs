@@ -19,9 +19,9 @@ use std::io::{BufRead as _, BufReader, PipeReader, Read as _, Write as _};
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
-use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
+use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, channel, sync_channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, channel, sync_channel};
 use std::time::{Duration, Instant};
 use tidemark_replica::conditions::MachineConditions;
 use tidemark_server::Protocol;
@@ -30,14 +30,15 @@ use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 /// A child process of a run.
 pub struct Process {
     name: String,
-    place: ProcessLocation,
-    said: Receiver<String>,
+    location: ProcessLocation,
+    /// The lines that the process prints to standard output.
+    output_lines: Receiver<String>,
     fronts: Vec<(Protocol, SocketAddr)>,
-    /// If it has a network namespace, all processes in there count as a part of it.
+    /// The process's network namespace, if it has one. Signals then reach all processes in that namespace.
     namespace: Option<Arc<Namespace>>,
-    /// `None` on another host or in a namespace, where it needs no janitor.
+    /// The mark by which a [`Janitor`] finds the process's descendants. `None` on another host or in a namespace, where none is needed.
     mark: Option<String>,
-    /// It has one once it has become another program.
+    /// Cleans up after the process. It is started only when the process becomes an external program.
     pub(super) janitor: Option<Janitor>,
 }
 
@@ -60,11 +61,11 @@ impl Process {
         let started = host
             .start()
             .with_context(|| format!("{name} cannot be started"));
-        let (remote, said) = started.class(ErrorClass::Process)?;
+        let (remote, output_lines) = started.class(ErrorClass::Process)?;
         Ok(Self {
             name: name.to_owned(),
-            place: ProcessLocation::Remote(remote),
-            said,
+            location: ProcessLocation::Remote(remote),
+            output_lines,
             fronts: Vec::new(),
             namespace: None,
             mark: None,
@@ -72,43 +73,47 @@ impl Process {
         })
     }
 
-    /// Starts this program as `tidemark <role>`, listening at `listen` if that is given.
+    /// Starts this executable as `tidemark <role>`, listening at `listen` if that is given.
     pub(crate) fn start(
         role: &str,
         name: &str,
         listen: Option<SocketAddr>,
     ) -> anyhow::Result<Self> {
-        Self::spawn(Command::new(THIS), role, name, listen)
+        Self::spawn(Command::new(THIS_PROGRAM), role, name, listen)
     }
 
-    /// Starts this program in order to have it become another one.
-    pub(super) fn start_in(surroundings: &ProcessEnvironment, name: &str) -> anyhow::Result<Self> {
-        let mut command = match &surroundings.namespace {
+    /// Starts a process in the given environment. Its orders will turn it into an external program.
+    pub(super) fn start_in(environment: &ProcessEnvironment, name: &str) -> anyhow::Result<Self> {
+        let mut command = match &environment.namespace {
             Some(namespace) => namespace.enter(&std::env::current_exe()?)?,
-            None => Command::new(THIS),
+            None => Command::new(THIS_PROGRAM),
         };
-        command.envs(surroundings.variables.iter().cloned());
+        command.envs(environment.variables.iter().cloned());
         let mut process = Self::spawn(command, "node", name, None)?;
-        process.namespace.clone_from(&surroundings.namespace);
-        process.mark.take_if(|_| surroundings.namespace.is_some());
+        process.namespace.clone_from(&environment.namespace);
+        if environment.namespace.is_some() {
+            process.mark = None;
+        }
         Ok(process)
     }
 
-    /// Does the same on this host, and returns a pipe from its standard error.
+    /// Starts a process that its orders will turn into an external program. Also returns a pipe from its standard error.
     pub(super) fn start_piped(name: &str) -> anyhow::Result<(Self, PipeReader)> {
-        let (mut command, (errors, pipe)) = (Command::new(THIS), std::io::pipe()?);
+        let mut command = Command::new(THIS_PROGRAM);
+        let (errors, pipe) = std::io::pipe()?;
         command.stderr(pipe);
         Ok((Self::spawn(command, "node", name, None)?, errors))
     }
 
-    /// Starts a program as `tidemark <role>` in its own process group; it binds a port and says which.
+    /// Starts `program` as `tidemark <role>` in its own process group. The process binds a port, which [`Self::address`] returns.
     ///
-    /// A node gets one thread for its sockets, beside the one that decides. A machine runs many nodes, and several threads
-    /// that wake each other for every message would cost more than they carry.
+    /// A node gets one thread for its sockets, besides the one that runs its core. A machine runs many nodes, and several threads that
+    /// wake each other for every message would cost more than they gain.
     pub fn start_program(program: &Path, role: &str, name: &str) -> anyhow::Result<Self> {
         Self::spawn(Command::new(program), role, name, None)
     }
 
+    /// Runs `command` as a supervised process in this role, and starts a thread that reads its output.
     fn spawn(
         mut command: Command,
         role: &str,
@@ -117,11 +122,13 @@ impl Process {
     ) -> anyhow::Result<Self> {
         let program = command.get_program().to_owned();
         let mark = Janitor::mark(&mut command);
+        if role == "node" {
+            command.env("TOKIO_WORKER_THREADS", "1");
+        }
         let mut child = command
             .arg(role)
             .arg("--supervised")
             .args(listen.map(|address| address.to_string()))
-            .envs((role == "node").then_some(("TOKIO_WORKER_THREADS", "1")))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .process_group(0)
@@ -132,27 +139,12 @@ impl Process {
             .stdout
             .take()
             .context("a child has no standard output")?;
-        let (say, said) = sync_channel(MOST_UNREAD);
-        std::thread::spawn(move || {
-            let (mut stdout, mut line) = (BufReader::new(stdout), Vec::new());
-            while let Ok(1..) = (&mut stdout)
-                .take(LONGEST_LINE)
-                .read_until(b'\n', &mut line)
-            {
-                let line = std::mem::take(&mut line);
-                let line = String::from_utf8_lossy(&line);
-                if say
-                    .send(line.trim_end_matches(['\r', '\n']).to_owned())
-                    .is_err()
-                {
-                    return;
-                }
-            }
-        });
+        let (line_sender, output_lines) = sync_channel(MAX_UNREAD_LINES);
+        std::thread::spawn(move || forward_lines(stdout, &line_sender));
         Ok(Self {
             name: name.to_owned(),
-            place: ProcessLocation::Here(child),
-            said,
+            location: ProcessLocation::Here(child),
+            output_lines,
             fronts: Vec::new(),
             namespace: None,
             mark: Some(mark),
@@ -160,10 +152,10 @@ impl Process {
         })
     }
 
-    /// The address at which it listens, which is the first thing it says.
+    /// Waits for the process's first message, and returns the address at which it listens.
     pub fn address(&mut self) -> anyhow::Result<SocketAddr> {
         match self
-            .receive_status(HEARD_WITHIN)
+            .receive_status(RESPONSE_TIMEOUT)
             .class(ErrorClass::Process)?
         {
             ChildStatus::Listening(address) => Ok(address),
@@ -174,12 +166,13 @@ impl Process {
         }
     }
 
-    /// Sends it its orders, and waits until it is ready.
+    /// Sends the process its orders, and waits until it is ready.
     pub fn order(&mut self, start: &ChildRole) -> anyhow::Result<()> {
         self.send_orders(start)?;
-        self.await_ready(HEARD_WITHIN)
+        self.await_ready(RESPONSE_TIMEOUT)
     }
 
+    /// Sends the process its orders, without waiting for it.
     pub(super) fn send_orders(&mut self, start: &ChildRole) -> anyhow::Result<()> {
         if let (ChildRole::Program { .. }, Some(mark)) = (start, &self.mark) {
             self.janitor = Some(Janitor::start(self.id(), mark)?);
@@ -190,13 +183,14 @@ impl Process {
         })
     }
 
-    /// Tells a node on this host the epoch that its orders left open.
+    /// Sends the run's epoch to a node on this host, whose orders had left the epoch open.
     pub(super) fn send_epoch(&mut self, epoch_ns: u64) -> anyhow::Result<()> {
         self.send_line(&epoch_ns, || {
             unreachable!("other hosts get it with their orders")
         })
     }
 
+    /// Waits until the process reports that it is ready, and collects the addresses of its front ends meanwhile.
     pub(super) fn await_ready(&mut self, within: Duration) -> anyhow::Result<()> {
         loop {
             match self.receive_status(within).class(ErrorClass::Process)? {
@@ -208,7 +202,7 @@ impl Process {
         }
     }
 
-    /// Where its front ends listen, once it has been configured.
+    /// The addresses of the node's front ends. They are known once the node is ready.
     pub(super) fn fronts(&self) -> &[(Protocol, SocketAddr)] {
         &self.fronts
     }
@@ -218,13 +212,14 @@ impl Process {
         self.send_line(&conditions, || NodeCommand::Conditions(conditions))
     }
 
-    /// Sends it an order without waiting for an answer. On another host, the order has the form `remote`.
+    /// Sends an order without waiting for an answer. A local process gets `order` as a line of JSON; a node on another host gets the
+    /// command that `remote` returns.
     fn send_line(
         &mut self,
         order: &impl Serialize,
         remote: impl FnOnce() -> NodeCommand,
     ) -> anyhow::Result<()> {
-        let told = match &mut self.place {
+        let sent = match &mut self.location {
             ProcessLocation::Here(child) => {
                 let orders = child
                     .stdin
@@ -237,31 +232,33 @@ impl Process {
             }
             ProcessLocation::Remote(node) => node.order(remote()),
         };
-        told.with_context(|| format!("{} is gone", self.name))
+        sent.with_context(|| format!("{} is gone", self.name))
             .class(ErrorClass::Process)
     }
 
-    /// Takes its standard input, and the lines that it prints from now on.
+    /// Takes over the process's standard input, and the lines that it prints from now on. Returns `None` for a node on another host.
     pub(crate) fn take_pipes(&mut self) -> Option<(ChildStdin, Receiver<String>)> {
-        let ProcessLocation::Here(child) = &mut self.place else {
+        let ProcessLocation::Here(child) = &mut self.location else {
             return None;
         };
+        let input = child.stdin.take()?;
+        let (_, closed_receiver) = channel();
         Some((
-            child.stdin.take()?,
-            std::mem::replace(&mut self.said, channel().1),
+            input,
+            std::mem::replace(&mut self.output_lines, closed_receiver),
         ))
     }
 
-    /// Its process id.
+    /// The process id.
     #[must_use]
     pub fn id(&self) -> u32 {
-        match &self.place {
+        match &self.location {
             ProcessLocation::Here(child) => child.id(),
             ProcessLocation::Remote(node) => node.id,
         }
     }
 
-    /// From now on, signals and its end leave the other processes of its namespace alone.
+    /// Detaches this handle from the namespace, so that signalling or killing the process no longer affects the other processes in there.
     pub(super) fn leave_namespace(&mut self) {
         self.namespace = None;
     }
@@ -270,22 +267,23 @@ impl Process {
         self.namespace.is_some()
     }
 
+    /// The exit status; `None` if the process is still running.
     pub(super) fn ended(&mut self) -> Option<ExitStatus> {
-        match &mut self.place {
+        match &mut self.location {
             ProcessLocation::Here(child) => child.try_wait().ok().flatten(),
             ProcessLocation::Remote(node) => node.ended(),
         }
     }
 
-    /// Waits for the end of a process that is ending. Returns `None` if its host does not answer.
+    /// Waits for the exit status of a process that is known to be ending. Returns `None` if it is on a host that does not answer.
     fn end(&mut self) -> Option<ExitStatus> {
-        if let ProcessLocation::Here(child) = &mut self.place {
+        if let ProcessLocation::Here(child) = &mut self.location {
             return child.wait().ok();
         }
-        self.ended_within(HEARD_WITHIN)
+        self.ended_within(RESPONSE_TIMEOUT)
     }
 
-    /// Waits for its end, without asking for it. Returns `None` if it still runs after `within`.
+    /// Waits for the process to end, without asking it to. Returns `None` if it still runs after `within`.
     pub(super) fn ended_within(&mut self, within: Duration) -> Option<ExitStatus> {
         let deadline = Instant::now() + within;
         while self.ended().is_none() && Instant::now() < deadline {
@@ -294,32 +292,38 @@ impl Process {
         self.ended()
     }
 
-    /// Why it could not go on, if it said so before it ended.
+    /// The reason for the process's failure, if its last line reported one. Call this after the process has ended.
     pub(super) fn last_words(&self) -> Option<String> {
-        let said = std::iter::from_fn(|| self.said.recv_timeout(HEARD_WITHIN).ok());
-        match serde_json::from_str(&said.last()?) {
+        let lines = std::iter::from_fn(|| self.output_lines.recv_timeout(RESPONSE_TIMEOUT).ok());
+        match serde_json::from_str(&lines.last()?) {
             Ok(ChildStatus::Failed(reason)) => Some(reason),
             Ok(ChildStatus::Listening(_) | ChildStatus::Front(..) | ChildStatus::Ready)
             | Err(_) => None,
         }
     }
 
+    /// Sends a signal to the process, or to all processes in its namespace if it has one.
     pub(crate) fn signal(&self, signal: Signal) {
         if let Some(namespace) = &self.namespace {
-            // The child is `nsenter`, which stops when the program does.
+            // The direct child is `nsenter`. It follows the program by itself, so it is spared from being stopped or terminated.
             let spared = (signal == Signal::STOP || signal == Signal::TERM).then(|| self.id());
             return namespace.signal(signal, spared);
         }
-        // Its process id is not reused before it was waited for. An error means that it is dead already.
-        match &self.place {
-            ProcessLocation::Here(child) => _ = kill_process(Pid::from_child(child), signal),
-            ProcessLocation::Remote(node) => _ = node.order(NodeCommand::Signal(signal.as_raw())),
+        // A process id is not reused before the process has been waited for. An error means that the process is dead already.
+        match &self.location {
+            ProcessLocation::Here(child) => {
+                let _ = kill_process(Pid::from_child(child), signal);
+            }
+            ProcessLocation::Remote(node) => {
+                let _ = node.order(NodeCommand::Signal(signal.as_raw()));
+            }
         }
     }
 
+    /// Kills the process and everything in its namespace, and waits for the end.
     pub(super) fn kill(&mut self) {
         if let Some(namespace) = self.namespace.take() {
-            namespace.empty(HEARD_WITHIN);
+            namespace.empty(RESPONSE_TIMEOUT);
         }
         if self.ended().is_none() {
             self.signal(Signal::KILL);
@@ -327,19 +331,22 @@ impl Process {
         }
     }
 
+    /// Asks the process to end, by closing its standard input.
     pub(super) fn ask_to_end(&mut self) {
-        match &mut self.place {
+        match &mut self.location {
             ProcessLocation::Here(child) => child.stdin = None,
-            ProcessLocation::Remote(node) => _ = node.order(NodeCommand::End),
+            ProcessLocation::Remote(node) => {
+                let _ = node.order(NodeCommand::End);
+            }
         }
     }
 
-    /// Waits until it has ended, and kills it after `within`. Returns whether it ended successfully by itself.
+    /// Asks the process to end, and kills it if it has not after `within`. Returns true if it ended successfully by itself.
     pub fn wait_for_end(&mut self, within: Duration) -> bool {
         self.wait_for_end_and_meanwhile(within, || {})
     }
 
-    /// Does the same, and calls `meanwhile` repeatedly while it waits.
+    /// Like [`Self::wait_for_end`], but calls `meanwhile` repeatedly while it waits.
     pub(super) fn wait_for_end_and_meanwhile(
         &mut self,
         within: Duration,
@@ -359,7 +366,7 @@ impl Process {
     }
 
     fn receive_status(&mut self, within: Duration) -> anyhow::Result<ChildStatus> {
-        match receive_patiently(within, &self.said) {
+        match receive_patiently(within, &self.output_lines) {
             Ok(line) => {
                 serde_json::from_str(&line).with_context(|| format!("{} said {line:?}", self.name))
             }
@@ -382,13 +389,33 @@ impl Drop for Process {
     }
 }
 
+/// Sends each line of a child's output to `lines`, until the output ends or nobody listens any more.
+fn forward_lines(stdout: ChildStdout, lines: &SyncSender<String>) {
+    let mut stdout = BufReader::new(stdout);
+    let mut line = Vec::new();
+    while let Ok(1..) = (&mut stdout)
+        .take(MAX_LINE_BYTES)
+        .read_until(b'\n', &mut line)
+    {
+        let line = std::mem::take(&mut line);
+        let line = String::from_utf8_lossy(&line);
+        if lines
+            .send(line.trim_end_matches(['\r', '\n']).to_owned())
+            .is_err()
+        {
+            return;
+        }
+    }
+}
+
+/// Blocks the calling thread for this long.
 pub(super) fn wait(time: Duration) {
     std::thread::sleep(time);
 }
 
-const HEARD_WITHIN: Duration = Duration::from_secs(20);
-const THIS: &str = "/proc/self/exe";
-/// How many lines of a process may wait before it has to.
-pub const MOST_UNREAD: usize = 1_024;
-/// A longer line, in bytes, comes in pieces.
-const LONGEST_LINE: u64 = 64 << 20;
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
+const THIS_PROGRAM: &str = "/proc/self/exe";
+/// How many output lines of a process can be queued. When the queue is full, the process's output is no longer read.
+pub const MAX_UNREAD_LINES: usize = 1_024;
+/// A longer line of output is split into pieces of this size.
+const MAX_LINE_BYTES: u64 = 64 << 20;

@@ -1,4 +1,4 @@
-//! The program of a node or a client: a process that reads and prints messages.
+//! An external program that acts as a node or a client: a process that reads and prints messages, one per line.
 
 #![expect(
     clippy::disallowed_methods,
@@ -30,24 +30,31 @@ pub struct Command {
     arguments: Vec<String>,
 }
 
-/// What a program has printed.
+/// One line that a program has printed, or the end of its output.
 pub struct ProgramOutput {
-    /// Whose program it is.
+    /// The node or client that the program runs as.
     pub node: NodeId,
-    /// The life of the node in which it printed this.
+    /// The life of the node in which the program printed this.
     pub life: u32,
-    /// `None` once it has ended.
+    /// The line; `None` once the program's output has ended.
     pub line: Option<String>,
 }
 
-/// A program that runs. Dropping it ends it.
+/// Which node or client a program runs as, and in which life.
+#[derive(Clone, Copy)]
+pub struct NodeLife {
+    pub node: NodeId,
+    pub life: u32,
+}
+
+/// A running program. Dropping this kills the program.
 pub struct Program {
     process: Process,
     messages: Sender<String>,
-    /// The bytes of the messages that wait for room in its input.
+    /// The size in bytes of the messages that wait for room in the program's input pipe.
     unread: Arc<AtomicUsize>,
     log: PathBuf,
-    /// It closes when all of a pipe from standard error is in the log.
+    /// Disconnects when all of the program's standard error has been copied to the log. `None` if the program writes to the log itself.
     copied: Option<Receiver<()>>,
 }
 
@@ -58,20 +65,25 @@ impl Command {
         let file = Path::new(name);
         let is_file = file.is_file();
         let extension = file.extension();
-        let mut examples = EXAMPLES.iter();
-        let known = examples.find(|it| is_file && extension == Path::new(it.file).extension());
-        let interpreter = match known.filter(|_| !runs_by_itself(file)) {
-            Some(known) if known.interpreter.is_none() => {
-                let (file, language) = (quoted(name), known.language);
+        // The file's extension tells its language.
+        let example = EXAMPLES
+            .iter()
+            .find(|example| is_file && extension == Path::new(example.file).extension());
+        let needs_interpreter = example.is_some() && !runs_by_itself(file);
+        let interpreter = match example {
+            Some(example) if needs_interpreter && example.interpreter.is_none() => {
+                let file = quoted(name);
+                let language = example.language;
                 let error = anyhow!(
                     "{name} is source code; compile it first, as in `{language} build -o node {file}`"
                 );
                 return Err(error).class(ErrorClass::Process);
             }
-            known => known.and_then(|known| known.interpreter),
+            Some(example) if needs_interpreter => example.interpreter,
+            Some(_) | None => None,
         };
         let program = match interpreter {
-            // Python finds its virtual environment only through the link.
+            // Do not resolve symbolic links in a virtual environment: Python finds the environment only through the link.
             None if is_file && file.with_file_name("../pyvenv.cfg").exists() => {
                 Some(std::path::absolute(file)?)
             }
@@ -100,22 +112,24 @@ impl Command {
     }
 }
 
-/// Whether a file may be executed, and its first line names an interpreter that exists.
+/// True if a file is executable, and its first line names an interpreter that is installed.
 fn runs_by_itself(file: &Path) -> bool {
     let mut line = String::new();
     let may_run = fs::File::open(file).and_then(|file| {
         let mode = file.metadata()?.permissions().mode();
-        BufReader::new(file.take(LONGEST_FIRST_LINE)).read_line(&mut line)?;
+        BufReader::new(file.take(MAX_FIRST_LINE_BYTES)).read_line(&mut line)?;
         Ok(mode & 0o111 != 0)
     });
     let words = line
         .strip_prefix("#!")
         .unwrap_or_default()
         .split([' ', '\t', '\n']);
+    // Skip `env`, its options and its variables, as in `#!/usr/bin/env -S python3`.
     let mut words =
         words.filter(|word| !word.is_empty() && !word.starts_with('-') && !word.contains('='));
     let interpreter = words.find(|word| !word.ends_with("/env"));
-    may_run.unwrap_or(false) && interpreter.is_some_and(|it| installed(&[it], Vec::new()).is_some())
+    may_run.unwrap_or(false)
+        && interpreter.is_some_and(|name| installed(&[name], Vec::new()).is_some())
 }
 
 impl Program {
@@ -123,12 +137,15 @@ impl Program {
         self.process.id()
     }
 
-    /// Starts the program of a node. `outputs` gets all that it prints. Its standard error is a pipe, which some libraries insist on.
-    /// It goes to the log, and with a name, to this process's standard error too.
+    /// Starts the program of a node. `outputs` gets every line of its standard output.
+    ///
+    /// Its standard error is a pipe, which some libraries insist on. It is copied to `log`, and with `echo_name` also to this process's
+    /// standard error.
     pub fn start(
         command: &Command,
-        whose: (NodeId, u32),
-        (log, shown): (PathBuf, Option<String>),
+        identity: NodeLife,
+        log: PathBuf,
+        echo_name: Option<String>,
         outputs: SyncSender<ProgramOutput>,
     ) -> anyhow::Result<Self> {
         let file = fs::File::options()
@@ -137,32 +154,36 @@ impl Program {
             .create(true)
             .open(&log);
         let file = file.with_context(|| log.display().to_string())?;
-        let (process, errors) = Process::start_piped(&whose.0.to_string())?;
+        let (process, errors) = Process::start_piped(&identity.node.to_string())?;
         let (copying, copied) = channel();
         thread::spawn(move || {
-            log::copy(errors, file, shown.as_deref());
+            log::copy(errors, file, echo_name.as_deref());
             drop(copying);
         });
-        let mut program = Self::order(process, command, whose, "/dev/stderr".into(), outputs)?;
-        (program.log, program.copied) = (log, Some(copied));
+        let mut program = Self::order(process, command, identity, "/dev/stderr".into(), outputs)?;
+        program.log = log;
+        program.copied = Some(copied);
         Ok(program)
     }
 
+    /// Starts a program in the given environment. Its standard error goes straight to `log`, and `outputs` gets every line of its standard
+    /// output.
     pub(super) fn start_in(
-        surroundings: &ProcessEnvironment,
+        environment: &ProcessEnvironment,
         command: &Command,
-        whose: (NodeId, u32),
+        identity: NodeLife,
         log: PathBuf,
         outputs: SyncSender<ProgramOutput>,
     ) -> anyhow::Result<Self> {
-        let process = Process::start_in(surroundings, &whose.0.to_string())?;
-        Self::order(process, command, whose, log, outputs)
+        let process = Process::start_in(environment, &identity.node.to_string())?;
+        Self::order(process, command, identity, log, outputs)
     }
 
+    /// Turns a started process into the program, and starts the threads that write its input and read its output.
     fn order(
         mut process: Process,
         command: &Command,
-        (node, life): (NodeId, u32),
+        NodeLife { node, life }: NodeLife,
         log: PathBuf,
         outputs: SyncSender<ProgramOutput>,
     ) -> anyhow::Result<Self> {
@@ -176,10 +197,10 @@ impl Program {
         let (mut input, lines) = process.take_pipes().context("the program has no pipes")?;
         let (messages, waiting) = channel::<String>();
         let unread = Arc::new(AtomicUsize::new(0));
-        let left = Arc::clone(&unread);
+        let unread_bytes = Arc::clone(&unread);
         thread::spawn(move || {
             for message in waiting {
-                left.fetch_sub(message.len(), Ordering::Relaxed);
+                unread_bytes.fetch_sub(message.len(), Ordering::Relaxed);
                 // An error means that the program has ended.
                 if input.write_all(message.as_bytes()).is_err() {
                     return;
@@ -187,6 +208,7 @@ impl Program {
             }
         });
         thread::spawn(move || {
+            // A final `None` marks the end of the output.
             for line in lines.into_iter().map(Some).chain([None]) {
                 if outputs.send(ProgramOutput { node, life, line }).is_err() {
                     return;
@@ -202,32 +224,35 @@ impl Program {
         })
     }
 
-    /// Sends it a line.
+    /// Queues a line for the program's standard input. This never blocks.
     pub fn send(&self, message: String) {
         self.unread.fetch_add(message.len() + 1, Ordering::Relaxed);
         // An error means that the program has ended, which `ProgramOutput` says too.
         let _ = self.messages.send(message + "\n");
     }
 
-    /// How many bytes of messages it has not taken yet, beyond those in its pipe.
+    /// The size in bytes of the messages that are queued for the program, not counting those already in its pipe.
     #[must_use]
     pub fn unread(&self) -> usize {
         self.unread.load(Ordering::Relaxed)
     }
 
+    /// Closes the program's standard input, once the queued messages have been written.
     pub(crate) fn close_input(&mut self) {
-        self.messages = channel().0;
+        let (closed_sender, _) = channel();
+        self.messages = closed_sender;
     }
 
     /// The error for a program that has closed its output.
     #[must_use]
     pub fn ended(&self, name: &str) -> anyhow::Error {
+        // Wait briefly for the exit status, but do not reap the process: its id must stay reserved until its group is killed.
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
         let status = (0..20).find_map(|_| {
             wait(Duration::from_millis(10));
             waitid(WaitId::Pid(self.pid()?), options).ok().flatten()
         });
-        let how = match status.map(|it| (it.exit_status(), it.terminating_signal())) {
+        let how = match status.map(|status| (status.exit_status(), status.terminating_signal())) {
             Some((Some(0), _)) => {
                 " with exit code 0, but a node must read messages until its input ends".to_owned()
             }
@@ -237,13 +262,16 @@ impl Program {
         };
         self.await_log();
         let last = self.last_words();
-        let hint = match last.contains("env: ") && last.contains("\\r") {
-            true => "\nIts first line ends with CRLF; save it with the line endings of Unix.",
-            false => "",
+        let has_crlf = last.contains("env: ") && last.contains("\\r");
+        let hint = if has_crlf {
+            "\nIts first line ends with CRLF; save it with the line endings of Unix."
+        } else {
+            ""
         };
         anyhow!("the program of {name} has ended{how}; {last}{hint}")
     }
 
+    /// Waits briefly until the program's standard error has been copied to the log.
     fn await_log(&self) {
         if let Some(copied) = &self.copied {
             let _ = copied.recv_timeout(Duration::from_millis(500));
@@ -258,7 +286,7 @@ impl Program {
         self.process.signal(signal);
     }
 
-    /// The last lines that it printed to standard error.
+    /// The last lines that the program printed to standard error, as the end of an error message.
     #[must_use]
     pub fn last_words(&self) -> String {
         last_words(&self.log)
@@ -266,12 +294,15 @@ impl Program {
 }
 
 impl Drop for Program {
-    /// Ends what the program has started too, such as the node behind a script. Its group's id is not reused before it is waited for.
+    /// Kills the program's whole process group, such as the node behind a wrapper script. The group's id is not reused before the program
+    /// has been waited for.
     fn drop(&mut self) {
-        if let Some(group) = self.pid().filter(|_| !self.process.has_namespace()) {
-            // An error means that all of them have ended.
+        if let Some(group) = self.pid()
+            && !self.process.has_namespace()
+        {
+            // An error means that all processes of the group have ended.
             let _ = kill_process_group(group, Signal::KILL);
-            // A sweep ends thousands of programs, too many to search `/proc` for each.
+            // Dismiss the janitor: a sweep ends thousands of programs, too many to search `/proc` for each.
             if let Some(janitor) = self.process.janitor.take() {
                 janitor.dismiss();
             }
@@ -280,4 +311,4 @@ impl Drop for Program {
     }
 }
 
-const LONGEST_FIRST_LINE: u64 = 1_024;
+const MAX_FIRST_LINE_BYTES: u64 = 1_024;

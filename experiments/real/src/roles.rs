@@ -15,32 +15,39 @@ use tidemark_replica::random;
 use tidemark_store::Store;
 use tokio::task::JoinSet;
 
-/// One occurrence of a fault by role, at its planned time.
+/// One planned occurrence of a fault that names a role, such as the leader, instead of nodes.
 #[derive(Clone)]
 pub(crate) struct RoleOccurrence {
-    /// The fault's place in the plan.
-    pub(crate) place: usize,
+    /// The index of the fault in the plan.
+    pub(crate) fault_index: usize,
     pub(crate) span: FaultSpan,
-    /// Why the last answers have named no node for it.
+    /// Why the nodes' latest answers did not identify the role's holder, if they did not.
     pub(crate) obstacle: Option<String>,
     fault: RoleFault,
-    /// `None` for a rule.
+    /// The planned machine fault; `None` if the fault is a network rule.
     injection: Option<Injection>,
 }
 
-/// The same, once its nodes are known.
+/// An occurrence of a fault by role, after its roles have been replaced by nodes.
 pub(crate) enum BoundFault {
     Machine(Injection),
     Rule(Box<RuleSpec>, FaultSpan),
 }
 
+/// A node's answer to whether it leads. Answers are ordered by node.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct LeaderAnswer {
+    node: NodeId,
+    leads: bool,
+}
+
 impl RoleOccurrence {
-    /// All occurrences in a plan whose times are scaled.
+    /// All occurrences of the plan's faults by role. The plan's times must already be scaled.
     pub(crate) fn all(plan: &Plan) -> anyhow::Result<Vec<Self>> {
-        let mut all = Vec::new();
-        for (place, fault) in plan.role_faults() {
+        let mut occurrences = Vec::new();
+        for (fault_index, fault) in plan.role_faults() {
             let occurrence = |span, injection| Self {
-                place,
+                fault_index,
                 span,
                 obstacle: None,
                 fault: fault.clone(),
@@ -48,35 +55,38 @@ impl RoleOccurrence {
             };
             match fault.stand_in() {
                 Fault::Machine(machine) => {
-                    let injections = injections_of(plan, [(place, &**machine)].into_iter());
-                    all.extend(
-                        injections
-                            .into_iter()
-                            .map(|it| occurrence(it.span.clone(), Some(it))),
-                    );
+                    let injections = injections_of(plan, [(fault_index, &**machine)].into_iter());
+                    for injection in injections {
+                        occurrences.push(occurrence(injection.span.clone(), Some(injection)));
+                    }
                 }
-                Fault::Rule(rule) => all.push(occurrence(span_of(plan, rule)?, None)),
+                Fault::Rule(rule) => occurrences.push(occurrence(span_of(plan, rule)?, None)),
                 Fault::Members(_) | Fault::ByRole(_) => {
                     bail!("“{}” cannot name a role", fault.name())
                 }
             }
         }
-        Ok(all)
+        Ok(occurrences)
     }
 
-    /// Chooses among the nodes that have said whether they lead; otherwise says why that is not possible.
+    /// Determines the leader from the nodes' answers, and draws a follower at random. The error says why the roles cannot be filled.
     pub(crate) fn holders(
         &self,
         seed: u64,
-        answers: &[(NodeId, bool)],
+        answers: &[LeaderAnswer],
     ) -> Result<RoleHolders, String> {
-        let those =
-            |leads| Vec::from_iter(answers.iter().filter(|it| it.1 == leads).map(|it| it.0));
-        let (leader, followers) = match those(true)[..] {
-            [leader] => (leader, those(false)),
-            [] => return Err("no node said that it leads".to_owned()),
-            [one, other, ..] => return Err(format!("both {one} and {other} said that they lead")),
+        let nodes_where = |leads: bool| -> Vec<NodeId> {
+            let matching = answers.iter().filter(|answer| answer.leads == leads);
+            matching.map(|answer| answer.node).collect()
         };
+        let leader = match nodes_where(true)[..] {
+            [leader] => leader,
+            [] => return Err("no node said that it leads".to_owned()),
+            [first, second, ..] => {
+                return Err(format!("both {first} and {second} said that they lead"));
+            }
+        };
+        let followers = nodes_where(false);
         let purpose = format!(
             "follower {} {}",
             self.span.name,
@@ -86,12 +96,14 @@ impl RoleOccurrence {
             followers.len().max(1) as u64,
             &mut random::stream(seed, &purpose, NodeId::client(1)),
         );
+        let [_, needs_follower] = self.fault.roles();
         match followers.get(drawn as usize) {
             Some(follower) => Ok(RoleHolders {
                 leader,
                 follower: *follower,
             }),
-            None if self.fault.roles()[1] => Err("no follower answered".to_owned()),
+            None if needs_follower => Err("no follower answered".to_owned()),
+            // The fault names no follower, so any node can fill that field.
             None => Ok(RoleHolders {
                 leader,
                 follower: leader,
@@ -99,20 +111,21 @@ impl RoleOccurrence {
         }
     }
 
-    /// Says who has the roles that the fault names, like `n2 as the leader`.
-    pub(crate) fn whom(&self, holders: RoleHolders) -> String {
-        let all = [
+    /// Describes the nodes in the roles that the fault names, like `n2 as the leader`.
+    pub(crate) fn describe_holders(&self, holders: RoleHolders) -> String {
+        let roles = [
             (holders.leader, "the leader"),
             (holders.follower, "a follower"),
         ];
-        let named = all
+        let named = roles
             .into_iter()
             .zip(self.fault.roles())
             .filter(|(_, is_named)| *is_named);
         Vec::from_iter(named.map(|((id, role), _)| format!("{id} as {role}"))).join(" and ")
     }
 
-    /// The fault on these nodes. It begins `now`, and lasts as long as planned, but not beyond the load.
+    /// Binds the fault to the nodes that hold its roles. It begins `now`, and lasts as long as planned, but not beyond the end of the
+    /// load.
     pub(crate) fn bind(
         &self,
         plan: &Plan,
@@ -129,7 +142,7 @@ impl RoleOccurrence {
                 let about = format!(
                     "{names}{}, {}",
                     injection.effect.about(),
-                    self.whom(holders)
+                    self.describe_holders(holders)
                 );
                 injection.span = FaultSpan {
                     from: now,
@@ -142,8 +155,9 @@ impl RoleOccurrence {
             }
             (Fault::Rule(mut rule), None) => {
                 let period = rule.period.as_mut().context("the fault has no time")?;
-                (period.from, period.until) =
-                    (now.div_f64(plan.time_scale), until.div_f64(plan.time_scale));
+                // A rule's times are scaled when the network is built, so they are given unscaled.
+                period.from = now.div_f64(plan.time_scale);
+                period.until = until.div_f64(plan.time_scale);
                 let span = span_of(plan, &rule)?;
                 Ok(BoundFault::Rule(rule, span))
             }
@@ -153,11 +167,14 @@ impl RoleOccurrence {
 }
 
 /// Asks these nodes whether they lead. Returns the answers, without the nodes that gave none in time.
-pub(crate) async fn ask_nodes(store: Arc<dyn Store>, nodes: Vec<NodeId>) -> Vec<(NodeId, bool)> {
+pub(crate) async fn ask_nodes(store: Arc<dyn Store>, nodes: Vec<NodeId>) -> Vec<LeaderAnswer> {
     let mut asked = JoinSet::new();
     for node in nodes {
         if let Some(answer) = store.leads(node, ANSWERED_WITHIN) {
-            asked.spawn(async move { Some((node, answer.await.ok()?)) });
+            asked.spawn(async move {
+                let leads = answer.await.ok()?;
+                Some(LeaderAnswer { node, leads })
+            });
         }
     }
     let mut answers = Vec::from_iter(asked.join_all().await.into_iter().flatten());
@@ -165,6 +182,7 @@ pub(crate) async fn ask_nodes(store: Arc<dyn Store>, nodes: Vec<NodeId>) -> Vec<
     answers
 }
 
+/// The time span and description of a network rule, as the history records them.
 fn span_of(plan: &Plan, rule: &RuleSpec) -> anyhow::Result<FaultSpan> {
     let mut spec = plan.spec();
     spec.fault = vec![rule.clone()];

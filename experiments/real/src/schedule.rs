@@ -1,13 +1,13 @@
-//! What a run does when: its faults and its milestones.
+//! The schedule of a run on real processes: when each fault begins and ends, and when the milestones are.
 
 use crate::cluster::Cluster;
-use crate::roles::{BoundFault, RoleOccurrence, ask_nodes};
+use crate::roles::{BoundFault, LeaderAnswer, RoleOccurrence, ask_nodes};
 use anyhow::Context as _;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tidemark_core::event::{Event, FaultSpan, Milestone};
-use tidemark_core::id::{NodeId, Role};
+use tidemark_core::id::Role;
 use tidemark_network::Network;
 use tidemark_plan::machine::{FaultEffect, Injection, injections};
 use tidemark_plan::{Fault, Plan};
@@ -16,28 +16,41 @@ use tidemark_store::Store;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
+/// The steps of a run that are still to come, in the order of their times.
 pub(crate) struct Schedule<'a> {
     plan: &'a Plan,
-    /// Of those at the same time, milestones come last. The others keep their order.
-    steps: BTreeMap<(Duration, bool, usize), Step>,
+    steps: BTreeMap<StepOrder, Step>,
+    /// How many steps have been added so far.
     added: usize,
-    /// Asks nodes for their roles.
+    /// The store through which nodes are asked whether they lead. It is connected when it is first needed.
     store: Option<Arc<dyn Store>>,
     runtime: Handle,
 }
 
+/// The position of a step in the schedule. Among steps at the same time, milestones come last, and the others in the order of adding.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct StepOrder {
+    at: Duration,
+    is_milestone: bool,
+    sequence: usize,
+}
+
 enum Step {
+    /// Records that a network fault begins. The proxy or the switch applies it by itself.
     Begin(FaultSpan),
+    /// Begins a machine fault.
     Strike(Injection),
+    /// Ends a machine fault.
     Mend(Injection),
-    /// Asks which node leads.
+    /// Asks the nodes which of them leads, for a fault by role.
     Ask(Box<RoleOccurrence>),
-    /// Looks whether the nodes have answered.
-    Await(Box<RoleOccurrence>, JoinHandle<Vec<(NodeId, bool)>>),
+    /// Checks whether the nodes have answered which of them leads.
+    Await(Box<RoleOccurrence>, JoinHandle<Vec<LeaderAnswer>>),
     Milestone(Milestone),
 }
 
 impl<'a> Schedule<'a> {
+    /// Schedules the plan's faults, and its milestones up to the end of the faults. [`Self::settle_from`] adds the end of the run.
     pub(crate) fn new(plan: &'a Plan, runtime: &Handle) -> anyhow::Result<Self> {
         let mut schedule = Self {
             plan,
@@ -65,7 +78,7 @@ impl<'a> Schedule<'a> {
         Ok(schedule)
     }
 
-    /// Ends the run once it has had all its time to settle. Slow restarts can make `healed` later than planned.
+    /// Schedules the end of the run, the plan's settling time after `healed`. Slow restarts can make `healed` later than planned.
     pub(crate) fn settle_from(&mut self, healed: Duration) {
         self.add(
             healed + self.plan.settle.0,
@@ -75,13 +88,15 @@ impl<'a> Schedule<'a> {
 
     /// When the next step is due.
     pub(crate) fn next_due(&self) -> Option<Duration> {
-        self.steps.first_key_value().map(|((at, ..), _)| *at)
+        self.steps.first_key_value().map(|(order, _)| order.at)
     }
 
-    /// Takes the next step. If it is a milestone, it only returns that.
+    /// Carries out the next step. A milestone is not carried out, but returned to the caller.
     pub(crate) fn step(&mut self, cluster: &mut Cluster) -> anyhow::Result<Option<Milestone>> {
-        let (now, last) = (cluster.clock().elapsed(), self.plan.duration.0);
-        match self.steps.pop_first().context("the run has ended")?.1 {
+        let now = cluster.clock().elapsed();
+        let load_end = self.plan.duration.0;
+        let (_, step) = self.steps.pop_first().context("the run has ended")?;
+        match step {
             Step::Begin(span) => cluster.note(Event::Fault(Box::new(span))),
             Step::Strike(injection) => {
                 let struck = cluster.strike(&injection);
@@ -96,45 +111,49 @@ impl<'a> Schedule<'a> {
                     .runtime
                     .spawn(ask_nodes(Arc::clone(&store), cluster.running()));
                 self.store = Some(store);
-                self.add(now.min(last), Step::Await(occurrence, answers));
+                // No step may be later than the end of the load, where an unanswered fault is recorded as skipped.
+                self.add(now.min(load_end), Step::Await(occurrence, answers));
             }
-            Step::Await(occurrence, answers) if answers.is_finished() && now < last => {
+            Step::Await(occurrence, answers) if answers.is_finished() && now < load_end => {
                 let answers = self.runtime.block_on(answers)?;
                 self.strike_by_role(cluster, occurrence, &answers)?;
             }
-            Step::Await(mut occurrence, _) if now >= last => {
+            Step::Await(mut occurrence, _) if now >= load_end => {
                 let why = (occurrence.obstacle.take())
                     .unwrap_or_else(|| "the load ended before a leader was found".to_owned());
-                missed(cluster, &occurrence, why);
+                record_skipped(cluster, &occurrence, why);
             }
-            waiting @ Step::Await(..) => self.add((now + LOOK_EVERY).min(last), waiting),
+            waiting @ Step::Await(..) => self.add((now + POLL_INTERVAL).min(load_end), waiting),
             Step::Milestone(milestone) => return Ok(Some(milestone)),
         }
         Ok(None)
     }
 
+    /// Begins a fault by role on the nodes that the answers identify. Without exactly one leader, it asks again later, or skips the fault.
     fn strike_by_role(
         &mut self,
         cluster: &mut Cluster,
         mut occurrence: Box<RoleOccurrence>,
-        answers: &[(NodeId, bool)],
+        answers: &[LeaderAnswer],
     ) -> anyhow::Result<()> {
-        let (now, name) = (cluster.clock().elapsed(), occurrence.span.name.clone());
+        let now = cluster.clock().elapsed();
+        let name = occurrence.span.name.clone();
+        let load_end = self.plan.duration.0;
         let holders = match occurrence.holders(self.plan.seed, answers) {
-            Ok(holders) if now < self.plan.duration.0 => holders,
-            Err(why)
-                if now + ASK_EVERY
-                    < (occurrence.span.from + ELECTED_WITHIN).min(self.plan.duration.0) =>
-            {
-                occurrence.obstacle = Some(why);
-                self.add(now + ASK_EVERY, Step::Ask(occurrence));
+            Ok(holders) if now < load_end => holders,
+            Ok(_) => {
+                record_skipped(cluster, &occurrence, "the load had ended".to_owned());
                 return Ok(());
             }
-            holders => {
-                let why = holders
-                    .err()
-                    .unwrap_or_else(|| "the load had ended".to_owned());
-                missed(cluster, &occurrence, why);
+            Err(why) => {
+                // An election may be under way.
+                let deadline = (occurrence.span.from + ELECTED_WITHIN).min(load_end);
+                if now + ASK_INTERVAL < deadline {
+                    occurrence.obstacle = Some(why);
+                    self.add(now + ASK_INTERVAL, Step::Ask(occurrence));
+                } else {
+                    record_skipped(cluster, &occurrence, why);
+                }
                 return Ok(());
             }
         };
@@ -142,39 +161,41 @@ impl<'a> Schedule<'a> {
         if let BoundFault::Machine(injection) = &bound
             && let Some(why) = self.collision(injection)
         {
-            missed(cluster, &occurrence, why);
+            record_skipped(cluster, &occurrence, why);
             return Ok(());
         }
         let struck = format!(
             "struck {} at {}",
-            occurrence.whom(holders),
+            occurrence.describe_holders(holders),
             seconds(now.as_secs_f64())
         );
-        cluster.faults.tell(&name, struck);
+        cluster.faults.add_detail(&name, struck);
         cluster.faults.found_role(&name, Ok(()));
         match bound {
             BoundFault::Machine(injection) => self.add_injection(injection),
             BoundFault::Rule(rule, span) => {
                 cluster.note(Event::Fault(Box::new(span)));
-                cluster.bind_rule(occurrence.place, Fault::Rule(rule))?;
+                cluster.bind_rule(occurrence.fault_index, Fault::Rule(rule))?;
             }
         }
         Ok(())
     }
 
-    /// Says which other fault has one of the same nodes meanwhile. The end of either would end both.
+    /// Describes a scheduled fault that collides with `new` on the same node at the same time; `None` if there is none. Such faults cannot
+    /// overlap, because the end of either would end both.
     fn collision(&self, new: &Injection) -> Option<String> {
         self.steps.values().find_map(|step| {
             let Step::Mend(other) = step else {
                 return None;
             };
-            let is_meanwhile = other.span.from < new.span.until && new.span.from < other.span.until;
+            let overlaps = other.span.from < new.span.until && new.span.from < other.span.until;
             let node = new.nodes.iter().find(|id| other.nodes.contains(id))?;
-            (is_meanwhile && new.effect.collides_with(other.effect))
+            (overlaps && new.effect.collides_with(other.effect))
                 .then(|| format!("“{}” has {node} at the same time", other.span.name))
         })
     }
 
+    /// Schedules the beginning and the end of a machine fault.
     fn add_injection(&mut self, injection: Injection) {
         let FaultSpan { from, until, .. } = injection.span;
         self.add(from, Step::Strike(injection.clone()));
@@ -184,11 +205,19 @@ impl<'a> Schedule<'a> {
     fn add(&mut self, at: Duration, step: Step) {
         self.added += 1;
         let is_milestone = matches!(step, Step::Milestone(_));
-        self.steps.insert((at, is_milestone, self.added), step);
+        self.steps.insert(
+            StepOrder {
+                at,
+                is_milestone,
+                sequence: self.added,
+            },
+            step,
+        );
     }
 }
 
-/// The event of a fault that has just struck. Killing a process or damaging files can take longer than the fault was to last.
+/// The event for a machine fault that has just struck. Its span is extended to `now` if killing the process or damaging the files took
+/// longer than the fault was to last.
 pub(crate) fn struck_fault(mut span: FaultSpan, effect: FaultEffect, now: Duration) -> Event {
     if let FaultEffect::Crash | FaultEffect::PowerLoss | FaultEffect::Wipe | FaultEffect::Rot(_) =
         effect
@@ -198,9 +227,10 @@ pub(crate) fn struck_fault(mut span: FaultSpan, effect: FaultEffect, now: Durati
     Event::Fault(Box::new(span))
 }
 
-fn missed(cluster: &mut Cluster, occurrence: &RoleOccurrence, why: String) {
+/// Records that an occurrence of a fault by role was skipped, and why.
+fn record_skipped(cluster: &mut Cluster, occurrence: &RoleOccurrence, why: String) {
     let FaultSpan { name, from, .. } = &occurrence.span;
-    cluster.faults.tell(
+    cluster.faults.add_detail(
         name,
         format!(
             "was left out at {}, because {why}",
@@ -210,7 +240,7 @@ fn missed(cluster: &mut Cluster, occurrence: &RoleOccurrence, why: String) {
     cluster.faults.found_role(name, Err(why));
 }
 
-const LOOK_EVERY: Duration = Duration::from_millis(2);
-const ASK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+const ASK_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a fault waits for exactly one node to lead.
 const ELECTED_WITHIN: Duration = Duration::from_secs(15);

@@ -1,4 +1,4 @@
-//! The client programs of a run, one for each client, as a store.
+//! The client programs of a run, one for each client. Together they act as a [`Store`].
 
 use super::requests::{AllowedReads, execute, result};
 use super::{ClientProgram, ServerAddress, commonest_error, overhead};
@@ -19,25 +19,27 @@ use tidemark_store::system::ClientCommand;
 use tidemark_store::{BoxFuture, Store};
 use tokio::time::sleep;
 
+/// The running client programs of all clients of a run.
 pub(crate) struct ClientPrograms {
-    all: BTreeMap<NodeId, Arc<ClientProgram>>,
+    programs: BTreeMap<NodeId, Arc<ClientProgram>>,
     allowed: AllowedReads,
-    /// What the plan needs the programs to do besides `get` and `put`.
-    needs: Vec<&'static str>,
-    /// What the start of the run waits for.
+    /// The operations that the plan needs from the programs, besides `get` and `put`.
+    required_operations: Vec<&'static str>,
+    /// What the setup is waiting for, as the text of the error in case it times out.
     awaited: Mutex<String>,
 }
 
 impl ClientPrograms {
-    /// Starts a program for each client, in its namespace if it has one. `links` has the addresses that clients dial, and `folder`
-    /// those of the nodes' data.
+    /// Starts a program for each client, in the client's network namespace if it has one. `links` has the addresses that clients dial, and
+    /// `folder` contains the nodes' data folders.
     pub(crate) fn spawn(
-        (client, plan): (&ClientCommand, &Plan),
+        client: &ClientCommand,
+        plan: &Plan,
         clients: impl IntoIterator<Item = (NodeId, Option<Arc<Namespace>>)>,
         links: &BTreeMap<(NodeId, NodeId), String>,
         folder: &Path,
     ) -> anyhow::Result<Self> {
-        let mut all = BTreeMap::new();
+        let mut programs = BTreeMap::new();
         for (id, namespace) in clients {
             let mut nodes = Vec::new();
             for ((_, name), address) in links.iter().filter(|((from, _), _)| *from == id) {
@@ -49,35 +51,41 @@ impl ClientPrograms {
                     data: folder.join(name.to_string()),
                 });
             }
-            all.insert(
+            programs.insert(
                 id,
-                ClientProgram::spawn(&client.command, (id, namespace), nodes, folder)?,
+                ClientProgram::spawn(&client.command, id, namespace, nodes, folder)?,
             );
         }
-        let mut needs = match plan.object() {
+        let mut required_operations = match plan.object() {
             ObjectKind::Register => Vec::new(),
             ObjectKind::CasRegister => vec!["compare_and_set"],
             ObjectKind::Set => vec!["add", "members"],
         };
-        needs.extend(plan.role_faults().next().map(|_| "leads"));
+        if plan.role_faults().next().is_some() {
+            required_operations.push("leads");
+        }
         Ok(Self {
-            all,
+            programs,
             allowed: AllowedReads {
                 siblings: client.has_siblings,
                 damage: may_damage_values(plan),
             },
-            needs,
+            required_operations,
             awaited: Mutex::default(),
         })
     }
 
-    /// Returns when every program has answered its first request.
+    /// Sends every program its `start` request. Fails if a program does not answer, or lacks an operation that the plan needs.
     pub(crate) async fn begin(&self) -> anyhow::Result<()> {
-        for (id, program) in &self.all {
+        for (id, program) in &self.programs {
             program.begin(*id).await?;
-            if let Some(what) = self.needs.iter().find(|what| !program.can(what)) {
+            if let Some(operation) = self
+                .required_operations
+                .iter()
+                .find(|operation| !program.can(operation))
+            {
                 program.fail(format!(
-                    "has no `{what}`, which the plan needs; in Python, pass that function to serve"
+                    "has no `{operation}`, which the plan needs; in Python, pass that function to serve"
                 ));
                 return program.check();
             }
@@ -85,10 +93,15 @@ impl ClientPrograms {
         Ok(())
     }
 
-    /// Has the first program join the servers. Returns when it can read what it writes, and every program can read from every server.
+    /// Has the first program join the servers into a cluster. Returns when that program can read its own write, and every program can read
+    /// from every server.
     pub(crate) async fn set_up(&self) -> anyhow::Result<()> {
-        let first = self.all.values().next().context("there is no client")?;
-        self.wait_for("the client program has not finished its setup".to_owned());
+        let first = self
+            .programs
+            .values()
+            .next()
+            .context("there is no client")?;
+        self.set_awaited("the client program has not finished its setup".to_owned());
         let set_up = first.ask(json!({ "do": "setup" }), Duration::MAX).await;
         first.check()?;
         set_up.map_err(|refusal| {
@@ -97,62 +110,95 @@ impl ClientPrograms {
                 refusal.message
             )
         })?;
-        let (n1, mut tries) = (NodeId::node(1), 0);
-        // A store may refuse a second write to a key that comes without a context.
-        let key = loop {
-            tries += 1;
-            let key = format!("ready-{tries}");
-            match first
-                .on_key(
-                    "put",
-                    (n1, key.as_bytes()),
-                    json!({ "value": READY, "context": "" }),
-                    TRIED_FOR,
-                )
-                .await
-            {
-                Ok(_) => break key,
-                Err(refusal) => {
-                    self.retry(first, format!("a write to n1 fails: {}", refusal.message))
-                        .await?
-                }
-            }
-        };
-        for program in self.all.values() {
-            for ServerAddress { name, .. } in &program.nodes {
-                while let Err(refusal) = program
-                    .on_key("get", (*name, key.as_bytes()), json!({}), TRIED_FOR)
-                    .await
-                {
-                    self.retry(
-                        program,
-                        format!("a read from {name} fails: {}", refusal.message),
-                    )
-                    .await?;
-                }
-            }
-        }
-        // A cluster that has just started may need a moment for this.
-        loop {
-            let read = first
-                .on_key("get", (n1, key.as_bytes()), json!({}), TRIED_FOR)
-                .await;
-            let versions = read.ok().and_then(|it| it.versions).unwrap_or_default();
-            if versions.iter().any(|it| it == READY) {
-                break;
-            }
-            let why = format!(
-                "{READY:?} was written to {key}, but a read from n1 returns {versions:?}; put must write the value, and get must return it as text"
-            );
-            anyhow::ensure!(versions.is_empty(), why);
-            self.retry(first, why).await?;
-        }
+
+        let key = self.write_test_key(first).await?;
+        self.read_from_every_server(&key).await?;
+        self.read_test_value_back(first, &key).await?;
+
         // What happened while servers started is no part of the run.
-        for mut state in self.all.values().map(|program| program.state()) {
+        for program in self.programs.values() {
+            let mut state = program.state();
             state.pings.clear();
             state.errors.clear();
         }
         Ok(())
+    }
+
+    /// Writes through n1 until a write succeeds, and returns the key of that write.
+    async fn write_test_key(&self, program: &ClientProgram) -> anyhow::Result<String> {
+        let mut tries = 0;
+        loop {
+            // Each try has a new key, because a store may refuse a second write to a key that comes without a context.
+            tries += 1;
+            let key = format!("ready-{tries}");
+            let body = json!({ "value": READY, "context": "" });
+            match program
+                .on_key(
+                    "put",
+                    NodeId::node(1),
+                    key.as_bytes(),
+                    body,
+                    SETUP_REQUEST_TIMEOUT,
+                )
+                .await
+            {
+                Ok(_) => return Ok(key),
+                Err(refusal) => {
+                    let why = format!("a write to n1 fails: {}", refusal.message);
+                    self.retry(program, why).await?;
+                }
+            }
+        }
+    }
+
+    /// Returns when every program has had a successful read of `key` from every server.
+    async fn read_from_every_server(&self, key: &str) -> anyhow::Result<()> {
+        for program in self.programs.values() {
+            for ServerAddress { name, .. } in &program.nodes {
+                while let Err(refusal) = program
+                    .on_key(
+                        "get",
+                        *name,
+                        key.as_bytes(),
+                        json!({}),
+                        SETUP_REQUEST_TIMEOUT,
+                    )
+                    .await
+                {
+                    let why = format!("a read from {name} fails: {}", refusal.message);
+                    self.retry(program, why).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns when a read of `key` from n1 returns the test value. Fails if a read returns only other values.
+    async fn read_test_value_back(&self, program: &ClientProgram, key: &str) -> anyhow::Result<()> {
+        loop {
+            let read = program
+                .on_key(
+                    "get",
+                    NodeId::node(1),
+                    key.as_bytes(),
+                    json!({}),
+                    SETUP_REQUEST_TIMEOUT,
+                )
+                .await;
+            let versions = read
+                .ok()
+                .and_then(|reply| reply.versions)
+                .unwrap_or_default();
+            if versions.iter().any(|version| version == READY) {
+                return Ok(());
+            }
+            let why = format!(
+                "{READY:?} was written to {key}, but a read from n1 returns {versions:?}; put must write the value, and get must return it as text"
+            );
+            // No value at all is not an error yet: a cluster that has just started may need a moment to show the write.
+            anyhow::ensure!(versions.is_empty(), why);
+            self.retry(program, why).await?;
+        }
     }
 
     /// Why [`Self::set_up`] has not returned.
@@ -165,33 +211,34 @@ impl ClientPrograms {
 
     /// Fails if a program has died, hangs, or has answered nonsense.
     pub(crate) fn check(&self) -> anyhow::Result<()> {
-        self.all
+        self.programs
             .iter()
             .try_for_each(|(id, program)| program.check().with_context(|| id.to_string()))
     }
 
-    /// What the report must say of the programs.
+    /// Sentences for the report: the latency that the programs add, their most frequent error, and whether they can read a single replica.
     pub(crate) fn notes(&self) -> impl Iterator<Item = String> {
-        let peek = if self.needs.contains(&"members") {
+        let peek = if self.required_operations.contains(&"members") {
             "peek_members"
         } else {
             "peek"
         };
-        let is_blind = self.all.values().any(|program| !program.can(peek));
-        overhead(self.all.values())
+        let cannot_peek = self.programs.values().any(|program| !program.can(peek));
+        overhead(self.programs.values())
             .into_iter()
-            .chain(commonest_error(self.all.values()))
-            .chain(is_blind.then(|| NO_PEEK.to_owned()))
+            .chain(commonest_error(self.programs.values()))
+            .chain(cannot_peek.then(|| NO_PEEK.to_owned()))
     }
 
+    /// Records why the setup cannot go on yet, and pauses before the next try. Fails if the program has failed.
     async fn retry(&self, program: &ClientProgram, why: String) -> anyhow::Result<()> {
-        self.wait_for(why);
-        sleep(RETRY).await;
+        self.set_awaited(why);
+        sleep(RETRY_DELAY).await;
         program.check()
     }
 
-    fn wait_for(&self, what: String) {
-        *self.awaited.lock().unwrap_or_else(PoisonError::into_inner) = what;
+    fn set_awaited(&self, reason: String) {
+        *self.awaited.lock().unwrap_or_else(PoisonError::into_inner) = reason;
     }
 }
 
@@ -204,25 +251,27 @@ impl Store for ClientPrograms {
         _: u64,
         within: Duration,
     ) -> Option<BoxFuture<Reply>> {
-        let (program, allowed) = (Arc::clone(self.all.get(&client)?), self.allowed);
+        let program = Arc::clone(self.programs.get(&client)?);
+        let allowed = self.allowed;
         Some(Box::pin(async move {
-            let reply = execute(&program, (node, request), allowed, within).await;
+            let reply = execute(&program, node, request, allowed, within).await;
             reply.unwrap_or_else(Reply::Refused)
         }))
     }
 
     fn leads(&self, node: NodeId, within: Duration) -> Option<BoxFuture<Result<bool, Refusal>>> {
-        let program = Arc::clone(self.all.values().next()?);
+        let program = Arc::clone(self.programs.values().next()?);
         Some(Box::pin(async move {
-            let said = program
-                .on_key("leads", (node, b""), json!({}), within)
+            let reply = program
+                .on_key("leads", node, b"", json!({}), within)
                 .await?;
-            result(&program, "leads", &said)
+            result(&program, "leads", &reply)
         }))
     }
 }
 
 const NO_PEEK: &str = "The client program cannot read one replica alone. So replicas count as equal, and a write as kept, if ordinary reads through every node say so.";
+/// The value that the setup writes to test the cluster.
 const READY: &str = "ready";
-const TRIED_FOR: Duration = Duration::from_secs(5);
-const RETRY: Duration = Duration::from_millis(100);
+const SETUP_REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_millis(100);

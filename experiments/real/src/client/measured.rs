@@ -1,4 +1,4 @@
-//! Servers that were running before, and that a measurement reaches through a client program.
+//! Lets a measurement reach servers that Tidemark did not start, through a client program.
 
 use super::{ClientProgram, ServerAddress, lock, overhead};
 use async_trait::async_trait;
@@ -20,14 +20,14 @@ use tokio::task::JoinSet;
 /// The client program of a measurement. It is never asked to set servers up.
 pub struct MeasurementClient {
     program: Arc<ClientProgram>,
-    /// The last value that was written to each key. Among siblings, it stands for all.
+    /// The last value that was written to each key. If a read returns siblings, this value is preferred.
     written: Arc<Mutex<BTreeMap<Bytes, Bytes>>>,
     command: Vec<String>,
     folder: ScratchFolder,
 }
 
 impl MeasurementClient {
-    /// Starts the program for these servers. It ends with the calling thread at the latest.
+    /// Starts the client program for these servers. The program ends, at the latest, when the calling thread does.
     pub fn spawn(command: &[String], servers: &[Address]) -> anyhow::Result<Self> {
         let node = |(number, server): (u16, &Address)| ServerAddress {
             name: NodeId::node(number),
@@ -35,19 +35,17 @@ impl MeasurementClient {
             port: server.port(),
             data: PathBuf::new(),
         };
-        let (folder, nodes) = (
-            ScratchFolder::new()?,
-            (1..).zip(servers).map(node).collect(),
-        );
+        let folder = ScratchFolder::new()?;
+        let nodes = (1..).zip(servers).map(node).collect();
         Ok(Self {
-            program: ClientProgram::spawn(command, (CLIENT, None), nodes, folder.path())?,
+            program: ClientProgram::spawn(command, CLIENT, None, nodes, folder.path())?,
             written: Arc::default(),
             command: command.to_vec(),
             folder,
         })
     }
 
-    /// Reads from every server, and writes nothing.
+    /// Checks that every server can be read, and returns the cluster to measure. It writes nothing.
     pub async fn inspect(
         &self,
         servers: Vec<Address>,
@@ -56,7 +54,8 @@ impl MeasurementClient {
         self.program.begin(CLIENT).await?;
         let dial = |address: Address| {
             let mut nodes = self.program.nodes.iter();
-            let node = nodes.find(|it| it.host == address.host() && it.port == address.port());
+            let node =
+                nodes.find(|server| server.host == address.host() && server.port == address.port());
             Ok(ProgramServer {
                 program: Arc::clone(&self.program),
                 node: node.expect("the program knows every server").name,
@@ -74,13 +73,15 @@ impl MeasurementClient {
         self.program.check()
     }
 
-    /// Removes the keys with a second process, if the first has failed; `None` if it has not.
+    /// If the client program has failed, starts it again to remove the measurement's keys. Returns `None` if it has not failed.
     pub async fn clean_again(&self) -> Option<anyhow::Result<()>> {
-        self.check().err()?;
+        if self.check().is_ok() {
+            return None;
+        }
         let clean = async {
             let nodes = self.program.nodes.clone();
             let program =
-                ClientProgram::spawn(&self.command, (CLIENT, None), nodes, self.folder.path())?;
+                ClientProgram::spawn(&self.command, CLIENT, None, nodes, self.folder.path())?;
             program.begin(CLIENT).await?;
             let keys = lock(&self.written).keys().cloned().collect();
             let first = ProgramServer {
@@ -98,17 +99,19 @@ impl MeasurementClient {
         Some(clean.await)
     }
 
-    /// Says what the program adds to latency.
+    /// A sentence for the report about the latency that the client program adds; `None` if that was not measured.
     #[must_use]
     pub fn note(&self) -> Option<String> {
         overhead([&self.program])
     }
 }
 
+/// One server of a measurement, reached through the client program.
 #[derive(Clone)]
 struct ProgramServer {
     program: Arc<ClientProgram>,
     node: NodeId,
+    /// The server's address, which also serves as its identity.
     place: Arc<str>,
     /// What the measurement's keys begin with.
     prefix: String,
@@ -116,14 +119,14 @@ struct ProgramServer {
 }
 
 impl ProgramServer {
-    /// The context that supersedes all versions of a key, so that no siblings pile up.
+    /// Reads the context that supersedes all versions of a key, so that no siblings pile up. It is empty if the program has no contexts.
     async fn context(&self, key: &[u8]) -> Result<String, Refusal> {
         if !self.program.can("context") {
             return Ok(String::new());
         }
         let read = self
             .program
-            .on_key("get", (self.node, key), json!({}), WITHIN)
+            .on_key("get", self.node, key, json!({}), REQUEST_TIMEOUT)
             .await?;
         Ok(read.context.unwrap_or_default())
     }
@@ -134,7 +137,7 @@ impl RegisterServer for ProgramServer {
     async fn read(&self, key: &[u8]) -> Result<Option<Bytes>, Refusal> {
         let read = self
             .program
-            .on_key("get", (self.node, key), json!({}), WITHIN)
+            .on_key("get", self.node, key, json!({}), REQUEST_TIMEOUT)
             .await?;
         let mut versions: Vec<_> = read
             .versions
@@ -142,13 +145,15 @@ impl RegisterServer for ProgramServer {
             .flatten()
             .map(Bytes::from)
             .collect();
-        let last = lock(&self.written).get(key).cloned();
-        if let (None, Some(value)) = (&last, versions.first()) {
-            let (value, key) = (String::from_utf8_lossy(value), String::from_utf8_lossy(key));
+        let last_written = lock(&self.written).get(key).cloned();
+        if let (None, Some(value)) = (&last_written, versions.first()) {
+            let value = String::from_utf8_lossy(value);
+            let key = String::from_utf8_lossy(key);
             self.program.fail(format!("returned {value:?} for {key}, which has never been written; return no version for a key without a value"));
         }
-        Ok(last
-            .filter(|last| versions.contains(last))
+        // Among siblings, prefer the value that this measurement wrote last.
+        Ok(last_written
+            .filter(|last_written| versions.contains(last_written))
             .or_else(|| versions.pop()))
     }
 
@@ -156,7 +161,7 @@ impl RegisterServer for ProgramServer {
         let body = json!({ "value": String::from_utf8_lossy(&value), "context": self.context(key).await? });
         lock(&self.written).insert(Bytes::copy_from_slice(key), value);
         self.program
-            .on_key("put", (self.node, key), body, WITHIN)
+            .on_key("put", self.node, key, body, REQUEST_TIMEOUT)
             .await
             .map(drop)
     }
@@ -164,7 +169,7 @@ impl RegisterServer for ProgramServer {
     async fn remove(&self, key: &[u8]) -> Result<(), Refusal> {
         let body = json!({ "context": self.context(key).await? });
         self.program
-            .on_key("delete", (self.node, key), body, WITHIN)
+            .on_key("delete", self.node, key, body, REQUEST_TIMEOUT)
             .await
             .map(drop)
     }
@@ -173,6 +178,7 @@ impl RegisterServer for ProgramServer {
 #[async_trait]
 impl MonitoredServer for ProgramServer {
     async fn facts(&self, _: ConnectionChoice) -> Result<ServerStatus, Refusal> {
+        // A program cannot ask a server for its status, so a read of an unused key only shows that the server answers.
         self.read(format!("{}absent", self.prefix).as_bytes())
             .await?;
         Ok(ServerStatus {
@@ -184,7 +190,7 @@ impl MonitoredServer for ProgramServer {
 
     fn narrow(&self, _: usize) {}
 
-    /// A program passes on its driver's words, and no code.
+    /// Recognizes a lack of resources by the text of the error, because a program passes on its driver's message but no code.
     fn is_shortage(&self, refusal: &Refusal) -> bool {
         let message = refusal.message.to_lowercase();
         SHORTAGES.iter().any(|words| message.contains(words))
@@ -217,18 +223,21 @@ impl MonitoredServer for ProgramServer {
     async fn clean(&self, mut keys: Vec<Bytes>) -> Result<(), Refusal> {
         keys.retain(|key| lock(&self.written).contains_key(key));
         let mut cleaned = Ok(());
-        for keys in keys.chunks(AT_ONCE) {
+        for batch in keys.chunks(CONCURRENT_DELETES) {
             let remove = |key: &Bytes| {
-                let (server, key) = (self.clone(), key.clone());
+                let server = self.clone();
+                let key = key.clone();
                 async move { server.remove(&key).await }
             };
-            let removed: JoinSet<_> = keys.iter().map(remove).collect();
+            let removed: JoinSet<_> = batch.iter().map(remove).collect();
+            // Keep the first error, but go on removing the other keys.
             cleaned = cleaned.and(removed.join_all().await.into_iter().collect());
         }
         cleaned
     }
 }
 
+/// Phrases in drivers' errors that mean that a server is short of space, memory or locks.
 const SHORTAGES: [&str; 10] = [
     "no space",
     "space exceeded",
@@ -242,5 +251,5 @@ const SHORTAGES: [&str; 10] = [
     "deadlock",
 ];
 const CLIENT: NodeId = NodeId::client(1);
-const WITHIN: Duration = Duration::from_secs(10);
-const AT_ONCE: usize = 4;
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const CONCURRENT_DELETES: usize = 4;

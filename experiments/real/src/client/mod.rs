@@ -13,8 +13,8 @@ pub(super) use clients::ClientPrograms;
 pub use measured::MeasurementClient;
 
 use super::namespaces::Namespace;
-use super::process::{MOST_UNREAD, ProcessEnvironment};
-use super::program::{Command, Program, ProgramOutput, last_words};
+use super::process::{MAX_UNREAD_LINES, ProcessEnvironment};
+use super::program::{Command, NodeLife, Program, ProgramOutput, last_words};
 use crate::patience::patiently;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use serde::{Deserialize, Serialize};
@@ -32,7 +32,7 @@ use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
-/// A running client program. Its requests overlap.
+/// A running client program. Several requests to it can be open at the same time.
 struct ClientProgram {
     program: Mutex<Program>,
     nodes: Vec<ServerAddress>,
@@ -45,26 +45,35 @@ struct ServerAddress {
     name: NodeId,
     host: String,
     port: u16,
-    /// Its folder; empty if it was running before.
+    /// The server's data folder; empty if Tidemark did not start the server.
     data: PathBuf,
 }
 
+/// The state that a client program's callers share with the thread that reads its answers.
 #[derive(Default)]
 struct ProgramState {
     last_id: u64,
     has_answered: bool,
-    /// Whether each request reads, and who waits for its answer.
-    waiting: BTreeMap<u64, (bool, oneshot::Sender<ProgramReply>)>,
-    /// Why it cannot go on, as the end of a sentence about it.
+    /// The requests that have no answer yet, by their ids.
+    waiting: BTreeMap<u64, PendingRequest>,
+    /// Why the program cannot go on, worded to follow "the client program".
     failure: Option<String>,
-    /// What it can do besides `get` and `put`.
+    /// The operations that the program supports besides `get` and `put`.
     can: Vec<String>,
-    /// How long it took to answer each ping.
+    /// How long the program took to answer each ping.
     pings: Vec<Duration>,
-    /// How often it has answered with each error.
+    /// How often the program has answered with each error message.
     errors: BTreeMap<String, u64>,
 }
 
+/// A request that waits for the program's answer.
+struct PendingRequest {
+    /// True if a successful answer must have `versions`.
+    is_read: bool,
+    reply_to: oneshot::Sender<ProgramReply>,
+}
+
+/// A line that a client program prints to answer a request.
 #[derive(Deserialize)]
 struct ProgramReply {
     id: u64,
@@ -78,6 +87,7 @@ struct ProgramReply {
     /// The server that answered a read, if the driver chose it.
     #[serde(default)]
     node: Option<NodeId>,
+    /// In the answer to `start`: the optional operations that the program supports.
     #[serde(default)]
     can: Vec<String>,
     /// Whether a compare-and-set has written, or whether a node leads.
@@ -94,41 +104,44 @@ enum Outcome {
 }
 
 impl ClientProgram {
-    /// Starts the process. Its log, and the library for Python, go into `folder`.
+    /// Starts the program of the client `id`, and a thread that reads its answers. Its log and the Python library go into `folder`.
     fn spawn(
         command: &[String],
-        (id, namespace): (NodeId, Option<Arc<Namespace>>),
+        id: NodeId,
+        namespace: Option<Arc<Namespace>>,
         nodes: Vec<ServerAddress>,
         folder: &Path,
     ) -> anyhow::Result<Arc<Self>> {
         let library = install_python_library(folder)?;
-        let before = env::var_os("PYTHONPATH").filter(|it| !it.is_empty());
-        let path = env::join_paths(before.iter().flat_map(env::split_paths).chain([library]))?;
-        let surroundings = ProcessEnvironment {
+        let inherited = env::var_os("PYTHONPATH").filter(|path| !path.is_empty());
+        let path = env::join_paths(inherited.iter().flat_map(env::split_paths).chain([library]))?;
+        let environment = ProcessEnvironment {
             namespace,
             variables: vec![("PYTHONPATH", path)],
         };
-        let ((hear, heard), log) = (sync_channel(MOST_UNREAD), folder.join(format!("{id}.log")));
+        let (output_sender, outputs) = sync_channel(MAX_UNREAD_LINES);
+        let log = folder.join(format!("{id}.log"));
         let program = Program::start_in(
-            &surroundings,
+            &environment,
             &Command::find(command)?,
-            (id, 1),
+            NodeLife { node: id, life: 1 },
             log.clone(),
-            hear,
+            output_sender,
         )?;
         let state = Arc::<Mutex<ProgramState>>::default();
-        let own = Arc::clone(&state);
+        let shared_state = Arc::clone(&state);
         std::thread::spawn(move || {
-            let failure = listen(&heard, &own).err();
-            let hint = match lock(&own).has_answered {
-                true => "",
-                false => " before its first answer (in Python, its last line must call serve)",
+            let failure = read_answers(&outputs, &shared_state).err();
+            let hint = if lock(&shared_state).has_answered {
+                ""
+            } else {
+                " before its first answer (in Python, its last line must call serve)"
             };
             let failure = failure.map_or_else(
                 || format!("has ended{hint}; {}", last_words(&log)),
                 |error| format!("{error:#}"),
             );
-            lock(&own).fail(failure);
+            lock(&shared_state).fail(failure);
         });
         Ok(Arc::new(Self {
             program: Mutex::new(program),
@@ -137,13 +150,13 @@ impl ClientProgram {
         }))
     }
 
-    /// Tells it of the servers, and from then on makes sure that it does not hang.
+    /// Sends the program the `start` request with the servers' addresses, and begins to ping it, so that a hang is noticed.
     async fn begin(self: &Arc<Self>, id: NodeId) -> anyhow::Result<()> {
         let start = json!({ "do": "start", "client": id, "nodes": self.nodes });
         match self.ask(start, STARTED_WITHIN).await {
             Ok(answer) => self.state().can = answer.can,
             Err(refusal) if refusal.code == StatusCode::DeadlineExceeded => {
-                self.fail(silence("start", STARTED_WITHIN))
+                self.fail(no_answer_failure("start", STARTED_WITHIN))
             }
             Err(refusal) => self.fail(format!("could not start: {}", refusal.message)),
         }
@@ -151,19 +164,20 @@ impl ClientProgram {
         self.check()
     }
 
-    /// Asks for something to be done with a key at a node.
+    /// Asks the program to run `operation` on a key at a node. `request` has the further fields of that operation.
     async fn on_key(
         &self,
-        what: &str,
-        (node, key): (NodeId, &[u8]),
+        operation: &str,
+        node: NodeId,
+        key: &[u8],
         mut request: Value,
         within: Duration,
     ) -> Result<ProgramReply, Refusal> {
-        let server = self.nodes.iter().find(|it| it.name == node);
+        let server = self.nodes.iter().find(|server| server.name == node);
         let server = server
             .ok_or_else(|| Refusal::new(StatusCode::FailedPrecondition, "there is no such node"))?;
         let head = json!({
-            "do": what, "node": node, "host": server.host, "port": server.port,
+            "do": operation, "node": node, "host": server.host, "port": server.port,
             "key": String::from_utf8_lossy(key), "timeout": within.as_secs_f64(),
         });
         for (name, value) in head.as_object().into_iter().flatten() {
@@ -172,18 +186,23 @@ impl ClientProgram {
         self.ask(request, within).await
     }
 
+    /// Sends a request to the program, and waits for the answer. Any outcome but `ok` becomes a refusal.
     async fn ask(&self, mut request: Value, within: Duration) -> Result<ProgramReply, Refusal> {
-        let (answered, answer) = oneshot::channel();
+        let (reply_to, answer) = oneshot::channel();
         let id = {
             let mut state = self.state();
             state.last_id += 1;
-            let (id, reads) = (state.last_id, READS.iter().any(|it| request["do"] == *it));
+            let id = state.last_id;
+            let is_read = READS.iter().any(|read| request["do"] == *read);
             if state.failure.is_none() {
-                state.waiting.insert(id, (reads, answered));
+                state
+                    .waiting
+                    .insert(id, PendingRequest { is_read, reply_to });
                 request["id"] = id.into();
                 lock(&self.program).send(request.to_string());
             } else {
-                drop(answered);
+                // The wait below then ends at once, with the program's failure.
+                drop(reply_to);
             }
             id
         };
@@ -200,7 +219,7 @@ impl ClientProgram {
                 StatusCode::Unavailable,
                 self.check()
                     .err()
-                    .map(|it| it.to_string())
+                    .map(|error| error.to_string())
                     .unwrap_or_default(),
             )
         };
@@ -213,20 +232,28 @@ impl ClientProgram {
         let error = answer
             .error
             .unwrap_or_else(|| "it named no error".to_owned());
-        let (errors, quoted) = (
-            &mut self.state().errors,
-            error.chars().take(LONGEST_QUOTE).collect(),
-        );
-        if !NOT_OF_LOAD.iter().any(|it| request["do"] == *it)
-            && (errors.len() < MOST_ERRORS || errors.contains_key(&quoted))
-        {
-            *errors.entry(quoted).or_default() += 1;
-        }
+        self.count_error(&request, &error);
         Err(Refusal::new(code, error))
     }
 
-    fn can(&self, what: &str) -> bool {
-        self.state().can.iter().any(|it| it == what)
+    /// Counts an error for the report, if the request was a part of the load.
+    fn count_error(&self, request: &Value, error: &str) {
+        let errors = &mut self.state().errors;
+        let quoted = error.chars().take(MAX_QUOTED_CHARS).collect();
+        let is_inspection = INSPECTION_REQUESTS
+            .iter()
+            .any(|name| request["do"] == *name);
+        if !is_inspection && (errors.len() < MAX_DISTINCT_ERRORS || errors.contains_key(&quoted)) {
+            *errors.entry(quoted).or_default() += 1;
+        }
+    }
+
+    /// True if the program supports this optional operation.
+    fn can(&self, operation: &str) -> bool {
+        self.state()
+            .can
+            .iter()
+            .any(|supported| supported == operation)
     }
 
     /// Fails if the program has died, hangs, or has answered nonsense.
@@ -249,6 +276,7 @@ impl ClientProgram {
 }
 
 impl ProgramState {
+    /// Records the program's first failure, and ends the wait of every open request.
     fn fail(&mut self, failure: String) {
         self.failure.get_or_insert(failure);
         self.waiting.clear();
@@ -270,23 +298,21 @@ fn install_python_library(folder: &Path) -> anyhow::Result<PathBuf> {
     Ok(library)
 }
 
-/// Says what programs have added to latency; `None` if they were not pinged.
+/// A sentence for the report about the latency that the programs have added; `None` if they were never pinged.
 fn overhead<'a>(programs: impl IntoIterator<Item = &'a Arc<ClientProgram>>) -> Option<String> {
-    let pings = programs.into_iter().flat_map(|it| it.state().pings.clone());
+    let pings = programs
+        .into_iter()
+        .flat_map(|program| program.state().pings.clone());
     let mut pings: Vec<_> = pings.collect();
     pings.sort();
-    let at = |share: f64| {
-        Some(milliseconds(
-            pings
-                .get((pings.len() as f64 * share) as usize)?
-                .as_secs_f64()
-                * 1e3,
-        ))
+    let percentile = |share: f64| {
+        let ping = pings.get((pings.len() as f64 * share) as usize)?;
+        Some(milliseconds(ping.as_secs_f64() * 1e3))
     };
     Some(format!(
         "The client program adds {} to each operation (median; p99 {}), besides the time of its driver. That is how long it took to answer {} pings.",
-        at(0.5)?,
-        at(0.99)?,
+        percentile(0.5)?,
+        percentile(0.99)?,
         pings.len()
     ))
 }
@@ -295,28 +321,31 @@ fn overhead<'a>(programs: impl IntoIterator<Item = &'a Arc<ClientProgram>>) -> O
 fn commonest_error<'a>(
     programs: impl IntoIterator<Item = &'a Arc<ClientProgram>>,
 ) -> Option<String> {
-    let mut all = BTreeMap::<String, u64>::new();
+    let mut counts = BTreeMap::<String, u64>::new();
     for (error, count) in programs
         .into_iter()
-        .flat_map(|it| it.state().errors.clone())
+        .flat_map(|program| program.state().errors.clone())
     {
-        *all.entry(error).or_default() += count;
+        *counts.entry(error).or_default() += count;
     }
-    let (error, count) = all.into_iter().max_by_key(|(_, count)| *count)?;
+    let (error, count) = counts.into_iter().max_by_key(|(_, count)| *count)?;
     Some(format!(
         "Its most frequent error, {}: {error:?}.",
         counted(count, "times")
     ))
 }
 
-/// Hands out answers until the program ends. Fails if it prints anything else.
-fn listen(heard: &Receiver<ProgramOutput>, state: &Mutex<ProgramState>) -> anyhow::Result<()> {
-    for line in heard
+/// Passes each answer of the program to the request that waits for it, until the program ends. Fails if a line is not a valid answer.
+fn read_answers(
+    outputs: &Receiver<ProgramOutput>,
+    state: &Mutex<ProgramState>,
+) -> anyhow::Result<()> {
+    for line in outputs
         .iter()
-        .map_while(|heard| heard.line)
+        .map_while(|output| output.line)
         .filter(|line| !line.trim().is_empty())
     {
-        let shown = || line.chars().take(LONGEST_QUOTE).collect::<String>();
+        let shown = || line.chars().take(MAX_QUOTED_CHARS).collect::<String>();
         if !line.trim_start().starts_with('{') {
             bail!(
                 "printed a line that is no answer: {}; print anything else to standard error",
@@ -331,28 +360,28 @@ fn listen(heard: &Receiver<ProgramOutput>, state: &Mutex<ProgramState>) -> anyho
             "answered with an id that no request had: {}",
             shown()
         );
-        let is_empty = matches!(answer.outcome, Outcome::Ok) && answer.versions.is_none();
-        let reads = state
+        let lacks_versions = matches!(answer.outcome, Outcome::Ok) && answer.versions.is_none();
+        let is_read = state
             .waiting
             .get(&answer.id)
-            .is_some_and(|(reads, _)| *reads);
+            .is_some_and(|request| request.is_read);
         ensure!(
-            !(reads && is_empty),
+            !(is_read && lacks_versions),
             "answered a read without \"versions\": {}; write [] if the key has no value",
             shown()
         );
         state.has_answered = true;
-        // Its client may have given up.
-        if let Some((_, waiting)) = state.waiting.remove(&answer.id) {
-            let _ = waiting.send(answer);
+        // The client may have given up on the request.
+        if let Some(request) = state.waiting.remove(&answer.id) {
+            let _ = request.reply_to.send(answer);
         }
     }
     Ok(())
 }
 
-/// Measures how long the program takes for nothing, as long as it runs.
+/// Pings the program for as long as it runs. The round trips measure its overhead, and a ping without an answer marks it as hanging.
 async fn ping(program: Weak<ClientProgram>) {
-    while let Some(program) = program.upgrade().filter(|it| it.check().is_ok()) {
+    while let Some(program) = program.upgrade().filter(|program| program.check().is_ok()) {
         let begun = Instant::now();
         match program.ask(json!({ "do": "ping" }), HANGS_AFTER).await {
             Err(refusal) if refusal.code == StatusCode::DeadlineExceeded => {
@@ -366,13 +395,14 @@ async fn ping(program: Weak<ClientProgram>) {
             Ok(_) | Err(_) => program.state().pings.push(begun.elapsed()),
         }
         drop(program);
-        sleep(PING_EVERY).await;
+        sleep(PING_INTERVAL).await;
     }
 }
 
-fn silence(what: &str, within: Duration) -> String {
+/// The failure of a program that has not answered a request in time.
+fn no_answer_failure(operation: &str, within: Duration) -> String {
     format!(
-        "has not answered {what:?} for {} s; end each answer with a line break, and flush it",
+        "has not answered {operation:?} for {} s; end each answer with a line break, and flush it",
         within.as_secs()
     )
 }
@@ -382,14 +412,17 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 const LIBRARY: &str = include_str!("library.py");
+/// The requests whose answers must have `versions`.
 const READS: [&str; 4] = ["get", "peek", "members", "peek_members"];
-const NOT_OF_LOAD: [&str; 3] = ["peek", "peek_members", "leads"];
+/// The requests with which Tidemark inspects the store. They are not a part of the load, so their errors are not counted.
+const INSPECTION_REQUESTS: [&str; 3] = ["peek", "peek_members", "leads"];
 const STARTED_WITHIN: Duration = Duration::from_secs(20);
+/// A program that takes this long to answer a ping counts as hanging.
 const HANGS_AFTER: Duration = Duration::from_secs(10);
-const PING_EVERY: Duration = Duration::from_millis(200);
-const LONGEST_QUOTE: usize = 200;
+const PING_INTERVAL: Duration = Duration::from_millis(200);
+const MAX_QUOTED_CHARS: usize = 200;
 /// How many different errors are counted.
-const MOST_ERRORS: usize = 1_000;
+const MAX_DISTINCT_ERRORS: usize = 1_000;
 
 #[cfg(test)]
 mod tests {

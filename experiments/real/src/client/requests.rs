@@ -10,37 +10,38 @@ use tidemark_replica::request::{
 };
 use tidemark_store::{compared, is_set, updated};
 
-/// What a read may return without that being a mistake of the program.
+/// Which unusual results of a read are legitimate in this run, and so are not blamed on the client program.
 #[derive(Clone, Copy)]
 pub(super) struct AllowedReads {
+    /// True if a read may return several versions.
     pub(super) siblings: bool,
-    /// Values that nobody has written.
+    /// True if a read may return a value that no client has written, because a fault may have damaged it.
     pub(super) damage: bool,
 }
 
+/// Has the program carry out a client's request at a node. A wrong answer marks the program as failed.
 pub(super) async fn execute(
     program: &ClientProgram,
-    (node, request): (NodeId, Request),
+    node: NodeId,
+    request: Request,
     allowed: AllowedReads,
     within: Duration,
 ) -> Result<Reply, Refusal> {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let wrong = |failure: String| {
+    let fail_program = |failure: String| {
         program.fail(failure.clone());
         Refusal::new(StatusCode::FailedPrecondition, failure)
     };
     if let Some((expected, value)) = compared(&request.call) {
-        let (what, body) = (
-            "compare_and_set",
-            json!({ "expected": expected.as_deref().map(text), "value": text(&value) }),
-        );
-        let said = program
-            .on_key(what, (node, &request.key), body, within)
+        let operation = "compare_and_set";
+        let body = json!({ "expected": expected.as_deref().map(text), "value": text(&value) });
+        let reply = program
+            .on_key(operation, node, &request.key, body, within)
             .await?;
-        return Ok(updated(node, result(program, what, &said)?));
+        return Ok(updated(node, result(program, operation, &reply)?));
     }
     let is_set = is_set(&request.key);
-    let (what, body) = match &request.call {
+    let (operation, body) = match &request.call {
         RequestKind::Probe if is_set && program.can("peek_members") => ("peek_members", json!({})),
         RequestKind::Get { .. } | RequestKind::Probe if is_set => ("members", json!({})),
         RequestKind::Put { value, .. } if is_set => ("add", json!({ "value": text(value) })),
@@ -55,7 +56,7 @@ pub(super) async fn execute(
             json!({ "context": text(context.as_deref().unwrap_or_default()) }),
         ),
         RequestKind::Delete { .. } => {
-            return Err(wrong(
+            return Err(fail_program(
                 "cannot delete, but the workload does; give it a function for that".to_owned(),
             ));
         }
@@ -63,43 +64,50 @@ pub(super) async fn execute(
         | RequestKind::Changes { .. }
         | RequestKind::Scan(_)
         | RequestKind::Watch(_) => {
-            return Err(wrong(
+            return Err(fail_program(
                 "cannot do some operations of the workload".to_owned(),
             ));
         }
     };
-    let said = program
-        .on_key(what, (node, &request.key), body, within)
+    let reply = program
+        .on_key(operation, node, &request.key, body, within)
         .await?;
-    let by = said
+    // The driver may have chosen another server than the one that was asked for.
+    let coordinator = reply
         .node
-        .filter(|by| program.nodes.iter().any(|it| it.name == *by))
+        .filter(|coordinator| {
+            program
+                .nodes
+                .iter()
+                .any(|server| server.name == *coordinator)
+        })
         .unwrap_or(node);
     let mut answer = Answer {
-        context: said.context.unwrap_or_default().into(),
-        answered: vec![by],
-        coordinator: Some(by),
+        context: reply.context.unwrap_or_default().into(),
+        answered: vec![coordinator],
+        coordinator: Some(coordinator),
         ..Answer::default()
     };
-    if matches!(what, "put" | "add" | "delete") {
+    if matches!(operation, "put" | "add" | "delete") {
         return Ok(Reply::Written(answer));
     }
-    let (key, mut versions) = (text(&request.key), said.versions.unwrap_or_default());
-    // A store may hold a write twice that it has applied twice. Only a client's read of a set reports that.
+    let key = text(&request.key);
+    let mut versions = reply.versions.unwrap_or_default();
+    // A store that has applied a write twice may return it twice. Only a client's read of a set keeps such duplicates.
     versions.sort();
     if !is_set || matches!(request.call, RequestKind::Probe) {
         versions.dedup();
     }
     if versions.len() > 1 && !allowed.siblings && !is_set {
         let count = versions.len();
-        return Err(wrong(format!(
+        return Err(fail_program(format!(
             "returned {count} versions of {key}; if the store keeps siblings, set system.siblings = true"
         )));
     }
     for value in versions {
         if writer_of(value.as_bytes()).is_none() && !allowed.damage {
             let shown: String = value.chars().take(60).collect();
-            return Err(wrong(format!(
+            return Err(fail_program(format!(
                 "returned {shown:?} for {key}, which no client has written; return the value as it was given, as text"
             )));
         }
@@ -112,15 +120,15 @@ pub(super) async fn execute(
     Ok(Reply::Got(answer))
 }
 
-/// The `result` of an answer, which the program must give.
+/// Returns the `result` field of an answer. If the field is missing, the program is marked as failed.
 pub(super) fn result(
     program: &ClientProgram,
-    what: &str,
-    said: &ProgramReply,
+    operation: &str,
+    reply: &ProgramReply,
 ) -> Result<bool, Refusal> {
-    said.result.ok_or_else(|| {
+    reply.result.ok_or_else(|| {
         program.fail(format!(
-            "answered {what:?} without \"result\"; write true or false"
+            "answered {operation:?} without \"result\"; write true or false"
         ));
         Refusal::new(StatusCode::Unavailable, "the answer has no result")
     })

@@ -1,4 +1,4 @@
-//! Faults that run a command of the user's on a node. The run goes on meanwhile.
+//! Faults that run a user's command on a node, and another command to undo it. The run goes on while a command runs.
 
 use super::Cluster;
 use crate::child::ChildRole;
@@ -21,32 +21,46 @@ pub(super) enum CommandStep {
     Undo,
 }
 
+/// A command of a fault that has been started, and whose end has not been noticed yet.
 pub(super) struct RunningCommand {
     process: Process,
     node: NodeId,
-    /// The place of its fault in the plan.
-    place: usize,
+    /// The index of the command's fault in the plan.
+    fault_index: usize,
     fault: String,
     step: CommandStep,
 }
 
+/// A command fault that has begun on a node, and has not been undone yet.
+#[derive(Clone)]
+pub(super) struct PendingUndo {
+    node: NodeId,
+    /// The index of the fault in the plan.
+    fault_index: usize,
+    /// The name of the fault.
+    fault: String,
+}
+
 impl Cluster {
-    /// Starts a command of the fault at this place. The end of a fault first kills its command, if that still runs.
+    /// Starts the `run` or `undo` command of the plan's fault at `fault_index`. If the fault's `run` command is still running on the node,
+    /// it is killed first.
     pub(super) fn run_command(
         &mut self,
         node: NodeId,
-        place: usize,
+        fault_index: usize,
         fault: &str,
         step: CommandStep,
     ) -> anyhow::Result<()> {
         self.check_commands();
-        let is_own = |it: &mut RunningCommand| {
-            (it.node, it.place, it.step) == (node, place, CommandStep::Run)
+        let is_run_command = |command: &mut RunningCommand| {
+            command.node == node
+                && command.fault_index == fault_index
+                && command.step == CommandStep::Run
         };
-        let commands = command_at(&self.plan, place)
+        let commands = command_at(&self.plan, fault_index)
             .context("the fault has no command")?
             .clone();
-        for command in Vec::from_iter(self.commands.extract_if(.., is_own)) {
+        for command in Vec::from_iter(self.commands.extract_if(.., is_run_command)) {
             kill_trees(&[command.process.id()]);
             if !commands.long_running {
                 let remedy = "give the fault more time, or set long_running = true if the command is meant to last".to_owned();
@@ -58,10 +72,14 @@ impl Cluster {
             }
         }
         match step {
-            CommandStep::Run => self.commands_to_undo.push((node, place, fault.to_owned())),
+            CommandStep::Run => self.commands_to_undo.push(PendingUndo {
+                node,
+                fault_index,
+                fault: fault.to_owned(),
+            }),
             CommandStep::Undo => self
                 .commands_to_undo
-                .retain(|it| (it.0, it.1) != (node, place)),
+                .retain(|undo| undo.node != node || undo.fault_index != fault_index),
         }
         let words = match step {
             CommandStep::Run => &commands.run,
@@ -71,16 +89,17 @@ impl Cluster {
             return Ok(());
         };
         let orders = ChildRole::Program {
-            program: find(name)?,
+            program: find_program(name)?,
             arguments: self.filled(node, arguments)?,
             log: self.command_log(node),
             speaks: false,
         };
-        let surroundings = ProcessEnvironment {
+        let environment = ProcessEnvironment {
             namespace: self.namespace(node),
             variables: Vec::new(),
         };
-        let mut process = Process::start_in(&surroundings, &format!("the command of “{fault}”"))?;
+        let mut process = Process::start_in(&environment, &format!("the command of “{fault}”"))?;
+        // The command shares the server's namespace, but its end must not kill the server.
         process.leave_namespace();
         process.address()?;
         process.order(&orders)?;
@@ -88,7 +107,7 @@ impl Cluster {
         self.commands.push(RunningCommand {
             process,
             node,
-            place,
+            fault_index,
             fault,
             step,
         });
@@ -108,8 +127,13 @@ impl Cluster {
 
     /// Undoes the faults that are still in force, and waits for a moment for all commands to end.
     pub(super) fn end_commands(&mut self) {
-        for (node, place, fault) in self.commands_to_undo.clone() {
-            if let Err(error) = self.run_command(node, place, &fault, CommandStep::Undo) {
+        for PendingUndo {
+            node,
+            fault_index,
+            fault,
+        } in self.commands_to_undo.clone()
+        {
+            if let Err(error) = self.run_command(node, fault_index, &fault, CommandStep::Undo) {
                 self.faults.fail(
                     &fault,
                     format!("it could not be undone on {node}: {error:#}"),
@@ -127,23 +151,22 @@ impl Cluster {
         }
     }
 
+    /// The file that receives the output of all commands on a node.
     pub(super) fn command_log(&self, node: NodeId) -> PathBuf {
         self.data.of(node).with_extension("command.log")
     }
 
+    /// Records that a command's fault has failed. `what` says what went wrong with the command.
     fn note_failure(&mut self, command: &RunningCommand, what: &str) {
-        let (node, key) = (
-            command.node,
-            if command.step == CommandStep::Run {
-                "run"
-            } else {
-                "undo"
-            },
-        );
-        let said = last_line(&self.command_log(node)).map(|line| format!(": {line}"));
+        let node = command.node;
+        let key = match command.step {
+            CommandStep::Run => "run",
+            CommandStep::Undo => "undo",
+        };
+        let last_output = last_line(&self.command_log(node)).map(|line| format!(": {line}"));
         let cause = format!(
             "its command `{key}` on {node} {what}{}",
-            said.unwrap_or_default()
+            last_output.unwrap_or_default()
         );
         self.faults.fail(
             &command.fault,
@@ -155,15 +178,21 @@ impl Cluster {
 
 /// Fails if a fault's program is not installed.
 pub(super) fn check_programs(plan: &Plan) -> anyhow::Result<()> {
-    let faults = (0..plan.fault.len()).filter_map(|place| command_at(plan, place));
-    let mut names = faults
-        .flat_map(|it| [it.run.first(), it.undo.first()])
-        .flatten();
-    names.try_for_each(|name| find(name).map(drop))
+    let faults = (0..plan.fault.len()).filter_map(|fault_index| command_at(plan, fault_index));
+    for fault in faults {
+        for name in [fault.run.first(), fault.undo.first()]
+            .into_iter()
+            .flatten()
+        {
+            find_program(name)?;
+        }
+    }
+    Ok(())
 }
 
-fn command_at(plan: &Plan, place: usize) -> Option<&CommandFault> {
-    let Fault::Machine(fault) = plan.fault.get(place)?.or_stand_in() else {
+/// The commands of the plan's fault at this index; `None` if it is another kind of fault.
+fn command_at(plan: &Plan, fault_index: usize) -> Option<&CommandFault> {
+    let Fault::Machine(fault) = plan.fault.get(fault_index)?.or_stand_in() else {
         return None;
     };
     let FaultKind::Command(command) = &fault.kind else {
@@ -172,7 +201,7 @@ fn command_at(plan: &Plan, place: usize) -> Option<&CommandFault> {
     Some(command)
 }
 
-fn find(name: &str) -> anyhow::Result<PathBuf> {
+fn find_program(name: &str) -> anyhow::Result<PathBuf> {
     let missing = || {
         format!(
             "there is no program {name:?}, which a fault is to run; give each argument as a word of its own"
@@ -183,4 +212,5 @@ fn find(name: &str) -> anyhow::Result<PathBuf> {
         .class(ErrorClass::Process)
 }
 
+/// How long a command may still run after the end of the run, before it is killed.
 const ENDED_WITHIN: Duration = Duration::from_secs(5);

@@ -1,119 +1,165 @@
-//! What the faults of a run have really done to another store, for its report and its verdict.
+//! What the faults of a run have really done to a foreign store, for the report and the verdict.
 
 use std::collections::BTreeMap;
 use tidemark_stats::words::{count, counted, sentence};
 use tidemark_verdict::Incident;
 
-/// By the names of the faults.
+/// The effects of each fault of a run.
 #[derive(Default)]
-pub(crate) struct FaultLog(BTreeMap<String, FaultRecord>);
+pub(crate) struct FaultLog {
+    by_name: BTreeMap<String, FaultRecord>,
+}
 
+/// The effects of all occurrences of one fault.
 #[derive(Default)]
 struct FaultRecord {
-    /// Whom it has struck in a role, and what else is worth telling of single occurrences.
+    /// Clauses about single occurrences, such as which node was struck as the leader.
     details: Vec<String>,
-    /// What all occurrences did together: the words before a count, the count, and what it counts.
-    total: Option<(&'static str, u64, &'static str)>,
-    /// Whether any occurrence has found its role, or else why the first has not.
+    total: Option<EffectCount>,
+    /// For a fault that names a role: `Ok` if any occurrence found a node in that role, or else why the first one did not.
     role: Option<Result<(), String>>,
     has_had_effect: bool,
-    /// Why an occurrence had no effect, and what would help.
-    obstacle: Option<[String; 2]>,
-    /// The same for one that went wrong, which no other occurrence makes up for.
-    failure: Option<[String; 2]>,
+    /// Why an occurrence had no effect. It is reported only if no other occurrence had one.
+    obstacle: Option<Problem>,
+    /// Why an occurrence went wrong. It is reported even if other occurrences worked.
+    failure: Option<Problem>,
+}
+
+/// What all occurrences of a fault did together, as the parts of a clause like `delayed 12 syncs`.
+#[derive(Clone, Copy)]
+struct EffectCount {
+    verb: &'static str,
+    count: u64,
+    nouns: &'static str,
+}
+
+/// Why a fault did not work, and what the user can do about it.
+#[derive(Clone)]
+struct Problem {
+    cause: String,
+    remedy: String,
 }
 
 impl FaultLog {
     /// Adds a clause about one occurrence, like `struck n2 at 5 s`.
-    pub(crate) fn tell(&mut self, fault: &str, detail: String) {
-        let details = &mut self.of(fault).details;
+    pub(crate) fn add_detail(&mut self, fault: &str, detail: String) {
+        let details = &mut self.record_of(fault).details;
         if !details.contains(&detail) {
             details.push(detail);
         }
     }
 
-    pub(super) fn add(
-        &mut self,
-        fault: &str,
-        (verb, more, nouns): (&'static str, u64, &'static str),
-    ) {
-        self.of(fault).total.get_or_insert((verb, 0, nouns)).1 += more;
+    /// Adds `more` to the fault's total, which the report words as `verb`, total and `nouns`: `delayed 12 syncs`.
+    pub(super) fn add(&mut self, fault: &str, verb: &'static str, more: u64, nouns: &'static str) {
+        let total = self.record_of(fault).total.get_or_insert(EffectCount {
+            verb,
+            count: 0,
+            nouns,
+        });
+        total.count += more;
     }
 
-    /// Notes whether an occurrence has had an effect. A fault is tested if any has.
+    /// Records whether an occurrence has had an effect; `cause` and `remedy` are used if it has not. A fault counts as effective if any of
+    /// its occurrences was.
     pub(super) fn judge(&mut self, fault: &str, has_effect: bool, cause: String, remedy: &str) {
-        let record = self.of(fault);
+        let record = self.record_of(fault);
         record.has_had_effect |= has_effect;
         if !has_effect {
-            record.obstacle.get_or_insert([cause, remedy.to_owned()]);
+            record.obstacle.get_or_insert(Problem {
+                cause,
+                remedy: remedy.to_owned(),
+            });
         }
     }
 
     /// Notes that a fault has had no effect, whatever its occurrences seemed to do.
     pub(super) fn refute(&mut self, fault: &str, cause: &str, remedy: &str) {
-        let record = self.of(fault);
+        let record = self.record_of(fault);
         record.has_had_effect = false;
-        record.obstacle = Some([cause, remedy].map(str::to_owned));
+        record.obstacle = Some(Problem {
+            cause: cause.to_owned(),
+            remedy: remedy.to_owned(),
+        });
     }
 
+    /// Records whether an occurrence has found a node in the role that the fault names. One success outweighs all failures.
     pub(crate) fn found_role(&mut self, fault: &str, found: Result<(), String>) {
-        let role = &mut self.of(fault).role;
+        let role = &mut self.record_of(fault).role;
         if role.is_none() || found.is_ok() {
             *role = Some(found);
         }
     }
 
+    /// Records that an occurrence went wrong. Only a fault's first failure is kept.
     pub(super) fn fail(&mut self, fault: &str, cause: String, remedy: String) {
-        self.of(fault).failure.get_or_insert([cause, remedy]);
+        self.record_of(fault)
+            .failure
+            .get_or_insert(Problem { cause, remedy });
     }
 
-    /// A sentence for each fault of which there is something to tell.
+    /// Sentences for the report: one for each fault that has details or a total.
     pub(super) fn notes(&self) -> impl Iterator<Item = String> {
-        self.0.iter().filter_map(|(name, record)| {
-            let mut parts = Vec::from_iter(record.details.iter().take(MOST_DETAILS).cloned());
+        self.by_name.iter().filter_map(|(name, record)| {
+            let mut parts = Vec::from_iter(record.details.iter().take(MAX_DETAILS).cloned());
             let rest = (record.details.len() - parts.len()) as u64;
-            parts.extend((rest > 0).then(|| format!("and {} more", count(rest))));
-            parts.extend(
-                record
-                    .total
-                    .map(|(verb, total, nouns)| format!("{verb} {}", counted(total, nouns))),
-            );
+            if rest > 0 {
+                parts.push(format!("and {} more", count(rest)));
+            }
+            if let Some(total) = record.total {
+                parts.push(format!(
+                    "{} {}",
+                    total.verb,
+                    counted(total.count, total.nouns)
+                ));
+            }
             (!parts.is_empty())
                 .then(|| sentence(&format!("the fault “{name}” {}", parts.join("; "))))
         })
     }
 
+    /// An incident for each fault that has failed or has had no effect.
     pub(crate) fn incidents(&self) -> Vec<Incident> {
-        let incidents = self.0.iter().filter_map(|(name, record)| {
-            let fault = name.clone();
-            if let Some([cause, remedy]) = record.failure.clone() {
-                return Some(Incident::FailedFault {
-                    fault,
-                    cause,
-                    remedy,
-                });
-            }
-            let obstacle = record.obstacle.clone().filter(|_| !record.has_had_effect);
-            let no_role = record.role.clone().and_then(Result::err);
-            let no_role = no_role.map(|cause| {
-                [
-                    cause,
-                    "choose another time for it, or name a node".to_owned(),
-                ]
-            });
-            let [cause, remedy] = no_role.or(obstacle)?;
-            Some(Incident::IneffectiveFault {
-                fault,
-                cause,
-                remedy,
-            })
-        });
-        incidents.collect()
+        self.by_name
+            .iter()
+            .filter_map(|(name, record)| record.incident(name))
+            .collect()
     }
 
-    fn of(&mut self, fault: &str) -> &mut FaultRecord {
-        self.0.entry(fault.to_owned()).or_default()
+    fn record_of(&mut self, fault: &str) -> &mut FaultRecord {
+        self.by_name.entry(fault.to_owned()).or_default()
     }
 }
 
-const MOST_DETAILS: usize = 8;
+impl FaultRecord {
+    /// The incident for the fault with this name; `None` if the fault has worked.
+    fn incident(&self, name: &str) -> Option<Incident> {
+        let fault = name.to_owned();
+        if let Some(Problem { cause, remedy }) = self.failure.clone() {
+            return Some(Incident::FailedFault {
+                fault,
+                cause,
+                remedy,
+            });
+        }
+        if let Some(Err(cause)) = self.role.clone() {
+            let remedy = "choose another time for it, or name a node".to_owned();
+            return Some(Incident::IneffectiveFault {
+                fault,
+                cause,
+                remedy,
+            });
+        }
+        if self.has_had_effect {
+            return None;
+        }
+        let Problem { cause, remedy } = self.obstacle.clone()?;
+        Some(Incident::IneffectiveFault {
+            fault,
+            cause,
+            remedy,
+        })
+    }
+}
+
+/// How many details of one fault the report lists.
+const MAX_DETAILS: usize = 8;

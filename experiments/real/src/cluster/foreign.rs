@@ -1,4 +1,4 @@
-//! Servers of a store that is not Tidemark's own, in the place of its nodes.
+//! Runs the servers of a *foreign* store, such as Redis or etcd, in place of Tidemark's own nodes.
 
 use super::commands::check_programs;
 use super::wiring::NetworkBackend;
@@ -35,17 +35,27 @@ use tokio::net::TcpSocket;
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 
+/// How to start and reach the servers of a store that is not Tidemark's own.
 pub(super) struct ForeignServers {
     system: Box<dyn ForeignSystem>,
     program: PathBuf,
     pub(super) hosting: Hosting,
-    /// Where each server listens for the others, if all of them dial the same address. It is empty if clients use that address too.
+    /// `Some` if all servers must dial the same address to reach a given server. The map has the address at which each server listens for
+    /// its peers. It is empty if servers listen for peers and clients at the same address.
     shared: Option<BTreeMap<NodeId, SocketAddr>>,
 }
 
+/// A foreign server that was restarted during the run.
+pub(crate) struct RestartedServer {
+    pub(crate) node: NodeId,
+    pub(crate) restarted_at: Duration,
+    /// The time by which the server must answer again.
+    pub(crate) deadline: Duration,
+}
+
 impl ForeignServers {
-    /// `None` if the plan runs Tidemark's own nodes. Fails if the store's program is not installed.
-    pub(super) fn of(plan: &Plan, place: NodeLocation<'_>) -> anyhow::Result<Option<Self>> {
+    /// Prepares to run the plan's store; `None` if the plan runs Tidemark's own nodes. Fails if a needed program is not installed.
+    pub(super) fn of(plan: &Plan, location: NodeLocation<'_>) -> anyhow::Result<Option<Self>> {
         let store = build(&plan.system)?;
         let Some(ForeignNodes::Servers(system)) = store.map(|store| store.nodes) else {
             return Ok(None);
@@ -70,16 +80,13 @@ impl ForeignServers {
         let program = program.ok_or_else(missing).class(ErrorClass::Process)?;
         check_programs(plan)?;
         check_host(plan)?;
-        let shared = system.shared_port(plan.cluster.gateways > 0);
-        let shared = shared
-            .filter(|_| !matches!(place, NodeLocation::Namespaces))
-            .map(|port| {
-                let members = plan.members().into_iter();
-                let members = members.filter(|_| port == SharedPort::OfServers);
-                members
-                    .map(|id| Ok((id, free_port()?)))
-                    .collect::<io::Result<_>>()
-            });
+        let shared = match system.shared_port(plan.cluster.gateways > 0) {
+            // In namespaces, servers dial each other directly.
+            Some(port) if !matches!(location, NodeLocation::Namespaces) => {
+                Some(peer_addresses(plan, port))
+            }
+            Some(_) | None => None,
+        };
         Ok(Some(Self {
             hosting: system.hosting(),
             system,
@@ -92,6 +99,7 @@ impl ForeignServers {
         self.shared.as_ref()
     }
 
+    /// The orders that turn a process into the server for this slot, on this machine.
     fn orders(&self, slot: &ServerSlot, machine: &ServerMachine) -> anyhow::Result<ChildRole> {
         fs::create_dir_all(&slot.data)?;
         let command = machine.launch(self.system.command(&self.program, slot)?)?;
@@ -106,43 +114,47 @@ impl ForeignServers {
 }
 
 impl Cluster {
-    /// How clients reach the nodes.
+    /// The store through which clients reach the nodes: client programs, a foreign store's adapter, or gRPC for Tidemark's own nodes.
     pub(crate) fn store(&self) -> anyhow::Result<Arc<dyn Store>> {
         let store = match (&self.clients, &self.foreign) {
             (Some(clients), _) => Arc::clone(clients) as _,
             (None, Some(foreign)) => foreign.system.connect(&self.links)?,
             (None, None) => return Ok(Arc::new(NodeClients::on(&self.client_links())?)),
         };
-        Ok(match may_damage_values(&self.plan) {
-            true => Arc::new(IntactValues(store)),
-            false => store,
-        })
+        if may_damage_values(&self.plan) {
+            return Ok(Arc::new(IntactValues { store }));
+        }
+        Ok(store)
     }
 
-    /// These words with the values of a server in place of their placeholders.
+    /// Replaces the placeholders in the words of a command, such as `{port}`, by the values for the server `id`.
     pub(super) fn filled(&self, id: NodeId, words: &[String]) -> anyhow::Result<Vec<String>> {
         let foreign = self
             .foreign
             .as_ref()
             .context("the nodes are Tidemark's own")?;
-        let (template, slot) = (
-            foreign.system.template(),
-            self.slot(id, self.members[&id].address)?,
-        );
+        let template = foreign.system.template();
+        let slot = self.slot(id, self.members[&id].address)?;
         Ok(words
             .iter()
             .map(|word| template.fill(word, &slot))
             .collect())
     }
 
-    /// The running servers that were restarted, each with that time and the time by which it must answer.
-    pub(crate) fn restarted(&self) -> Vec<(NodeId, Duration, Duration)> {
-        let times = |id| {
-            let (at, hosting) = (*self.restarts.get(&id)?, &self.foreign.as_ref()?.hosting);
-            // Other faults may hold it up until the load ends.
-            Some((id, at, at.max(self.plan.duration.0) + hosting.ready_within))
+    /// The foreign servers that were restarted and are running now.
+    pub(crate) fn restarted(&self) -> Vec<RestartedServer> {
+        let restarted = |node| {
+            let restarted_at = *self.restarts.get(&node)?;
+            let ready_within = self.foreign.as_ref()?.hosting.ready_within;
+            // Other faults may hold the server up until the load ends.
+            let deadline = restarted_at.max(self.plan.duration.0) + ready_within;
+            Some(RestartedServer {
+                node,
+                restarted_at,
+                deadline,
+            })
         };
-        self.running().into_iter().filter_map(times).collect()
+        self.running().into_iter().filter_map(restarted).collect()
     }
 
     pub(crate) fn has_client_programs(&self) -> bool {
@@ -158,13 +170,15 @@ impl Cluster {
             .iter()
             .flat_map(|id| [self.log(*id), self.command_log(*id)])
             .collect();
-        logs.iter().try_for_each(|log| self.folder.keep_log(log))?;
+        for log in &logs {
+            self.folder.keep_log(log)?;
+        }
         Ok(logs
             .iter()
             .any(|log| fs::metadata(log).is_ok_and(|log| log.len() > 0)))
     }
 
-    /// Where a foreign server or a client program prints while the run goes on.
+    /// The file that receives the output of a foreign server or a client program during the run.
     pub(super) fn log(&self, id: NodeId) -> PathBuf {
         self.data.of(id).with_extension("log")
     }
@@ -176,10 +190,16 @@ impl Cluster {
             .map_or(Ok(()), |clients| clients.check())
     }
 
-    /// What the report must say of how the run was carried out.
+    /// Sentences for the report: what the faults did, which connections escaped them, and how the client programs behaved.
     pub(crate) fn notes(&self) -> Vec<String> {
-        let traffic = self.foreign.as_ref().and_then(|_| self.traffic().ok());
-        let unrecognized = traffic.map(|it| it.unrecognized).filter(|count| *count > 0);
+        let traffic = if self.is_foreign() {
+            self.traffic().ok()
+        } else {
+            None
+        };
+        let unrecognized = traffic
+            .map(|status| status.unrecognized)
+            .filter(|count| *count > 0);
         let unrecognized = unrecognized.map(|count| {
             format!(
                 "{} to servers passed without faults, because the proxy could not tell which server had dialled. The back-end namespaces has no such gap.",
@@ -189,7 +209,7 @@ impl Cluster {
         self.faults
             .notes()
             .chain(unrecognized)
-            .chain(self.clients.iter().flat_map(|it| it.notes()))
+            .chain(self.clients.iter().flat_map(|clients| clients.notes()))
             .collect()
     }
 
@@ -214,19 +234,24 @@ impl Cluster {
         }
     }
 
-    /// Where the node that this process is, or will become, takes clients.
+    /// The address at which the node `id` takes clients. `process` is that node, or is about to become it.
     pub(super) fn address_of(
         &self,
         id: NodeId,
         process: &mut Process,
     ) -> anyhow::Result<SocketAddr> {
         let listening = process.address()?;
-        let port = self
+        // In a namespace of its own, a server can use its store's usual port.
+        let fixed_port = self
             .foreign
             .as_ref()
-            .and_then(|it| it.hosting.port)
-            .filter(|_| self.namespace(id).is_some());
-        Ok(port.map_or(listening, |port| (namespaces::address(id), port).into()))
+            .and_then(|foreign| foreign.hosting.port);
+        match fixed_port {
+            Some(port) if self.namespace(id).is_some() => {
+                Ok((namespaces::address(id), port).into())
+            }
+            Some(_) | None => Ok(listening),
+        }
     }
 
     /// Starts foreign servers and their client programs, and waits until all take part. Does nothing if the nodes are Tidemark's own.
@@ -251,7 +276,8 @@ impl Cluster {
                 .into_iter()
                 .map(|id| (id, self.namespace(id)));
             let clients = ClientPrograms::spawn(
-                (client, &self.plan),
+                client,
+                &self.plan,
                 clients,
                 &self.links,
                 &self.data.path().canonicalize()?,
@@ -265,30 +291,15 @@ impl Cluster {
             progress,
             within: foreign.hosting.ready_within,
         };
-        // Gateways may only know the nodes that they find when they start.
+        // Nodes start before gateways, because a gateway may only ever know the nodes that it finds when it starts.
         for role in [Role::Node, Role::Gateway] {
-            let due = || addresses.iter().filter(|(id, _)| id.role() == role);
-            for (id, address) in due() {
+            let with_role = || addresses.iter().filter(|(id, _)| id.role() == role);
+            for (id, address) in with_role() {
                 let process = waiting.processes.get_mut(id).context("it has no process")?;
                 process.order(&self.program(*id, *address)?)?;
             }
-            for (id, address) in due() {
-                let why = || {
-                    let listening = self.namespace(*id).map(|namespace| namespace.listening());
-                    let instead = match listening.unwrap_or_default() {
-                        all if all.is_empty() || all.contains(address) => String::new(),
-                        all => format!(" (it listens at {all:?})"),
-                    };
-                    let hint = if self.plan.system.kind == "command" {
-                        "; it must listen at {host}:{port}"
-                    } else {
-                        ""
-                    };
-                    format!(
-                        "the server of {id} did not become ready at {address}{instead}{hint}; {}",
-                        self.last_words(*id)
-                    )
-                };
+            for (id, address) in with_role() {
+                let why = || self.not_ready_reason(*id, *address);
                 waiting.wait(self.ready(foreign, *id, *address), why)?;
             }
         }
@@ -298,7 +309,30 @@ impl Cluster {
         }
     }
 
-    /// Returns when a server takes part or, if a client program is to find that out, when it listens.
+    /// The error text for a server that has not become ready at `address`.
+    fn not_ready_reason(&self, id: NodeId, address: SocketAddr) -> String {
+        let listening = self
+            .namespace(id)
+            .map(|namespace| namespace.listening())
+            .unwrap_or_default();
+        let instead = if listening.is_empty() || listening.contains(&address) {
+            String::new()
+        } else {
+            format!(" (it listens at {listening:?})")
+        };
+        let hint = if self.plan.system.kind == "command" {
+            "; it must listen at {host}:{port}"
+        } else {
+            ""
+        };
+        format!(
+            "the server of {id} did not become ready at {address}{instead}{hint}; {}",
+            self.last_words(id)
+        )
+    }
+
+    /// Returns when a server is ready. With client programs, it is enough that the server accepts connections: their setup checks the
+    /// rest.
     async fn ready(
         &self,
         foreign: &ForeignServers,
@@ -306,8 +340,8 @@ impl Cluster {
         address: SocketAddr,
     ) -> anyhow::Result<()> {
         if self.clients.is_none() {
-            let commands = self.addresses.of(id).context("it is down")?;
-            return foreign.system.ready(&self.slot(id, commands)?).await;
+            let direct_address = self.addresses.of(id).context("it is down")?;
+            return foreign.system.ready(&self.slot(id, direct_address)?).await;
         }
         loop {
             let connected = match self.namespace(id) {
@@ -317,10 +351,11 @@ impl Cluster {
             if connected.is_ok() {
                 return Ok(());
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
+    /// The network namespace of a participant; `None` if the run uses the proxy.
     pub(super) fn namespace(&self, id: NodeId) -> Option<Arc<Namespace>> {
         match &self.wiring {
             NetworkBackend::Namespaces(namespaces) => Some(namespaces.of(id)),
@@ -328,8 +363,12 @@ impl Cluster {
         }
     }
 
+    /// The last lines of a server's log, as the end of an error message.
     fn last_words(&self, id: NodeId) -> String {
-        let has_faketime = self.machines.get(&id).is_some_and(|it| it.clock.is_some());
+        let has_faketime = self
+            .machines
+            .get(&id)
+            .is_some_and(|machine| machine.clock.is_some());
         let hint = has_faketime.then_some("for the plan's wrong clock it has libfaketime, with which some programs fail or hang; ");
         hint.unwrap_or_default().to_owned() + &last_words(&self.log(id))
     }
@@ -343,17 +382,21 @@ impl Cluster {
         foreign.orders(&self.slot(id, address)?, &self.machines[&id])
     }
 
+    /// The ports, the folder and the peers of the server that listens at `address`.
     fn slot(&self, id: NodeId, address: SocketAddr) -> anyhow::Result<ServerSlot> {
         let links = self.links.iter().filter(|((from, _), _)| *from == id);
         let shared = self.foreign.as_ref().and_then(ForeignServers::shared);
         let shared = shared
             .and_then(|shared| shared.get(&id))
             .map(SocketAddr::port);
-        let own = self.foreign.as_ref().and_then(|it| it.hosting.peer_port);
+        let fixed_peer_port = self
+            .foreign
+            .as_ref()
+            .and_then(|foreign| foreign.hosting.peer_port);
         Ok(ServerSlot {
             id,
             port: address.port(),
-            peer_port: shared.or(own),
+            peer_port: shared.or(fixed_peer_port),
             data: self.data.path().canonicalize()?.join(id.to_string()),
             links: links
                 .map(|((_, to), address)| (*to, address.clone()))
@@ -371,13 +414,15 @@ struct StartingCluster<'a> {
 }
 
 impl StartingCluster<'_> {
-    /// Waits for a step of the start. Fails if a server ends, if the run is stopped, or if it takes too long, which `why` explains.
+    /// Waits for a step of the start. Fails if a server ends or the run is stopped. If the step takes too long, `why` gives the error
+    /// text.
     fn wait(
         &mut self,
         step: impl Future<Output = anyhow::Result<()>>,
         why: impl Fn() -> String,
     ) -> anyhow::Result<()> {
-        let (cluster, within) = (self.cluster, self.within);
+        let cluster = self.cluster;
+        let within = self.within;
         let watch = async {
             while !self.progress.is_stopped() {
                 for (id, process) in &mut *self.processes {
@@ -395,7 +440,7 @@ impl StartingCluster<'_> {
                         );
                     }
                 }
-                sleep(LOOK_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
             Err(anyhow!("interrupted while the servers were starting"))
                 .class(ErrorClass::Interrupted)
@@ -410,19 +455,34 @@ impl StartingCluster<'_> {
     }
 }
 
+/// Chooses the address at which each server listens for its peers. The map is empty if peers use the port for clients.
+fn peer_addresses(plan: &Plan, port: SharedPort) -> io::Result<BTreeMap<NodeId, SocketAddr>> {
+    if port != SharedPort::OfServers {
+        return Ok(BTreeMap::new());
+    }
+    plan.members()
+        .into_iter()
+        .map(|id| Ok((id, free_port()?)))
+        .collect()
+}
+
 /// A port that was free a moment ago. Linux assigns only higher ports by default, so no connection takes it before its server starts.
 fn free_port() -> io::Result<SocketAddr> {
+    const FIRST_PORT: u16 = 12_000;
+    const PORT_COUNT: u32 = 19_997;
+    const MAX_TRIES: u32 = 1_000;
+
     static TRIED: AtomicU32 = AtomicU32::new(0);
     // Runs that start at the same time try different ports.
     let first = std::process::id().wrapping_mul(61);
-    // Without `SO_REUSEADDR`, it cannot bind a port that is reserved for `--port`.
+    // This socket lacks `SO_REUSEADDR`, so it cannot bind a port that is reserved for `--port`.
     let socket = TcpSocket::new_v4()?;
-    let mut candidates = (0..1_000).map(|_| {
-        let offset = first.wrapping_add(TRIED.fetch_add(1, Ordering::Relaxed)) % 19_997;
-        SocketAddr::from(([127, 0, 0, 1], 12_000 + offset as u16))
+    let mut candidates = (0..MAX_TRIES).map(|_| {
+        let offset = first.wrapping_add(TRIED.fetch_add(1, Ordering::Relaxed)) % PORT_COUNT;
+        SocketAddr::from(([127, 0, 0, 1], FIRST_PORT + offset as u16))
     });
     let free = candidates.find(|address| socket.bind(*address).is_ok());
     free.ok_or_else(|| io::ErrorKind::AddrInUse.into())
 }
 
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -1,4 +1,4 @@
-//! The links between the processes of a run: who dials which address, also after a member has restarted.
+//! The links between the processes of a run: the address that each one dials to reach another, also after a restart.
 
 use super::Cluster;
 use super::foreign::ForeignServers;
@@ -19,6 +19,7 @@ use tidemark_server::Protocol;
 use tokio::net::TcpSocket;
 
 impl Cluster {
+    /// The addresses that clients dial to reach the members.
     pub(crate) fn client_links(&self) -> LinkAddresses {
         let clients = self.plan.clients();
         let from_client = |(from, _): &(NodeId, NodeId)| clients.contains(from);
@@ -40,6 +41,7 @@ impl Cluster {
             .collect()
     }
 
+    /// The counts of messages that the proxy or the switch has carried, lost and held back.
     #[doc(hidden)]
     pub fn traffic(&self) -> anyhow::Result<StatusReply> {
         self.wiring.traffic(&self.runtime)
@@ -53,8 +55,8 @@ impl Cluster {
         let members = self.plan.members();
         // Where all other servers dial the same address of a server, the proxy finds out which one did.
         let shared = self.foreign.as_ref().and_then(ForeignServers::shared);
-        let peers = members.iter().filter(|_| shared.is_none()).copied();
-        let senders = peers.chain(self.plan.clients());
+        let peers: &[NodeId] = if shared.is_none() { &members } else { &[] };
+        let senders = peers.iter().copied().chain(self.plan.clients());
         let ends: Vec<(NodeId, NodeId)> = senders
             .flat_map(|from| addresses.keys().map(move |to| (from, *to)))
             .filter(|(from, to)| from != to)
@@ -68,15 +70,17 @@ impl Cluster {
             tcp: self.foreign.is_some(),
             service: String::new(),
             port: match self.port {
-                Some(port) if *from == NodeId::client(1) => u32::from(port) + self.place(*to),
+                Some(port) if *from == NodeId::client(1) => {
+                    u32::from(port) + self.member_number(*to)
+                }
                 _ => 0,
             },
         });
-        let for_all = shared.into_iter().flat_map(|ports| {
+        let shared_links = shared.into_iter().flat_map(|ports| {
             let opened = addresses.iter();
             opened.map(|(to, address)| (to, ports.get(to).unwrap_or(address)))
         });
-        let for_all = for_all.map(|(to, upstream)| Link {
+        let shared_links = shared_links.map(|(to, upstream)| Link {
             from: "*".to_owned(),
             to: to.to_string(),
             upstream: upstream.to_string(),
@@ -90,14 +94,15 @@ impl Cluster {
             pid: *pid,
         });
         let request = OpenRequest {
-            links: links.chain(for_all).collect(),
+            links: links.chain(shared_links).collect(),
             callers: callers.collect(),
         };
         self.addresses.open(addresses);
         let mut listeners = self.wiring.open(request, &self.runtime)?.into_iter();
+        // The proxy returns one listener for each link, in the order of the request.
         let links = ends.into_iter().zip(listeners.by_ref());
         self.links.extend(links);
-        // Without shared addresses, there are no listeners left.
+        // The remaining listeners belong to the shared links, if there are any. Every member dials the same one.
         for (to, listener) in addresses.keys().zip(listeners) {
             let links = members.iter().map(|from| ((*from, *to), listener.clone()));
             self.links.extend(links);
@@ -105,7 +110,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Servers and client programs dial these members directly. The runner's own clients need relays.
+    /// Opens the links to these members in a run with network namespaces. Servers and client programs dial a member directly. The runner's
+    /// built-in clients are outside the namespaces, so they go through relays.
     fn open_namespaces(&mut self, addresses: &BTreeMap<NodeId, SocketAddr>) -> anyhow::Result<()> {
         let (NetworkBackend::Namespaces(namespaces), Some(foreign)) =
             (&mut self.wiring, &self.foreign)
@@ -130,7 +136,7 @@ impl Cluster {
                 };
                 self.links.insert((from, *to), dialled.to_string());
             }
-            // What is dialled from the node's own namespace does not pass the switch.
+            // The runner's own commands are relayed from the node's namespace, so they bypass the switch and its faults.
             let commands = namespaces.relay(*to, *address, &self.runtime)?;
             self.addresses.open(&BTreeMap::from([(*to, commands)]));
         }
@@ -146,8 +152,9 @@ impl Cluster {
     /// Opens the links from client c1 to the front ends of a configured member, or redirects them if they are already open.
     pub(super) fn open_fronts(&mut self, id: NodeId, process: &Process) -> anyhow::Result<()> {
         let members = u32::try_from(self.plan.members().len())?;
+        // With a fixed port, each front end has a block of ports, one for each member, after the block for gRPC.
         for (block, (protocol, upstream)) in (1..).zip(process.fronts()) {
-            let port = |port| u32::from(port) + block * members + self.place(id);
+            let port = |port| u32::from(port) + block * members + self.member_number(id);
             let link = Link {
                 from: NodeId::client(1).to_string(),
                 to: id.to_string(),
@@ -169,12 +176,13 @@ impl Cluster {
     }
 
     /// The member's position among all members, from 1.
-    fn place(&self, id: NodeId) -> u32 {
+    fn member_number(&self, id: NodeId) -> u32 {
         let members = self.plan.members();
         let before = members.iter().take_while(|member| **member != id);
         1 + before.count() as u32
     }
 
+    /// Loads the plan's network rules and the run's epoch into the proxy or the switch.
     pub(super) fn load(&mut self) -> anyhow::Result<()> {
         self.wiring
             .load(&self.plan, self.clock.epoch_ns(), &self.runtime)
@@ -191,15 +199,21 @@ impl FaultTarget for Cluster {
     }
 
     fn messages(&self) -> anyhow::Result<(u64, u64, u64)> {
-        self.traffic().map(|it| (it.messages, it.lost, it.held))
+        self.traffic()
+            .map(|status| (status.messages, status.lost, status.held))
     }
 
     fn rolls(&self) -> BTreeMap<NodeId, RollReply> {
-        let members = self.members.iter().filter(|_| !self.is_foreign());
-        let running = members.filter(|(_, it)| it.process.is_some() && !it.is_paused);
-        let roll = |id| self.runtime.block_on(ask(&self.addresses, id, None)).ok();
+        if self.is_foreign() {
+            return BTreeMap::new();
+        }
+        let running = self
+            .members
+            .iter()
+            .filter(|(_, member)| member.process.is_some() && !member.is_paused);
+        let ask_for_members = |id| self.runtime.block_on(ask(&self.addresses, id, None)).ok();
         running
-            .filter_map(|(id, _)| Some((*id, roll(*id)?)))
+            .filter_map(|(id, _)| Some((*id, ask_for_members(*id)?)))
             .collect()
     }
 
@@ -226,10 +240,8 @@ impl FaultTarget for Cluster {
 pub(super) fn reserve_ports(plan: &Plan, base: u16) -> anyhow::Result<Vec<TcpSocket>> {
     let count = plan.members().len() * (1 + plan.front.chosen().count());
     let reserve = |port| {
-        let (socket, address) = (
-            TcpSocket::new_v4()?,
-            SocketAddr::from(([127, 0, 0, 1], port)),
-        );
+        let socket = TcpSocket::new_v4()?;
+        let address = SocketAddr::from(([127, 0, 0, 1], port));
         socket.set_reuseaddr(true)?;
         socket
             .bind(address)

@@ -1,4 +1,4 @@
-//! Machine faults on the processes of a run, and their end.
+//! Applies machine faults, such as crashes and pauses, to the processes of a run, and undoes them.
 
 use super::{Cluster, Member};
 use crate::machine::Disk;
@@ -29,20 +29,24 @@ impl Cluster {
                 return self.change(nodes, |conditions| effect.worsen(conditions));
             }
         };
-        // Finding a server's processes takes longer than a sync.
+        // Stop syncs first. Finding a server's processes takes longer than a sync, which could otherwise finish meanwhile.
         if effect == FaultEffect::PowerLoss {
-            self.disks(nodes).for_each(Disk::hold_syncs);
+            for disk in self.disks(nodes) {
+                disk.hold_syncs();
+            }
         }
         // A planned crash must not hide a death just before it.
         self.note_deaths();
-        let mut below = Vec::new();
+        let mut killed_descendants = Vec::new();
         if signal == Signal::KILL && self.foreign.is_some() {
             // A server may consist of several processes. In a namespace, every signal reaches them all.
             let processes = nodes
                 .iter()
                 .filter_map(|id| self.members.get(id)?.process.as_ref());
-            let roots = processes.filter(|it| !it.has_namespace()).map(Process::id);
-            below = kill_trees(&Vec::from_iter(roots));
+            let roots = processes
+                .filter(|process| !process.has_namespace())
+                .map(Process::id);
+            killed_descendants = kill_trees(&Vec::from_iter(roots));
         }
         let mut killed = Vec::new();
         for id in nodes {
@@ -54,30 +58,40 @@ impl Cluster {
             if effect == FaultEffect::Pause {
                 member.is_paused = true;
             } else {
-                killed.extend(member.process.take());
+                if let Some(process) = member.process.take() {
+                    killed.push(process);
+                }
                 self.addresses.close(*id);
             }
             if let Some(change) = effect.change() {
                 self.note_machine(*id, change);
             }
         }
-        for disk in self.disks(nodes).filter(|_| signal == Signal::KILL) {
-            if effect == FaultEffect::PowerLoss {
-                disk.cut_power();
+        if signal == Signal::KILL {
+            for disk in self.disks(nodes) {
+                if effect == FaultEffect::PowerLoss {
+                    disk.cut_power();
+                }
+                // A killed server cannot end while one of its syncs is being delayed.
+                disk.release_syncs();
             }
-            disk.release_syncs();
         }
-        await_end(&below);
-        killed.iter_mut().for_each(Process::kill);
-        for id in nodes.iter().filter(|_| effect == FaultEffect::Wipe) {
-            match self.hosts.get(id) {
-                Some(host) => host.wipe(*id)?,
-                None => self.data.wipe(*id)?,
+        await_end(&killed_descendants);
+        for process in &mut killed {
+            process.kill();
+        }
+        if effect == FaultEffect::Wipe {
+            for id in nodes {
+                match self.hosts.get(id) {
+                    Some(host) => host.wipe(*id)?,
+                    None => self.data.wipe(*id)?,
+                }
             }
         }
         Ok(())
     }
 
+    /// The fault-injecting disks of these nodes. Nodes without such a disk are skipped.
     pub(super) fn disks<'a>(&'a self, nodes: &'a [NodeId]) -> impl Iterator<Item = &'a Disk> {
         nodes
             .iter()
@@ -90,7 +104,9 @@ impl Cluster {
         match effect {
             FaultEffect::Crash | FaultEffect::PowerLoss | FaultEffect::Wipe => self.restart(nodes),
             FaultEffect::Pause => {
-                nodes.iter().for_each(|id| self.resume(*id));
+                for id in nodes {
+                    self.resume(*id);
+                }
                 Ok(())
             }
             FaultEffect::Rot(_)
@@ -103,6 +119,7 @@ impl Cluster {
         }
     }
 
+    /// Applies `change` to the machine conditions of each node, tells the node, and records the event that `change` returns.
     fn change(
         &mut self,
         nodes: &[NodeId],
@@ -119,6 +136,7 @@ impl Cluster {
             if let Some(process) = &mut member.process
                 && process.change(member.conditions).is_ok()
             {
+                // Bit rot happens once, so it must not be sent again with the next change.
                 member.conditions.rot = None;
             }
             if let Some(change) = changed {
@@ -128,6 +146,7 @@ impl Cluster {
         Ok(())
     }
 
+    /// Lets a paused member continue. Does nothing if the member is not paused.
     pub(super) fn resume(&mut self, id: NodeId) {
         let Some(member) = self.members.get_mut(&id) else {
             return;
@@ -141,7 +160,7 @@ impl Cluster {
         }
     }
 
-    /// Restarts those of the nodes that are down, each in a new life.
+    /// Restarts each of these nodes that is down, in a new life.
     fn restart(&mut self, nodes: &[NodeId]) -> anyhow::Result<()> {
         let mut started = Vec::new();
         for id in nodes {
@@ -153,17 +172,20 @@ impl Cluster {
             let address = self.address_of(id, &mut process)?;
             let member = self.member(id)?;
             member.life += 1;
-            (member.address, member.has_died, member.is_paused) = (address, false, false);
-            let (life, conditions) = (member.life, member.conditions);
+            member.address = address;
+            member.has_died = false;
+            member.is_paused = false;
+            let life = member.life;
+            let conditions = member.conditions;
             member.conditions.rot = None;
-            let is_kept = self.has_data(id);
+            let has_kept_data = self.has_data(id);
             // Taken before the order, so that the restart precedes the events in which the node lists what it holds.
             let at = self.clock.elapsed();
             self.restarts.insert(id, at);
             self.pids.insert(id, process.id());
             let opened = BTreeMap::from([(id, address)]);
             if self.foreign.is_some() {
-                // It dials others as soon as it starts, and the proxy must know it then.
+                // A foreign server dials its peers as soon as it starts, so the proxy must know its process before then.
                 self.open(&opened)?;
                 process.order(&self.program(id, address)?)?;
             } else {
@@ -172,7 +194,7 @@ impl Cluster {
                 self.open_fronts(id, &process)?;
             }
             self.member(id)?.process = Some(process);
-            let change = if is_kept {
+            let change = if has_kept_data {
                 MachineChange::Restarted
             } else {
                 MachineChange::RestartedEmpty
@@ -196,7 +218,9 @@ impl Cluster {
     pub fn heal(&mut self) -> anyhow::Result<()> {
         self.wiring.heal(&self.runtime)?;
         let members = self.plan.members();
-        members.iter().for_each(|id| self.resume(*id));
+        for id in &members {
+            self.resume(*id);
+        }
         self.change(&members, |conditions| {
             *conditions = MachineConditions {
                 rot: conditions.rot,

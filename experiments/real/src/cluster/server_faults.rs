@@ -1,8 +1,8 @@
-//! The faults of disks and clocks on the servers of another store, and the evidence that they took effect.
+//! Disk and clock faults on the servers of a foreign store, and the evidence that the faults took effect.
 
 use super::Cluster;
 use super::commands::CommandStep;
-use crate::machine::{Disk, FakeClock, flip_bits, ignores_faketime};
+use crate::machine::{Disk, FakeClock, FlippedBit, flip_bits, ignores_faketime};
 use crate::process::Process;
 use crate::process_tree::{descendants, file_written_outside};
 use anyhow::{Context as _, anyhow};
@@ -16,18 +16,26 @@ use tidemark_replica::random;
 use tidemark_stats::words::counted;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 
-/// Damaged files that a server may not have read yet.
+/// Bit rot in a server's files that has not been judged yet, because the server may still read the files.
 pub(super) struct FileDamage {
     fault: String,
     node: NodeId,
-    /// How often the node had been started.
+    /// The node's life when its files were damaged.
     life: u32,
+}
+
+/// A power loss that struck all nodes before any of them had synced. No earlier write should survive it.
+pub(super) struct TotalPowerLoss {
+    fault: String,
+    at: Duration,
 }
 
 impl Cluster {
     /// Begins a machine fault of the plan.
     pub(crate) fn strike(&mut self, injection: &Injection) -> anyhow::Result<()> {
-        let (Injection { nodes, effect, .. }, name) = (injection, &injection.span.name);
+        let Injection { nodes, effect, .. } = injection;
+        let name = &injection.span.name;
+        // These faults act on the real files, which must first get what the server has written through mapped memory.
         if let FaultEffect::PowerLoss | FaultEffect::Rot(_) | FaultEffect::Command(_) = effect {
             for id in nodes {
                 if let Ok(disk) = self.disk(*id)
@@ -43,79 +51,89 @@ impl Cluster {
         if self.foreign.is_none() || effect.stops_process() {
             self.inject(nodes, *effect)?;
         }
-        for id in nodes
-            .iter()
-            .copied()
-            .filter(|id| self.machines.contains_key(id))
-            .collect::<Vec<_>>()
-        {
+        // Only foreign servers have a machine. Tidemark's own nodes apply the remaining effects themselves.
+        for id in nodes.iter().copied() {
+            if !self.machines.contains_key(&id) {
+                continue;
+            }
             match *effect {
                 FaultEffect::Crash | FaultEffect::Pause => {}
                 FaultEffect::Wipe => self.judge_damage(|node| node == id),
                 FaultEffect::PowerLoss => self.finish_power_loss(id, name)?,
-                FaultEffect::FillDisk => _ = self.disk(id)?.set_full(true),
-                FaultEffect::SlowSync(by) => _ = self.disk(id)?.set_sync_delay(by),
+                FaultEffect::FillDisk => {
+                    self.disk(id)?.set_full(true);
+                }
+                FaultEffect::SlowSync(delay) => {
+                    self.disk(id)?.set_sync_delay(delay);
+                }
                 FaultEffect::Skew(skew) => {
-                    let run = self.clock;
-                    self.fake_clock(id)?.skew(skew, run)?;
+                    let run_clock = self.clock;
+                    self.fake_clock(id)?.skew(skew, run_clock)?;
                 }
                 FaultEffect::Rot(seed) => self.damage(id, name, seed)?,
-                FaultEffect::Command(place) => {
-                    self.run_command(id, place, name, CommandStep::Run)?
+                FaultEffect::Command(fault_index) => {
+                    self.run_command(id, fault_index, name, CommandStep::Run)?
                 }
             }
-            if let Some(change) = effect.change().filter(|_| !effect.stops_process()) {
+            // `inject` has recorded the effects that stop a process.
+            if let Some(change) = effect.change()
+                && !effect.stops_process()
+            {
                 self.note_machine(id, change);
             }
         }
         Ok(())
     }
 
-    /// Notes the signs that servers store data in a way that a power loss gets wrong.
+    /// Warns in the report if servers seem to store data in a way that the emulated power loss cannot follow: in files outside their data
+    /// folder, or without `fsync`.
     fn note_unseen_storage(&mut self, nodes: &[NodeId], fault: &str) -> anyhow::Result<()> {
         let since = fs::metadata(self.data.path().join(LOAD_BEGINS))?.modified()?;
         for id in nodes {
             let data = self.data(*id).canonicalize().unwrap_or_default();
             let processes = self.members[id].process.iter().flat_map(server_processes);
-            let mut outside = processes.filter_map(|it| file_written_outside(it, &data, since));
+            let mut outside = processes.filter_map(|pid| file_written_outside(pid, &data, since));
             if let Some(file) = outside.next() {
                 let detail = format!(
                     "did not affect {}, which {id} writes outside {{data}}",
                     file.display()
                 );
-                self.faults.tell(fault, detail);
+                self.faults.add_detail(fault, detail);
             }
         }
         if self.disks(nodes).any(Disk::was_written) && !self.disks(nodes).any(Disk::was_synced) {
             let detail = "came before any fsync in {data} (Tidemark cannot see sync or syncfs)";
-            self.faults.tell(fault, detail.to_owned());
+            self.faults.add_detail(fault, detail.to_owned());
             if self.plan.nodes().iter().all(|id| nodes.contains(id)) {
-                self.total_losses
-                    .push((fault.to_owned(), self.clock.elapsed()));
+                self.total_losses.push(TotalPowerLoss {
+                    fault: fault.to_owned(),
+                    at: self.clock.elapsed(),
+                });
             }
         }
         Ok(())
     }
 
-    /// Discards what a killed server has left in its machine's memory.
+    /// Completes a power loss after the server has been killed: discards its unsynced writes and its leftover sockets.
     fn finish_power_loss(&mut self, id: NodeId, fault: &str) -> anyhow::Result<()> {
         let files = self.disk(id)?.discard_unsynced();
         let files = files.with_context(|| format!("the disk of {id}"))?;
         self.faults
-            .add(fault, ("discarded unsynced writes to", files, "files"));
+            .add(fault, "discarded unsynced writes to", files, "files");
         let cause = format!("{id} had written nothing to its data folder");
         let was_written = self.disk(id)?.was_written();
         self.faults
-            .judge(fault, was_written, cause, KEEP_DATA_WITHIN);
+            .judge(fault, was_written, cause, DATA_FOLDER_REMEDY);
         if let Some(namespace) = self.namespace(id) {
             namespace.destroy_sockets()?;
         }
         Ok(())
     }
 
-    /// Ends a machine fault of the plan.
+    /// Ends a machine fault of the plan. On a foreign server, it also records whether the fault had any effect.
     pub(crate) fn mend(&mut self, injection: &Injection) -> anyhow::Result<()> {
-        let (Injection { nodes, effect, .. }, name) = (injection, &injection.span.name);
+        let Injection { nodes, effect, .. } = injection;
+        let name = &injection.span.name;
         if self.foreign.is_none() || effect.stops_process() {
             return self.recover(nodes, *effect);
         }
@@ -128,7 +146,7 @@ impl Cluster {
                 | FaultEffect::Rot(_) => {}
                 FaultEffect::FillDisk => {
                     let refusals = self.disk(id)?.set_full(false);
-                    self.faults.add(name, ("refused", refusals, "disk writes"));
+                    self.faults.add(name, "refused", refusals, "disk writes");
                     let cause = format!("{id} needed no new space while its disk was full");
                     self.faults.judge(
                         name,
@@ -140,7 +158,7 @@ impl Cluster {
                 }
                 FaultEffect::SlowSync(_) => {
                     let syncs = self.disk(id)?.set_sync_delay(Duration::ZERO);
-                    self.faults.add(name, ("delayed", syncs, "syncs"));
+                    self.faults.add(name, "delayed", syncs, "syncs");
                     let cause = format!("{id} synced nothing in that time");
                     self.faults.judge(
                         name,
@@ -162,12 +180,12 @@ impl Cluster {
                     );
                     self.note_machine(id, MachineChange::ClockMended);
                 }
-                FaultEffect::Command(place) => {
-                    self.run_command(id, place, name, CommandStep::Undo)?
+                FaultEffect::Command(fault_index) => {
+                    self.run_command(id, fault_index, name, CommandStep::Undo)?
                 }
             }
         }
-        // As a supervisor would, once the cause is gone.
+        // Restart the servers that died of the full disk, as a supervisor would once there is space again.
         if *effect == FaultEffect::FillDisk {
             self.note_deaths();
             let dead = nodes.iter().filter(|id| self.members[id].has_died);
@@ -176,8 +194,9 @@ impl Cluster {
         Ok(())
     }
 
-    /// Readies the machines for the load, once all servers are up. Fails if one of them would not notice a wrong clock.
-    pub(super) fn ready_machines(
+    /// Prepares the machines for the load, once all servers are up: everything written so far counts as synced. Fails if a server would
+    /// not notice a wrong clock.
+    pub(super) fn prepare_machines(
         &mut self,
         processes: &BTreeMap<NodeId, Process>,
     ) -> anyhow::Result<()> {
@@ -186,9 +205,8 @@ impl Cluster {
                 fetch_mapped_pages(disk, &processes[id]);
                 disk.sync_all();
             }
-            if let Some(why) = server_processes(&processes[id])
-                .filter(|_| machine.clock.is_some())
-                .find_map(ignores_faketime)
+            if machine.clock.is_some()
+                && let Some(why) = server_processes(&processes[id]).find_map(ignores_faketime)
             {
                 let error = anyhow!(
                     "the plan has a wrong clock, which the server of {id} would not notice: it {why}; remove that fault"
@@ -196,7 +214,8 @@ impl Cluster {
                 return Err(error).class(ErrorClass::Plan);
             }
         }
-        // Files have times from a coarser clock than a process has.
+        // Mark the start of the load with a file. File times come from a coarser clock than a process reads, so they can only be compared
+        // with each other.
         fs::write(self.data.path().join(LOAD_BEGINS), "")?;
         Ok(())
     }
@@ -204,23 +223,29 @@ impl Cluster {
     /// Judges the faults whose effect shows only at the end of the run. `oldest_kept` is when the oldest write that a node still
     /// holds was acknowledged.
     pub(crate) fn conclude_faults(&mut self, oldest_kept: Option<Duration>) {
-        for (fault, at) in &self.total_losses {
+        for TotalPowerLoss { fault, at } in &self.total_losses {
             if oldest_kept.is_some_and(|kept| kept < *at) {
                 let cause = "it discarded all that the nodes had written to {data}, yet older writes survived";
-                self.faults.refute(fault, cause, KEEP_DATA_WITHIN);
+                self.faults.refute(fault, cause, DATA_FOLDER_REMEDY);
             }
         }
         // A run that was cut short may leave faults in force.
-        for disk in self.machines.values().filter_map(|it| it.disk.as_ref()) {
+        for disk in self
+            .machines
+            .values()
+            .filter_map(|machine| machine.disk.as_ref())
+        {
             disk.set_sync_delay(Duration::ZERO);
         }
         self.end_commands();
         self.judge_damage(|_| true);
     }
 
-    /// Judges the damage on the nodes that can no longer read it.
+    /// Judges the bit rot on the nodes that `is_over` selects. The damage had an effect if the node has restarted or died since.
     fn judge_damage(&mut self, is_over: impl Fn(NodeId) -> bool) {
-        for FileDamage { fault, node, life } in self.damage.extract_if(.., |it| is_over(it.node)) {
+        for FileDamage { fault, node, life } in
+            self.damage.extract_if(.., |damage| is_over(damage.node))
+        {
             let member = &self.members[&node];
             let cause = format!(
                 "{node} was not restarted with the damaged files, and so may never have read them"
@@ -234,6 +259,7 @@ impl Cluster {
         }
     }
 
+    /// Flips a bit in each file that the node has written since the load began.
     fn damage(&mut self, node: NodeId, fault: &str, seed: u64) -> anyhow::Result<()> {
         let since = fs::metadata(self.data.path().join(LOAD_BEGINS))?.modified()?;
         let flipped = flip_bits(
@@ -241,7 +267,7 @@ impl Cluster {
             since,
             &mut random::stream(seed, "bit rot", node),
         );
-        let Some((file, offset)) = flipped.first() else {
+        let Some(FlippedBit { file, offset }) = flipped.first() else {
             let cause = format!("{node} had written no file since the load began");
             self.faults.judge(
                 fault,
@@ -256,7 +282,7 @@ impl Cluster {
             "flipped a bit in {files} of {node}, such as byte {offset} of {}",
             file.display()
         );
-        self.faults.tell(fault, detail);
+        self.faults.add_detail(fault, detail);
         self.damage.push(FileDamage {
             fault: fault.to_owned(),
             node,
@@ -266,20 +292,27 @@ impl Cluster {
     }
 
     fn disk(&self, id: NodeId) -> anyhow::Result<&Disk> {
-        let disk = self.machines.get(&id).and_then(|it| it.disk.as_ref());
+        let disk = self
+            .machines
+            .get(&id)
+            .and_then(|machine| machine.disk.as_ref());
         disk.with_context(|| format!("{id} was started without a disk that can fail"))
     }
 
     fn fake_clock(&mut self, id: NodeId) -> anyhow::Result<&mut FakeClock> {
-        let clock = self.machines.get_mut(&id).and_then(|it| it.clock.as_mut());
+        let clock = self
+            .machines
+            .get_mut(&id)
+            .and_then(|machine| machine.clock.as_mut());
         clock.with_context(|| format!("{id} was started without a clock that can be wrong"))
     }
 }
 
+/// The ids of all processes that make up a server.
 fn server_processes(server: &Process) -> impl Iterator<Item = u32> {
-    // In a namespace, the first is `nsenter`.
-    let all = descendants(server.id()).into_iter();
-    all.skip(usize::from(server.has_namespace()))
+    // In a namespace, the first process is `nsenter`, which is no part of the server.
+    let pids = descendants(server.id()).into_iter();
+    pids.skip(usize::from(server.has_namespace()))
 }
 
 fn fetch_mapped_pages(disk: &Disk, server: &Process) {
@@ -288,5 +321,6 @@ fn fetch_mapped_pages(disk: &Disk, server: &Process) {
     }
 }
 
-const KEEP_DATA_WITHIN: &str = "have the store keep its data within {data}, or choose crash";
+const DATA_FOLDER_REMEDY: &str = "have the store keep its data within {data}, or choose crash";
+/// An empty file whose modification time marks the start of the load.
 const LOAD_BEGINS: &str = "load-begins";

@@ -22,12 +22,15 @@ use tokio::runtime::Handle;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
+/// The network of a run.
 pub(super) enum NetworkBackend {
+    /// The fault proxy's process, and a client for its control service.
     Proxy(Box<Process>, NetfuzzClient<Channel>),
     Namespaces(Namespaces),
 }
 
 impl NetworkBackend {
+    /// Starts the fault proxy, which reports to the observer at this address.
     pub(super) fn proxy(plan: &Plan, observer: SocketAddr) -> anyhow::Result<Self> {
         let mut process = Process::start("netfuzz", "netfuzz", None)?;
         let control = Endpoint::from_shared(format!("http://{}", process.address()?))?;
@@ -41,10 +44,12 @@ impl NetworkBackend {
             protocols: plan.front.protocols.clone(),
             own_life: None,
         };
-        process.order(&match plan.system.kind == OWN {
-            true => ChildRole::TappedNetfuzz(reporting, Box::new(tap)),
-            false => ChildRole::Netfuzz(reporting),
-        })?;
+        let role = if plan.system.kind == OWN {
+            ChildRole::TappedNetfuzz(reporting, Box::new(tap))
+        } else {
+            ChildRole::Netfuzz(reporting)
+        };
+        process.order(&role)?;
         Ok(Self::Proxy(
             Box::new(process),
             NetfuzzClient::new(control.connect_lazy()),
@@ -89,7 +94,8 @@ impl NetworkBackend {
 
     /// Replaces the rules with those of a plan.
     pub(super) fn load(&self, plan: &Plan, epoch_ns: u64, runtime: &Handle) -> anyhow::Result<()> {
-        let (seed, spec) = (plan.seed, plan.spec());
+        let seed = plan.seed;
+        let spec = plan.spec();
         match self {
             Self::Proxy(_, control) => {
                 let request = LoadRequest {
@@ -108,16 +114,18 @@ impl NetworkBackend {
         Ok(())
     }
 
+    /// Ends all network faults.
     pub(super) fn heal(&self, runtime: &Handle) -> anyhow::Result<()> {
         match self {
             Self::Proxy(_, control) => {
-                drop(runtime.block_on(control.clone().heal(HealRequest {}))?)
+                runtime.block_on(control.clone().heal(HealRequest {}))?;
             }
             Self::Namespaces(namespaces) => namespaces.switch.heal(),
         }
         Ok(())
     }
 
+    /// The counts of messages or packets that were carried, lost and held back.
     pub(super) fn traffic(&self, runtime: &Handle) -> anyhow::Result<StatusReply> {
         match self {
             Self::Proxy(_, control) => {
@@ -136,12 +144,13 @@ impl NetworkBackend {
         }
     }
 
-    /// Fails if it no longer works.
+    /// Fails if the proxy has died, or the namespaces and their switch no longer work.
     pub(super) fn check(&mut self) -> anyhow::Result<()> {
         let checked = match self {
-            Self::Proxy(process, _) => process
-                .ended()
-                .map_or(Ok(()), |status| bail!("netfuzz died: {status}")),
+            Self::Proxy(process, _) => match process.ended() {
+                Some(status) => Err(anyhow!("netfuzz died: {status}")),
+                None => Ok(()),
+            },
             Self::Namespaces(namespaces) => namespaces.check(),
         };
         checked.class(ErrorClass::Process)
@@ -159,10 +168,13 @@ impl NetworkBackend {
         self.check().err().unwrap_or(error)
     }
 
-    /// Ends its reports. The proxy gets `within` to send its last ones.
+    /// Stops the network from reporting events. The proxy has `within` to send its last ones and exit, and `meanwhile` is called while
+    /// waiting.
     pub(super) fn stop(&mut self, within: Duration, meanwhile: impl FnMut()) {
         match self {
-            Self::Proxy(process, _) => _ = process.wait_for_end_and_meanwhile(within, meanwhile),
+            Self::Proxy(process, _) => {
+                process.wait_for_end_and_meanwhile(within, meanwhile);
+            }
             Self::Namespaces(_) => {
                 self.report_to(DetailLevel::None, &(Arc::new(|_| {}) as EventSink))
             }
@@ -170,4 +182,5 @@ impl NetworkBackend {
     }
 }
 
+/// How long to wait for the proxy's exit after a call to it has failed.
 const DEATH_SEEN_WITHIN: Duration = Duration::from_secs(5);

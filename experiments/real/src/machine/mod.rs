@@ -1,6 +1,6 @@
-//! The machine under a server of another store: a disk that can lose power, a clock that can be wrong, and files that can rot.
+//! The emulated machine under a foreign server: a disk that can lose power, a clock that can be wrong, and files that can rot.
 //!
-//! The server runs unchanged. If the plan has such faults, the [`launcher`] starts it with these in place.
+//! The server runs unchanged. If the plan has such faults, the [`launcher`] starts it with this disk and this clock in place.
 
 mod bit_rot;
 mod clock;
@@ -12,7 +12,7 @@ pub mod launcher;
 mod replies;
 mod unsynced;
 
-pub(crate) use bit_rot::flip_bits;
+pub(crate) use bit_rot::{FlippedBit, flip_bits};
 pub(crate) use clock::{FakeClock, ignores_faketime};
 pub(crate) use disk::Disk;
 
@@ -21,16 +21,19 @@ use std::path::Path;
 use tidemark_plan::Plan;
 use tidemark_plan::machine::FaultKind;
 
-/// The parts of a machine that a plan's faults need.
+/// The emulated parts of a server's machine. A part is `None` if no fault of the plan needs it.
 pub(crate) struct ServerMachine {
     pub(crate) disk: Option<Disk>,
     pub(crate) clock: Option<FakeClock>,
 }
 
 impl ServerMachine {
-    /// For the server whose folder is `data`. What it needs besides is put beside that folder.
+    /// Creates the machine for the server whose data folder is `data`. The machine's own files are put next to that folder.
     pub(crate) fn new(plan: &Plan, data: &Path) -> anyhow::Result<Self> {
-        let [has_disk, has_clock] = needs(plan);
+        let NeededParts {
+            has_disk,
+            has_clock,
+        } = NeededParts::of(plan);
         Ok(Self {
             disk: has_disk.then(|| Disk::new(data)),
             clock: has_clock
@@ -39,24 +42,25 @@ impl ServerMachine {
         })
     }
 
-    /// The command that runs this one on the machine.
+    /// Wraps a server's command so that the server runs with this machine's disk and clock.
     pub(crate) fn launch(&self, mut command: Vec<String>) -> anyhow::Result<Vec<String>> {
         if self.disk.is_none() && self.clock.is_none() {
             return Ok(command);
         }
         if let Some(clock) = &self.clock {
-            // libfaketime cannot be loaded before a change of the user: its shared memory would stay the first one's.
-            let is_switch = command
+            // If the command begins with `setpriv`, the variables go after it. libfaketime cannot be loaded before a change of user,
+            // because its shared memory would still belong to the first user.
+            let switches_user = command
                 .first()
-                .is_some_and(|it| it.rsplit('/').next() == Some("setpriv"));
+                .is_some_and(|program| program.rsplit('/').next() == Some("setpriv"));
             let options = command
                 .iter()
                 .skip(1)
-                .take_while(|it| it.starts_with('-'))
+                .take_while(|word| word.starts_with('-'))
                 .count();
-            let place = if is_switch { 1 + options } else { 0 };
+            let position = if switches_user { 1 + options } else { 0 };
             command.splice(
-                place..place,
+                position..position,
                 ["env".to_owned()].into_iter().chain(clock.variables()),
             );
         }
@@ -69,28 +73,38 @@ impl ServerMachine {
     }
 }
 
-/// Fails, and says what is needed, if this host cannot give servers what the plan's faults need.
+/// Checks that this host can emulate the disks and clocks that the plan's faults need. The error says what is missing.
 pub fn check_host(plan: &Plan) -> anyhow::Result<()> {
-    let [has_disk, has_clock] = needs(plan);
+    let NeededParts {
+        has_disk,
+        has_clock,
+    } = NeededParts::of(plan);
     if has_clock {
         clock::library()?;
     }
-    match has_disk || has_clock {
-        true => launcher::try_out(has_disk),
-        false => Ok(()),
+    if has_disk || has_clock {
+        launcher::try_out(has_disk)?;
     }
+    Ok(())
 }
 
-/// Whether servers need a disk, and whether they need a clock.
-fn needs(plan: &Plan) -> [bool; 2] {
-    let kinds = || plan.machine_faults().map(|fault| &fault.kind);
-    [
-        kinds().any(|it| {
-            matches!(
-                it,
-                FaultKind::PowerLoss(_) | FaultKind::DiskFull(_) | FaultKind::SlowSync(_)
-            )
-        }),
-        kinds().any(|it| matches!(it, FaultKind::Clock(_))),
-    ]
+/// Which parts of a machine must be emulated for a plan's faults.
+struct NeededParts {
+    has_disk: bool,
+    has_clock: bool,
+}
+
+impl NeededParts {
+    fn of(plan: &Plan) -> Self {
+        let kinds = || plan.machine_faults().map(|fault| &fault.kind);
+        Self {
+            has_disk: kinds().any(|kind| {
+                matches!(
+                    kind,
+                    FaultKind::PowerLoss(_) | FaultKind::DiskFull(_) | FaultKind::SlowSync(_)
+                )
+            }),
+            has_clock: kinds().any(|kind| matches!(kind, FaultKind::Clock(_))),
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! Names the mistakes of a node that leave its clients without an answer.
+//! Diagnoses the mistakes of a node program that leave its clients without an answer.
 
 use super::message::{clipped, text};
 use crate::program::{Program, ProgramOutput};
@@ -11,17 +11,28 @@ use tidemark_core::clock::Clock;
 use tidemark_core::id::NodeId;
 use tidemark_core::span::Span;
 
-/// Messages that look like failed attempts to answer. Correct nodes send such messages too, so one counts as a mistake only if no
-/// request of its type is answered properly, before it or soon after.
+/// Tracks messages that look like a node's failed attempts to answer a request.
+///
+/// Correct nodes send such messages too. So a message counts as a mistake only if no request of the same type gets a proper answer,
+/// earlier or soon afterwards.
 #[derive(Default)]
 pub struct MalformedReplies {
+    /// The types of request that have had a proper answer.
     proven: BTreeSet<String>,
-    /// The first for each type of request, with the time at which it counts.
-    open: BTreeMap<String, (Duration, String)>,
+    /// The first suspected mistake for each other type of request.
+    open: BTreeMap<String, Suspicion>,
+}
+
+/// A suspected mistake. Suspicions are ordered by the time at which they count.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Suspicion {
+    /// When it counts as a mistake, unless a proper answer comes first.
+    due: Duration,
+    description: String,
 }
 
 impl MalformedReplies {
-    /// A request of this type got a proper answer.
+    /// Records that a request of this type got a proper answer, which ends all suspicion about that type.
     pub fn clear(&mut self, kind: &str) {
         if !self.proven.contains(kind) {
             self.proven.insert(kind.to_owned());
@@ -29,22 +40,29 @@ impl MalformedReplies {
         }
     }
 
+    /// Records a suspected mistake in answering a request of this type. It counts after a grace period, unless it is cleared first.
     pub fn raise(&mut self, now: Duration, kind: &str, mistake: impl FnOnce() -> String) {
         if !self.proven.contains(kind) {
             let open = self.open.entry(kind.to_owned());
-            open.or_insert_with(|| (now + GRACE, mistake()));
+            open.or_insert_with(|| Suspicion {
+                due: now + GRACE,
+                description: mistake(),
+            });
         }
     }
 
-    /// Fails with all open suspicions once one of them counts.
+    /// Fails, and lists all open suspicions, once the grace period of any of them has passed.
     pub fn judge(&self, now: Duration) -> anyhow::Result<()> {
-        if self.open.values().all(|(due, _)| now < *due) {
+        if self.open.values().all(|suspicion| now < suspicion.due) {
             return Ok(());
         }
-        let mut all: Vec<_> = self.open.values().collect();
-        all.sort();
-        let all: Vec<_> = all.into_iter().map(|(_, text)| text.as_str()).collect();
-        Err(anyhow!("{}", all.join("\n")))
+        let mut open: Vec<_> = self.open.values().collect();
+        open.sort();
+        let descriptions: Vec<_> = open
+            .into_iter()
+            .map(|suspicion| suspicion.description.as_str())
+            .collect();
+        Err(anyhow!("{}", descriptions.join("\n")))
     }
 }
 
@@ -55,7 +73,7 @@ pub fn is_meant_for(kind: &str, body: &Value) -> bool {
     answer == "error" || answer.strip_suffix("_ok") == Some(kind)
 }
 
-/// Says why a message is not the answer to the request `id` of `client`.
+/// Explains why the message that `node` printed as `line` is not a valid answer to the request `id` of `client`.
 #[must_use]
 pub fn stray(
     node: &str,
@@ -63,10 +81,13 @@ pub fn stray(
     (dest, body): (&str, &Value),
     (client, id): (&str, u64),
 ) -> String {
-    let what = match body.get("in_reply_to") {
-        _ if dest != client => format!("sent its answer for {client} to {dest}"),
-        None | Some(Value::Null) => format!("answered {client} without in_reply_to"),
-        Some(wrong) => format!("answered {client} with in_reply_to {wrong}"),
+    let what = if dest != client {
+        format!("sent its answer for {client} to {dest}")
+    } else {
+        match body.get("in_reply_to") {
+            None | Some(Value::Null) => format!("answered {client} without in_reply_to"),
+            Some(wrong) => format!("answered {client} with in_reply_to {wrong}"),
+        }
     };
     format!(
         "{node} {what}: {}\nExpected \"dest\": \"{client}\", the \"src\" of the request, and in the body \"in_reply_to\": {id}, its \"msg_id\".",
@@ -74,7 +95,7 @@ pub fn stray(
     )
 }
 
-/// Whether an error says that the node does not know the request.
+/// True if the body is Maelstrom's error for a request that is not supported (10) or malformed (12).
 #[must_use]
 pub fn is_unsupported(body: &Value) -> bool {
     text(body, "type") == "error" && matches!(body["code"].as_u64(), Some(10 | 12))
@@ -89,7 +110,8 @@ pub fn refused_init(node: &str, line: &str) -> anyhow::Error {
     )
 }
 
-/// Says what a long wait for `init` may mean, once no node has printed anything for a while. Returns whether it has said that.
+/// Prints a hint if the nodes have been silent for a while, but the timeout `within` has not passed yet. Returns true if it printed the
+/// hint.
 #[must_use]
 pub fn hints_at_silence(waited: Duration, within: Duration) -> bool {
     let is_due = waited >= HINT_AFTER && waited < within;
@@ -106,30 +128,35 @@ pub fn hints_at_silence(waited: Duration, within: Duration) -> bool {
 pub fn silent_at_init(
     name: &str,
     within: Duration,
-    program: (NodeId, &mut Program),
+    id: NodeId,
+    program: &mut Program,
     outputs: &Receiver<ProgramOutput>,
 ) -> anyhow::Error {
     let what = format!("\"init\" for {}", Span(within));
     let advice = "If it only needs longer to start, raise --init-timeout of `tidemark test`.";
-    silent(name, ("init", &what), advice, program, outputs)
+    silent(name, "init", &what, advice, id, program, outputs)
 }
 
-/// The error for a node that has not answered requests of the type `kind`. It closes the node's input: a program that ends then, and
-/// prints its answers only now, had kept them in a buffer.
+/// The error for a node that has not answered requests of the type `kind`; `what` describes those requests.
+///
+/// This closes the node's input to find the cause: a program that prints its answers only when it ends has kept them in a buffer.
 pub fn silent(
     name: &str,
-    (kind, what): (&str, &str),
+    kind: &str,
+    what: &str,
     advice: &str,
-    (id, program): (NodeId, &mut Program),
+    id: NodeId,
+    program: &mut Program,
     outputs: &Receiver<ProgramOutput>,
 ) -> anyhow::Error {
-    let last = program.last_words();
+    let last_words = program.last_words();
     program.close_input();
-    let (begun, answer) = (Clock::start(), format!("\"{kind}_ok\""));
+    let begun = Clock::start();
+    let answer = format!("\"{kind}_ok\"");
     while let Some(left) = GRACE.checked_sub(begun.elapsed())
-        && let Ok(outputs) = outputs.recv_timeout(left)
+        && let Ok(output) = outputs.recv_timeout(left)
     {
-        if outputs.node == id && outputs.line.is_some_and(|line| line.contains(&answer)) {
+        if output.node == id && output.line.is_some_and(|line| line.contains(&answer)) {
             return anyhow!(
                 "{name} has not answered {what}; its answer came only when its input was closed\n{FLUSH} Read one line at a time.{}",
                 if kind == "init" {
@@ -140,18 +167,19 @@ pub fn silent(
             );
         }
     }
-    let first = match kind {
-        _ if last.contains(&answer) => {
-            "Its answer is in its standard error, but must go to standard output. ".to_owned()
-        }
-        "init" => format!("{FLUSH} "),
-        _ => String::new(),
+    let diagnosis = if last_words.contains(&answer) {
+        "Its answer is in its standard error, but must go to standard output. ".to_owned()
+    } else if kind == "init" {
+        format!("{FLUSH} ")
+    } else {
+        String::new()
     };
-    anyhow!("{name} has not answered {what}; {last}\n{first}{advice}")
+    anyhow!("{name} has not answered {what}; {last_words}\n{diagnosis}{advice}")
 }
 
 const FLUSH: &str = "End each message with a line break, and flush standard output after it (in Python: print(…, flush=True)).";
 const HINT_AFTER: Duration = Duration::from_secs(3);
+/// How long to wait for a proper answer before a suspected mistake counts.
 const GRACE: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
@@ -161,14 +189,15 @@ mod tests {
     /// If this fails, a node that answers twice is stopped, or one that never answers properly is not.
     #[test]
     fn a_suspicion_counts_only_without_a_proper_answer() {
-        let (mut suspicions, at) = (MalformedReplies::default(), Duration::from_millis);
-        suspicions.clear("read");
-        suspicions.raise(at(0), "read", || "after a proper one".to_owned());
-        suspicions.raise(at(0), "cas", || "before a proper one".to_owned());
-        suspicions.raise(at(500), "write", || "never proper".to_owned());
-        suspicions.clear("cas");
-        assert!(suspicions.judge(at(1_499)).is_ok());
-        let error = suspicions.judge(at(1_500)).unwrap_err();
+        let mut malformed_replies = MalformedReplies::default();
+        let at = Duration::from_millis;
+        malformed_replies.clear("read");
+        malformed_replies.raise(at(0), "read", || "after a proper one".to_owned());
+        malformed_replies.raise(at(0), "cas", || "before a proper one".to_owned());
+        malformed_replies.raise(at(500), "write", || "never proper".to_owned());
+        malformed_replies.clear("cas");
+        assert!(malformed_replies.judge(at(1_499)).is_ok());
+        let error = malformed_replies.judge(at(1_500)).unwrap_err();
         assert_eq!(error.to_string(), "never proper");
     }
 }

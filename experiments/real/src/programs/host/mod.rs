@@ -1,6 +1,10 @@
-//! The host of node programs: their processes, the envelope of their messages, lockstep, the services and the journal.
+//! The host of node programs: it runs their processes, delivers their messages, offers Maelstrom's services, and keeps the journal.
 //!
-//! It knows neither clients nor faults. Its caller takes each [`HostEvent`], decides what becomes of a message, and [posts](ProgramHost::post) it.
+//! It knows neither clients nor faults. Its caller takes each [`HostEvent`], decides what becomes of a message, and
+//! [posts](ProgramHost::post) it.
+//!
+//! In virtual time the nodes run in *lockstep*: one node at a time gets a message, and nothing else happens until it reports that it is
+//! idle.
 
 mod node;
 mod output;
@@ -12,7 +16,7 @@ use super::message::{Message, SIMULATOR, clipped, is_client};
 use super::mistakes::hints_at_silence;
 use super::services::KeyValueServices;
 use crate::patience::PatientClock;
-use crate::process::MOST_UNREAD;
+use crate::process::MAX_UNREAD_LINES;
 use crate::program::{Command, ProgramOutput};
 use anyhow::ensure;
 use node::{LockstepTurn, Node};
@@ -27,57 +31,61 @@ use tidemark_core::clock::Clock;
 use tidemark_harness::queue::EventQueue;
 use tidemark_stats::spread::Distribution;
 
-/// The time that nodes live in.
+/// Whether nodes run in real time, or in the simulator's virtual time.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum TimeMode {
     Real,
     Virtual,
 }
 
+/// The settings of a [`ProgramHost`].
 pub struct HostOptions<'a> {
     pub command: &'a Command,
     pub names: Vec<String>,
     pub time: TimeMode,
-    /// For the logs of the nodes, and the journal.
+    /// The folder for the nodes' logs and the journal.
     pub folder: &'a Path,
     pub has_journal: bool,
-    /// Whether messages have the field `now` in real time too. Maelstrom's have not, and some nodes refuse unknown fields.
+    /// True if messages carry the field `now` in real time too. Maelstrom's messages do not, and some nodes refuse unknown fields.
     pub tells_time: bool,
     /// Whether to print what the nodes log.
     pub shows_logs: bool,
+    /// How long a node may take to answer `init`.
     pub init_timeout: Duration,
     pub seed: u64,
 }
 
-/// `A` are the caller's alarms.
+/// Runs node programs, and delivers their messages in real or virtual time. `A` is the type of the caller's alarms.
 pub struct ProgramHost<'a, A> {
     options: HostOptions<'a>,
     nodes: Vec<Node>,
-    places: BTreeMap<String, usize>,
+    /// The index of each node, by its name.
+    indices: BTreeMap<String, usize>,
     /// Real time since the host was made, or since [`Self::begin`].
     clock: Clock,
-    /// Until then, time stands still and messages take none.
+    /// True once [`Self::begin`] was called. Before that, time stands still and messages are delivered at once.
     has_begun: bool,
-    /// Measures how long nodes take to start, and for their turns.
+    /// Measures how long nodes take to start, and to handle a message in lockstep.
     patience: PatientClock,
     now: Duration,
     queue: EventQueue<DueEvent<A>>,
-    /// What is delivered before anything in the queue.
+    /// Messages that are delivered before anything in the queue.
     express: VecDeque<Envelope>,
-    /// In virtual time, the node that has not said yet that it is idle.
+    /// In virtual time: the node that is handling a message, and has not reported yet that it is idle.
     turn: Option<LockstepTurn>,
-    /// Whether a line of a node comes before the next thing in the queue. They alternate, so that neither starves.
+    /// In real time: true if this step reads a node's output rather than the queue. The two alternate, so that neither starves.
     prefers_line: bool,
     output_sender: SyncSender<ProgramOutput>,
     program_output: Receiver<ProgramOutput>,
     services: KeyValueServices,
     journal: Option<Journal>,
+    /// How many messages have been posted. It gives each envelope its id.
     posted: u64,
-    /// The bytes of the messages on their way.
+    /// The total size of the messages that are on their way.
     bytes: usize,
     /// How many more messages may be delivered before virtual time moves on.
     instant_credit: u64,
-    /// Whether no node has printed anything, and the user has not heard of that.
+    /// True while no node has printed anything, and the user has not been given a hint about that.
     needs_hint: bool,
     /// Whether a node has ended before it had answered `init`.
     pub has_died_at_init: bool,
@@ -87,40 +95,43 @@ pub struct ProgramHost<'a, A> {
     pub has_lockstep: bool,
 }
 
+/// Something that the caller of [`ProgramHost::step`] must handle.
 pub enum HostEvent<A> {
     /// An alarm of the caller, with the time for which it was set.
     Alarm(Duration, A),
-    /// A node or a service sends this to a node or a service.
+    /// A node or a service has sent a message to a node or a service.
     Message(OutgoingMessage),
-    /// A node or a service sends this to a client.
+    /// A node or a service has sent a message to a client.
     Answer(OutgoingMessage),
     /// A message has reached a node that is down.
     Bounce(Envelope),
 }
 
-/// A message that is not on its way yet.
+/// A message that was sent, but not yet [posted](ProgramHost::post) for delivery.
 pub struct OutgoingMessage {
-    /// Who sends it. That is not its `src` if a node forwards a request.
+    /// The name of the actual sender. It differs from the message's `src` if a node forwards a request.
     pub from: String,
     pub message: Message,
-    /// As it was printed.
+    /// The message as the sender printed it.
     pub line: String,
     /// If a service answers from an old state: the key's latest value.
     pub latest: Option<Value>,
 }
 
-/// A message for a node or a service.
+/// A message on its way to a node or a service.
 pub struct Envelope {
     id: u64,
     pub src: String,
     pub dest: String,
     pub body: Box<RawValue>,
-    /// Whether it comes straight from a client.
+    /// True if the message comes straight from a client.
     is_request: bool,
 }
 
+/// An entry in the host's queue.
 enum DueEvent<A> {
-    Letter(Envelope),
+    Delivery(Envelope),
+    /// The alarm of the node with this index.
     Wake(usize),
     Alarm(A),
 }
@@ -128,10 +139,10 @@ enum DueEvent<A> {
 impl<'a, A> ProgramHost<'a, A> {
     /// Starts the program of every node.
     pub fn start(options: HostOptions<'a>) -> anyhow::Result<Self> {
-        let (output_sender, program_output) = sync_channel(MOST_UNREAD);
+        let (output_sender, program_output) = sync_channel(MAX_UNREAD_LINES);
         let mut host = Self {
             nodes: options.names.iter().map(|_| Node::default()).collect(),
-            places: options.names.iter().cloned().zip(0..).collect(),
+            indices: options.names.iter().cloned().zip(0..).collect(),
             clock: Clock::start(),
             has_begun: false,
             patience: PatientClock::start(),
@@ -149,20 +160,23 @@ impl<'a, A> ProgramHost<'a, A> {
                 .transpose()?,
             posted: 0,
             bytes: 0,
-            instant_credit: MOST_AT_ONCE,
+            instant_credit: MAX_MESSAGES_PER_INSTANT,
             needs_hint: true,
             lateness: Distribution::default(),
             has_lockstep: false,
             has_died_at_init: false,
             options,
         };
-        (0..host.nodes.len()).try_for_each(|node| host.boot(node))?;
+        for node in 0..host.nodes.len() {
+            host.boot(node)?;
+        }
         Ok(host)
     }
 
-    /// Lets time begin. Returns the clock if it is real.
+    /// Starts the time of the run at 0. Returns the clock if the time is real.
     pub fn begin(&mut self) -> Option<Clock> {
-        (self.clock, self.has_begun) = (Clock::start(), true);
+        self.clock = Clock::start();
+        self.has_begun = true;
         (!self.is_virtual()).then_some(self.clock)
     }
 
@@ -171,7 +185,7 @@ impl<'a, A> ProgramHost<'a, A> {
         self.now
     }
 
-    /// For how much real time this machine has kept Tidemark, or a node that it waited for, from running.
+    /// The real time that was lost because this machine did not let Tidemark, or a node that Tidemark waited for, run.
     pub fn stalled(&mut self) -> Duration {
         self.tick();
         self.patience.stalled
@@ -182,17 +196,19 @@ impl<'a, A> ProgramHost<'a, A> {
         self.options.time == TimeMode::Virtual
     }
 
-    /// The place of the node with this name.
+    /// The index of the node with this name; `None` if no node has that name.
     #[must_use]
     pub fn place(&self, name: &str) -> Option<usize> {
-        self.places.get(name).copied()
+        self.indices.get(name).copied()
     }
 
+    /// Makes [`Self::step`] return `alarm` at the time `at`.
     pub fn set_alarm(&mut self, at: Duration, alarm: A) {
         self.queue.push(at.min(LATEST), DueEvent::Alarm(alarm));
     }
 
-    /// Writes a message into the journal, and delivers a copy after each delay, unless it is for a client. Without a delay, it is lost.
+    /// Writes a message to the journal, and delivers one copy after each of the `delays`. With no delays, the message is lost. A message
+    /// for a client is only written to the journal.
     pub fn post(
         &mut self,
         post: &OutgoingMessage,
@@ -200,12 +216,16 @@ impl<'a, A> ProgramHost<'a, A> {
         operation: Option<String>,
     ) -> anyhow::Result<()> {
         let OutgoingMessage { from, message, .. } = post;
-        for delay in delays.iter().filter(|_| !is_client(&message.dest)) {
-            let letter = self.letter((from, post.src()), &message.dest, message.body.clone());
-            self.bytes += letter.bytes();
-            match self.has_begun {
-                true => self.queue.push(self.now + *delay, DueEvent::Letter(letter)),
-                false => self.express.push_back(letter),
+        if !is_client(&message.dest) {
+            for delay in delays {
+                let envelope = self.envelope(from, post.src(), &message.dest, message.body.clone());
+                self.bytes += envelope.bytes();
+                if self.has_begun {
+                    self.queue
+                        .push(self.now + *delay, DueEvent::Delivery(envelope));
+                } else {
+                    self.express.push_back(envelope);
+                }
             }
         }
         self.posted += 1;
@@ -223,89 +243,122 @@ impl<'a, A> ProgramHost<'a, A> {
             .map_or(Ok(()), |journal| journal.write(&entry))
     }
 
-    /// Delivers a message to a node before any other, past the network and the journal.
+    /// Delivers a message to a node ahead of all queued ones, bypassing the network and the journal.
     pub fn express(&mut self, src: &str, node: usize, body: &Value) -> anyhow::Result<()> {
-        let letter = self.letter((src, src), &self.options.names[node], to_raw_value(body)?);
-        self.bytes += letter.bytes();
-        self.express.push_back(letter);
+        let envelope = self.envelope(src, src, &self.options.names[node], to_raw_value(body)?);
+        self.bytes += envelope.bytes();
+        self.express.push_back(envelope);
         Ok(())
     }
 
-    /// Goes on for a moment. In virtual time, nothing else happens while a node works on a message.
+    /// Does the next piece of work: delivers a message, fires an alarm, or waits briefly for a node's output. Returns an event if the
+    /// caller must handle one.
     pub fn step(&mut self) -> anyhow::Result<Option<HostEvent<A>>> {
         self.tick();
+        // In virtual time, nothing else happens while a node handles a message.
         if self.turn.is_some() {
             self.check_turn()?;
-            return self.listen(LOOK_EVERY);
+            return self.listen(POLL_INTERVAL);
         }
-        if let Some(letter) = self.express.pop_front() {
-            return self.deliver(letter);
+        if let Some(envelope) = self.express.pop_front() {
+            return self.deliver(envelope);
         }
         if !self.has_begun {
             self.check_start()?;
-            return self.listen(LOOK_EVERY);
+            return self.listen(POLL_INTERVAL);
         }
         let due = self.queue.next_due().unwrap_or(LATEST);
         if !self.is_virtual() {
             self.now = self.clock.elapsed();
             self.prefers_line = !self.prefers_line;
             if self.prefers_line || due > self.now {
-                return self.listen(due.saturating_sub(self.now).min(LOOK_EVERY));
+                return self.listen(due.saturating_sub(self.now).min(POLL_INTERVAL));
             }
         } else if due > self.now {
-            (self.now, self.instant_credit) = (due, MOST_AT_ONCE);
+            // Virtual time jumps to the next event.
+            self.now = due;
+            self.instant_credit = MAX_MESSAGES_PER_INSTANT;
         }
         match self.queue.pop().map(|(_, pending)| pending) {
-            Some(DueEvent::Letter(letter)) => {
+            Some(DueEvent::Delivery(envelope)) => {
                 self.lateness.add_time(self.now - due);
-                self.deliver(letter)
+                self.deliver(envelope)
             }
-            // An alarm that was set again comes later.
-            Some(DueEvent::Wake(node))
-                if self.nodes[node].alarm.take_if(|at| *at <= due).is_some() =>
-            {
-                self.express(SIMULATOR, node, &json!({ "type": "wake" }))
-                    .map(|()| None)
+            Some(DueEvent::Wake(node)) => {
+                // If the node has moved its alarm since, this entry is outdated.
+                if self.nodes[node].alarm.take_if(|at| *at <= due).is_some() {
+                    self.express(SIMULATOR, node, &json!({ "type": "wake" }))?;
+                }
+                Ok(None)
             }
             Some(DueEvent::Alarm(alarm)) => Ok(Some(HostEvent::Alarm(due, alarm))),
-            Some(DueEvent::Wake(_)) | None => Ok(None),
+            None => Ok(None),
         }
     }
 
     /// Ends the nodes, and closes the journal.
     pub fn end(&mut self) -> anyhow::Result<()> {
-        (0..self.nodes.len()).for_each(|node| self.kill(node));
+        for node in 0..self.nodes.len() {
+            self.kill(node);
+        }
         self.journal.take().map_or(Ok(()), Journal::close)
     }
 
+    /// Advances the clock for timeouts. The awaited process is the node whose turn it is, or else one that is still starting.
     fn tick(&mut self) {
         self.patience.tick(|| {
             let working = self.turn.as_ref().map(|turn| &self.nodes[turn.node]);
-            let awaited = working.or_else(|| self.nodes.iter().find(|it| !it.is_ready))?;
+            let awaited = working.or_else(|| self.nodes.iter().find(|node| !node.is_ready))?;
             Some(awaited.program.as_ref()?.id())
         });
     }
 
+    /// Waits up to `within` for a line from any node, and handles it.
     fn listen(&mut self, within: Duration) -> anyhow::Result<Option<HostEvent<A>>> {
         let program_output = self.program_output.recv_timeout(within).ok();
         if self.has_begun && !self.is_virtual() {
             self.now = self.clock.elapsed();
         }
-        self.needs_hint = self.needs_hint
-            && program_output.is_none()
-            && !hints_at_silence(self.patience.elapsed(), self.options.init_timeout);
+        if self.needs_hint {
+            let waited = self.patience.elapsed();
+            let is_settled =
+                program_output.is_some() || hints_at_silence(waited, self.options.init_timeout);
+            self.needs_hint = !is_settled;
+        }
         program_output.map_or(Ok(None), |program_output| self.on_output(program_output))
     }
 
-    fn deliver(&mut self, letter: Envelope) -> anyhow::Result<Option<HostEvent<A>>> {
-        self.bytes -= letter.bytes();
-        self.instant_credit = match letter.is_request {
-            true => self.instant_credit + PER_REQUEST,
-            false => self
-                .instant_credit
-                .saturating_sub(u64::from(self.is_virtual())),
+    /// Delivers a message to its node or service. Returns the service's answer, or a bounce if the node is down.
+    fn deliver(&mut self, envelope: Envelope) -> anyhow::Result<Option<HostEvent<A>>> {
+        self.bytes -= envelope.bytes();
+        if envelope.is_request {
+            self.instant_credit += CREDIT_PER_REQUEST;
+        } else if self.is_virtual() {
+            self.instant_credit = self.instant_credit.saturating_sub(1);
+        }
+        let node = self.place(&envelope.dest);
+        self.check_for_storm(&envelope, node)?;
+
+        if let Some(node) = node {
+            return Ok(self.deliver_to_node(node, envelope).map(HostEvent::Bounce));
+        }
+        let request = serde_json::from_str(envelope.body.get()).unwrap_or_default();
+        let Some(answer) = self
+            .services
+            .answer(&envelope.dest, &envelope.src, &request)
+        else {
+            return Ok(None);
         };
-        let node = self.place(&letter.dest);
+        let latest = self
+            .services
+            .latest_if_stale(&envelope.dest, &request, &answer);
+        let post = OutgoingMessage::new(&envelope.dest, &envelope.src, &answer)?;
+        Ok(Some(HostEvent::of(OutgoingMessage { latest, ..post })))
+    }
+
+    /// Fails if the nodes send messages without bound. `node` is the index of the envelope's receiver, unless that is a service.
+    fn check_for_storm(&self, envelope: &Envelope, node: Option<usize>) -> anyhow::Result<()> {
+        // Adding up the queues of all nodes is skipped while the receiver keeps up with its own.
         let unread = match node.map(|node| self.nodes[node].unread()) {
             Some(1..) => self.nodes.iter().map(Node::unread).sum(),
             Some(0) | None => 0,
@@ -313,13 +366,13 @@ impl<'a, A> ProgramHost<'a, A> {
         let example = || {
             format!(
                 "one from {} to {} is {}\n{STORM}",
-                letter.src,
-                letter.dest,
-                clipped(letter.body.get())
+                envelope.src,
+                envelope.dest,
+                clipped(envelope.body.get())
             )
         };
         ensure!(
-            self.bytes + unread < MOST_BYTES,
+            self.bytes + unread < MAX_BYTES,
             "the nodes send more messages than they read; {}",
             example()
         );
@@ -328,21 +381,11 @@ impl<'a, A> ProgramHost<'a, A> {
             "the nodes send messages without end, while no time passes; {}",
             example()
         );
-        if let Some(node) = node {
-            return Ok(self.deliver_to_node(node, letter).map(HostEvent::Bounce));
-        }
-        let request = serde_json::from_str(letter.body.get()).unwrap_or_default();
-        let Some(answer) = self.services.answer(&letter.dest, &letter.src, &request) else {
-            return Ok(None);
-        };
-        let latest = self
-            .services
-            .latest_if_stale(&letter.dest, &request, &answer);
-        let post = OutgoingMessage::new(&letter.dest, &letter.src, &answer)?;
-        Ok(Some(HostEvent::of(OutgoingMessage { latest, ..post })))
+        Ok(())
     }
 
-    fn letter(&self, (from, src): (&str, &str), dest: &str, body: Box<RawValue>) -> Envelope {
+    /// Wraps a message for delivery. `from` is the actual sender, and `src` is the one that the receiver is to answer.
+    fn envelope(&self, from: &str, src: &str, dest: &str, body: Box<RawValue>) -> Envelope {
         Envelope {
             id: self.posted,
             is_request: is_client(from),
@@ -355,9 +398,10 @@ impl<'a, A> ProgramHost<'a, A> {
 
 impl<A> HostEvent<A> {
     fn of(post: OutgoingMessage) -> Self {
-        match is_client(&post.message.dest) {
-            true => Self::Answer(post),
-            false => Self::Message(post),
+        if is_client(&post.message.dest) {
+            Self::Answer(post)
+        } else {
+            Self::Message(post)
         }
     }
 }
@@ -377,7 +421,7 @@ impl OutgoingMessage {
         })
     }
 
-    /// Who the receiver is to answer.
+    /// The name to which the receiver should send its answer.
     #[must_use]
     pub fn src(&self) -> &str {
         self.message.src.as_deref().unwrap_or(&self.from)
@@ -385,21 +429,23 @@ impl OutgoingMessage {
 }
 
 impl Envelope {
+    /// About how much memory the envelope takes.
     fn bytes(&self) -> usize {
         size_of::<Self>() + self.src.len() + self.dest.len() + self.body.get().len()
     }
 }
 
-/// What to ask the author of nodes that send too much.
+/// A hint for the author of a node program that sends too many messages.
 pub const STORM: &str =
     "Does a node pass on a message that it has seen before, or answer an answer?";
-/// The least time between a message and the alarm that a node sets in reply.
+/// The shortest time after which a node's alarm can go off in virtual time, counted from the message that the node was handling.
 pub const HOP: Duration = Duration::from_micros(200);
 /// Later than any run ends.
 const LATEST: Duration = Duration::from_secs(1 << 30);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// The limit for the messages that are on their way or wait for a node.
-const MOST_BYTES: usize = 1 << 30;
-/// The limit for the messages of one instant in virtual time, and what each request of a client adds to it.
-const MOST_AT_ONCE: u64 = 100_000;
-const PER_REQUEST: u64 = 1_000;
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// The limit for the total size of the messages that are on their way, or wait to be read by a node.
+const MAX_BYTES: usize = 1 << 30;
+/// How many messages may be delivered at one instant of virtual time.
+const MAX_MESSAGES_PER_INSTANT: u64 = 100_000;
+/// How many more messages each request of a client allows at its instant.
+const CREDIT_PER_REQUEST: u64 = 1_000;

@@ -1,7 +1,7 @@
 //! The process of a node: how it starts, stops and gets its messages.
 
 use super::{DueEvent, Envelope, ProgramHost};
-use crate::program::Program;
+use crate::program::{NodeLife, Program};
 use crate::programs::message::text;
 use crate::programs::mistakes::{silent, silent_at_init};
 use anyhow::{anyhow, bail};
@@ -10,26 +10,28 @@ use serde_json::json;
 use std::time::Duration;
 use tidemark_core::id::NodeId;
 
+/// A node, as the host keeps track of it.
 #[derive(Default)]
 pub(super) struct Node {
     pub(super) life: u32,
-    /// `None` while it is down.
+    /// The node's program; `None` while the node is down.
     pub(super) program: Option<Program>,
-    /// When it wants to be woken.
+    /// When the node wants to be woken.
     pub(super) alarm: Option<Duration>,
-    /// Whether it has answered `init` since it was started.
+    /// True if the node has answered `init` since it was last started.
     pub(super) is_ready: bool,
-    /// Whether it has got a message since then. The first is `init`.
+    /// True if the node has been sent its first message, `init`, since it was last started.
     has_init: bool,
     is_paused: bool,
-    /// What it has missed in a pause, and the requests that wait for its answer to `init`.
+    /// The messages that arrived during a pause, and the clients' requests that wait until the node has answered `init`.
     backlog: Vec<Envelope>,
 }
 
-/// A node works on a message in virtual time.
+/// The turn of the node that is handling a message in virtual time.
 pub(super) struct LockstepTurn {
     pub(super) node: usize,
-    letter: Envelope,
+    envelope: Envelope,
+    /// When the turn began, on the host's clock for timeouts.
     pub(super) since: Duration,
 }
 
@@ -42,13 +44,18 @@ impl Node {
 impl<A> ProgramHost<'_, A> {
     /// Starts the program of a node. Its first message must be `init`.
     pub fn boot(&mut self, index: usize) -> anyhow::Result<()> {
-        let (name, life) = (&self.options.names[index], self.nodes[index].life + 1);
+        let name = &self.options.names[index];
+        let life = self.nodes[index].life + 1;
         let log = self.options.folder.join(format!("{name}.log"));
-        let shown = self.options.shows_logs.then(|| name.clone());
+        let echo_name = self.options.shows_logs.then(|| name.clone());
         let program = Program::start(
             self.options.command,
-            (id_of(index), life),
-            (log, shown),
+            NodeLife {
+                node: id_of(index),
+                life,
+            },
+            log,
+            echo_name,
             self.output_sender.clone(),
         )?;
         self.nodes[index] = Node {
@@ -59,22 +66,22 @@ impl<A> ProgramHost<'_, A> {
         Ok(())
     }
 
-    /// Ends the program of a node. Dropping it does that.
+    /// Kills the program of a node, and forgets the node's backlog and alarm.
     pub fn kill(&mut self, index: usize) {
         let life = self.nodes[index].life;
+        // Dropping the old `Program` kills its process.
         self.nodes[index] = Node {
             life,
             ..Node::default()
         };
     }
 
-    /// Stops a node, or lets it go on with what it has missed.
+    /// Pauses a node, or resumes it and delivers the messages that it has missed.
     pub fn set_paused(&mut self, index: usize, is_paused: bool) {
         self.nodes[index].is_paused = is_paused;
-        if let Some(program) = self.nodes[index]
-            .program
-            .as_ref()
-            .filter(|_| !self.is_virtual())
+        // In virtual time no signal is needed, because a node that gets no messages does nothing.
+        if let Some(program) = &self.nodes[index].program
+            && !self.is_virtual()
         {
             program.signal(if is_paused {
                 Signal::STOP
@@ -91,14 +98,15 @@ impl<A> ProgramHost<'_, A> {
         self.nodes[index].is_ready
     }
 
-    /// How often a node was started, and the id of its process while it is up.
+    /// How often a node has been started, and the id of its process if it is up.
     #[must_use]
     pub fn process(&self, index: usize) -> (u32, Option<u32>) {
         let node = &self.nodes[index];
         (node.life, node.program.as_ref().map(Program::id))
     }
 
-    /// The error for a node that has not answered requests of the type `kind`. `what` says which, and `advice` what to do.
+    /// The error for a node that has not answered requests of the type `kind`. `what` describes those requests, and `advice` tells the
+    /// user what to do.
     pub fn silence(
         &mut self,
         index: usize,
@@ -113,27 +121,32 @@ impl<A> ProgramHost<'_, A> {
             "init" => silent_at_init(
                 name,
                 self.options.init_timeout,
-                (id_of(index), program),
+                id_of(index),
+                program,
                 &self.program_output,
             ),
             _ => silent(
                 name,
-                (kind, what),
+                kind,
+                what,
                 advice,
-                (id_of(index), program),
+                id_of(index),
+                program,
                 &self.program_output,
             ),
         }
     }
 
-    /// Passes a message to a node, or keeps it for later. Returns it if the node is down.
-    pub(super) fn deliver_to_node(&mut self, place: usize, letter: Envelope) -> Option<Envelope> {
-        let (is_virtual, node) = (self.is_virtual(), &mut self.nodes[place]);
+    /// Passes a message to a node, or adds it to the node's backlog. Returns the message if the node is down.
+    pub(super) fn deliver_to_node(&mut self, index: usize, envelope: Envelope) -> Option<Envelope> {
+        let is_virtual = self.is_virtual();
+        let node = &mut self.nodes[index];
         let Some(program) = &node.program else {
-            return Some(letter);
+            return Some(envelope);
         };
-        if node.is_paused || letter.is_request && node.has_init && !node.is_ready {
-            node.backlog.push(letter);
+        let is_initializing = node.has_init && !node.is_ready;
+        if node.is_paused || (envelope.is_request && is_initializing) {
+            node.backlog.push(envelope);
             return None;
         }
         node.has_init = true;
@@ -143,36 +156,37 @@ impl<A> ProgramHost<'_, A> {
             dest,
             body,
             ..
-        } = &letter;
-        let now = match is_virtual || self.options.tells_time {
-            true => format!(r#""now":{},"#, json!(self.now.as_secs_f64())),
-            false => String::new(),
+        } = &envelope;
+        let now = if is_virtual || self.options.tells_time {
+            format!(r#""now":{},"#, json!(self.now.as_secs_f64()))
+        } else {
+            String::new()
         };
         program.send(format!(
             r#"{{"id":{id},"src":{},"dest":"{dest}",{now}"body":{body}}}"#,
             json!(src)
         ));
         self.turn = is_virtual.then(|| LockstepTurn {
-            node: place,
-            letter,
+            node: index,
+            envelope,
             since: self.patience.elapsed(),
         });
         None
     }
 
-    /// Delivers the backlog of a node again.
+    /// Queues the messages in a node's backlog for delivery again.
     pub(super) fn release(&mut self, index: usize) {
-        for letter in std::mem::take(&mut self.nodes[index].backlog) {
-            self.bytes += letter.bytes();
-            self.queue.push(self.now, DueEvent::Letter(letter));
+        for envelope in std::mem::take(&mut self.nodes[index].backlog) {
+            self.bytes += envelope.bytes();
+            self.queue.push(self.now, DueEvent::Delivery(envelope));
         }
     }
 
-    /// Fails if the node whose turn it is takes too long.
+    /// In lockstep, fails if the node that is handling a message takes too long to answer `init` or to report that it is idle.
     pub(super) fn check_turn(&mut self) -> anyhow::Result<()> {
         let Some(LockstepTurn {
             node,
-            letter,
+            envelope,
             since,
         }) = &self.turn
         else {
@@ -182,28 +196,31 @@ impl<A> ProgramHost<'_, A> {
             is_ready, program, ..
         } = &self.nodes[*node];
         let waited = self.patience.elapsed().saturating_sub(*since);
-        match is_ready {
-            false if waited > self.options.init_timeout => {
-                Err(self.silence(*node, ("init", ""), ""))
+        if !is_ready {
+            if waited > self.options.init_timeout {
+                return Err(self.silence(*node, ("init", ""), ""));
             }
-            true if waited > IDLE_WITHIN && !self.has_lockstep => bail!(NO_LOCKSTEP),
-            true if waited > IDLE_WITHIN => bail!(
-                "after {:?}, {} has not said that it is idle, which the simulator requires; look for an endless loop; {}",
-                text(
-                    &serde_json::from_str(letter.body.get()).unwrap_or_default(),
-                    "type"
-                ),
-                letter.dest,
-                program
-                    .as_ref()
-                    .map(Program::last_words)
-                    .unwrap_or_default()
-            ),
-            _ => Ok(()),
+            return Ok(());
         }
+        if waited <= IDLE_WITHIN {
+            return Ok(());
+        }
+        if !self.has_lockstep {
+            bail!(NO_LOCKSTEP);
+        }
+        let body = serde_json::from_str(envelope.body.get()).unwrap_or_default();
+        let last_words = program
+            .as_ref()
+            .map(Program::last_words)
+            .unwrap_or_default();
+        bail!(
+            "after {:?}, {} has not said that it is idle, which the simulator requires; look for an endless loop; {last_words}",
+            text(&body, "type"),
+            envelope.dest,
+        )
     }
 
-    /// Fails if a node takes too long for `init` before time has begun.
+    /// Fails if a node has not answered `init` in time, while the run has not begun yet.
     pub(super) fn check_start(&mut self) -> anyhow::Result<()> {
         match self.nodes.iter().position(|node| !node.is_ready) {
             Some(node) if self.patience.elapsed() > self.options.init_timeout => {
@@ -214,7 +231,7 @@ impl<A> ProgramHost<'_, A> {
     }
 }
 
-/// What the node at a place is called where nodes have numbers, which begin at 1.
+/// The id of the node with this index. Indices begin at 0, and the numbers of nodes at 1.
 const fn id_of(index: usize) -> NodeId {
     NodeId::node(index as u16 + 1)
 }

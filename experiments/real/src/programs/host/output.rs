@@ -1,4 +1,4 @@
-//! Takes the lines that nodes print: messages for each other, for clients, for services and for the simulator.
+//! Handles the lines that nodes print: messages for each other, for clients, for services and for the simulator.
 
 use super::{DueEvent, HOP, HostEvent, LATEST, OutgoingMessage, ProgramHost};
 use crate::program::ProgramOutput;
@@ -6,16 +6,20 @@ use crate::programs::message::{Message, SERVICES, SIMULATOR, is_client, misaddre
 use std::time::Duration;
 
 impl<A> ProgramHost<'_, A> {
+    /// Handles one line from a node, or the end of its output. Fails if a running node has ended, or has printed an invalid message.
     pub(super) fn on_output(
         &mut self,
         program_output: ProgramOutput,
     ) -> anyhow::Result<Option<HostEvent<A>>> {
         let index = usize::from(program_output.node.number()) - 1;
-        let (from, node) = (self.options.names[index].clone(), &self.nodes[index]);
-        let program = node
-            .program
-            .as_ref()
-            .filter(|_| node.life == program_output.life);
+        let from = self.options.names[index].clone();
+        let node = &self.nodes[index];
+        // Output can still arrive from a process that a fault has killed. `program` is then `None`.
+        let program = if node.life == program_output.life {
+            node.program.as_ref()
+        } else {
+            None
+        };
         let Some(line) = program_output.line else {
             self.has_died_at_init |= program.is_some() && !node.is_ready;
             return program.map_or(Ok(None), |program| Err(program.ended(&from)));
@@ -23,10 +27,11 @@ impl<A> ProgramHost<'_, A> {
         let message = match Message::read(&from, &line) {
             Ok(Some(message)) => message,
             Err(error) if program.is_some() => return Err(error),
-            // It is empty, or a crash has cut it short.
+            // The line is empty, or a crash has cut it short.
             Ok(None) | Err(_) => return Ok(None),
         };
-        let (dest, is_alive) = (message.dest.as_str(), program.is_some());
+        let dest = message.dest.as_str();
+        let is_alive = program.is_some();
         if dest == SIMULATOR {
             self.has_lockstep = true;
             if is_alive {
@@ -34,7 +39,7 @@ impl<A> ProgramHost<'_, A> {
             }
             return Ok(None);
         }
-        if !is_client(dest) && !self.places.contains_key(dest) && !SERVICES.contains(&dest) {
+        if !is_client(dest) && !self.indices.contains_key(dest) && !SERVICES.contains(&dest) {
             return Err(misaddressed(&from, &line, dest, &self.options.names));
         }
         if is_alive
@@ -45,9 +50,10 @@ impl<A> ProgramHost<'_, A> {
         {
             self.has_lockstep |= body["lockstep"] == true;
             self.nodes[index].is_ready = true;
-            self.turn
-                .iter_mut()
-                .for_each(|turn| turn.since = self.patience.elapsed());
+            // The time that the node took to start does not count against its turn.
+            if let Some(turn) = &mut self.turn {
+                turn.since = self.patience.elapsed();
+            }
             self.release(index);
         }
         Ok(Some(HostEvent::of(OutgoingMessage {
@@ -58,11 +64,12 @@ impl<A> ProgramHost<'_, A> {
         })))
     }
 
-    /// A node is idle. An alarm that is not in the future would keep virtual time from moving on.
+    /// Ends the turn of a node that has reported that it is idle. `wake_s` is the time in seconds at which it wants to be woken.
     fn end_turn(&mut self, index: usize, wake_s: Option<f64>) {
         self.turn.take_if(|turn| turn.node == index);
         if let Some(wake_s) = wake_s {
             let wake = Duration::try_from_secs_f64(wake_s).unwrap_or_default();
+            // An alarm that is not in the future would keep virtual time from moving on.
             let soonest = self.now + if wake > self.now { HOP } else { POLL };
             let wake = wake.max(soonest).min(LATEST);
             self.nodes[index].alarm = Some(wake);
@@ -71,5 +78,5 @@ impl<A> ProgramHost<'_, A> {
     }
 }
 
-/// How often a node is woken that always asks for the present.
+/// How often a node is woken if it keeps asking for a time that is not in the future.
 const POLL: Duration = Duration::from_millis(1);
