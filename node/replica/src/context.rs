@@ -48,7 +48,7 @@ pub struct Context<'a> {
     /// The messages, replies and events that the input has caused so far.
     pub(crate) outputs: &'a mut Vec<Output>,
     /// Notifications that the strategies have not received yet.
-    pub(crate) news: &'a mut VecDeque<Notification>,
+    pub(crate) notifications: &'a mut VecDeque<Notification>,
     /// For how long an unreachable replica gets hints from coordinators; `None` if there is no limit.
     pub(crate) hint_window: Option<Duration>,
     /// True if a read must repair stale replicas before it replies.
@@ -73,7 +73,7 @@ impl Context<'_> {
             view: self.view,
             local_store: self.local_store,
             outputs: self.outputs,
-            news: self.news,
+            notifications: self.notifications,
             ..*self
         }
     }
@@ -98,7 +98,7 @@ impl Context<'_> {
     }
 
     /// Records in the history that this node refused or ignored a request or message. This sends no reply.
-    pub fn refuse(&mut self, operation: OperationId, reason: impl Into<Cow<'static, str>>) {
+    pub fn record_refusal(&mut self, operation: OperationId, reason: impl Into<Cow<'static, str>>) {
         self.outputs.push(Output::Note(Event::Refused {
             at: self.at,
             node: self.id,
@@ -109,13 +109,13 @@ impl Context<'_> {
 
     /// Records a warning about a request that succeeds. The history stores warnings in the same kind of event as refusals.
     pub(crate) fn warn(&mut self, operation: OperationId, warning: impl Into<Cow<'static, str>>) {
-        self.refuse(operation, warning);
+        self.record_refusal(operation, warning);
     }
 
     /// Records that no component of this node handles a message.
     pub(crate) fn ignore(&mut self, message: &Message) {
         let reason = format!("this node does not handle {} messages", message.method());
-        self.refuse(message.operation(), reason);
+        self.record_refusal(message.operation(), reason);
     }
 
     /// Records an event of background work that concerns `peer`. The event has no key and no operation unless `fill_in` sets them.
@@ -142,13 +142,13 @@ impl Context<'_> {
 
     /// Adopts a membership configuration and persists it. Returns `false` if the configuration is invalid, the partitioner rejects it or the
     /// disk is full.
-    pub(crate) fn request_members(&mut self, members_config: MembershipConfig) -> bool {
+    pub(crate) fn adopt_members(&mut self, members_config: MembershipConfig) -> bool {
         let number = members_config.number;
         let encoded = Bytes::from(members_config.to_bytes());
         let was_member = self.is_member();
         if let Err(reason) = self.switch_and_persist(members_config, &encoded) {
             let reason = format!("membership view {number} is refused: {reason}");
-            self.refuse(OperationId::NONE, reason);
+            self.record_refusal(OperationId::NONE, reason);
             return false;
         }
 
@@ -167,7 +167,7 @@ impl Context<'_> {
                 event.count = number
             });
         }
-        self.news.push_back(Notification::Enrolled);
+        self.notifications.push_back(Notification::Enrolled);
         true
     }
 
@@ -179,13 +179,13 @@ impl Context<'_> {
     ) -> Result<(), String> {
         // The view validates the configuration. That must come first, because the next life starts with whatever is on disk.
         let previous = self.view.members_config().clone();
-        self.view.request_members(members_config)?;
+        self.view.adopt_members(members_config)?;
         if let Err(disk_full) = self
             .local_store
             .storage
             .write_record(ROLL, Some(encoded.clone()))
         {
-            let restored = self.view.request_members(previous);
+            let restored = self.view.adopt_members(previous);
             restored.expect("it went by that roll");
             return Err(disk_full.to_string());
         }
@@ -206,12 +206,13 @@ impl Context<'_> {
                 PeerStatus::Down => MaintenanceKind::BelievesDown,
             };
             self.note_maintenance(kind, node, |_| {});
-            self.news.push_back(Notification::Believed(node, belief));
+            self.notifications
+                .push_back(Notification::Believed(node, belief));
         }
     }
 
     /// Records in the history which nodes should hold a key, if the run records that much detail.
-    pub fn place(&mut self, key: &Bytes, replicas: &[NodeId]) {
+    pub fn record_placement(&mut self, key: &Bytes, replicas: &[NodeId]) {
         if self.detail < DetailLevel::Arrivals {
             return;
         }
@@ -229,7 +230,8 @@ impl Context<'_> {
 
     /// Passes a finished read to the repair and deletion strategies.
     pub fn finish_read(&mut self, read: FinishedRead) {
-        self.news.push_back(Notification::ReadFinished(read));
+        self.notifications
+            .push_back(Notification::ReadFinished(read));
     }
 
     /// Returns `true` if `node` is a replica of `key`, now or after the membership change that is under way.

@@ -67,7 +67,7 @@ pub struct Replica {
     /// Outputs that wait for the disk, in order.
     held_outputs: Vec<Output>,
     /// Notifications that the strategies have not received yet; empty between inputs.
-    news: VecDeque<Notification>,
+    notifications: VecDeque<Notification>,
     /// The earliest timeout of any strategy, on the node's clock.
     alarm: Option<Duration>,
     /// For how long an unreachable replica gets hints from coordinators; `None` if there is no limit.
@@ -105,7 +105,8 @@ impl Replica {
             PeerStatus::Down
         };
         if self.view.believe(peer, belief) {
-            self.news.push_back(Notification::Believed(peer, belief));
+            self.notifications
+                .push_back(Notification::Believed(peer, belief));
         }
     }
 
@@ -194,7 +195,7 @@ impl Replica {
             local_store: &mut self.local_store,
             in_flight: 0,
             outputs: out,
-            news: &mut self.news,
+            notifications: &mut self.notifications,
             hint_window: self.hint_window,
             blocks_reads: self.blocks_reads,
             keeps_tombstones: self.keeps_tombstones,

@@ -40,19 +40,19 @@ fn on_store(
     store: &wire::Store,
 ) {
     let Some(coordinator) = coordinator_of(context, from, store) else {
-        return context.refuse(operation, UNKNOWN_COORDINATOR);
+        return context.record_refusal(operation, UNKNOWN_COORDINATOR);
     };
     relay(context, coordinator, store);
     if let Err(refusal) = check_members_version(context, coordinator, operation, store.roll) {
         return send_store_reply(context, coordinator, store.request, operation, Err(refusal));
     }
-    if !context.accepts(&store.versions, operation) {
+    if !context.accepts_versions(&store.versions, operation) {
         return;
     }
 
     let store_result = match store.hint_for {
         Some(replica_bits) => store_for_replica(context, replica_bits, store, operation),
-        None => context.hold(&store.key, &store.versions, operation, Method::Store),
+        None => context.merge_and_store(&store.key, &store.versions, operation, Method::Store),
     };
     if store_result.is_ok() {
         // With `share_fallbacks`, this node may stand in for further replicas.
@@ -84,16 +84,16 @@ fn store_for_replica(
     operation: OperationId,
 ) -> Result<(), Refusal> {
     let Some(replica) = known_node(context, replica_bits) else {
-        context.refuse(operation, UNKNOWN_REPLICA);
+        context.record_refusal(operation, UNKNOWN_REPLICA);
         return Err(Refusal::new(StatusCode::InvalidArgument, UNKNOWN_REPLICA));
     };
-    context.stand_in(replica, &store.key, &store.versions, operation)
+    context.store_as_fallback(replica, &store.key, &store.versions, operation)
 }
 
 /// Answers a coordinator's read with this node's versions of the key, or with only their digest if the coordinator asks for that.
 fn on_fetch(context: &mut Context<'_>, from: NodeId, operation: OperationId, fetch: &wire::Fetch) {
     let loaded = check_members_version(context, from, operation, fetch.roll)
-        .and_then(|()| context.known(&fetch.key, operation));
+        .and_then(|()| context.load_with_hints(&fetch.key, operation));
     let mut reply = wire::FetchReply {
         request: fetch.request,
         operation: fetch.operation,
@@ -115,10 +115,11 @@ fn on_repair(
     operation: OperationId,
     repair: &wire::Repair,
 ) {
-    if !context.accepts(&repair.versions, operation) {
+    if !context.accepts_versions(&repair.versions, operation) {
         return;
     }
-    let store_result = context.hold(&repair.key, &repair.versions, operation, Method::Repair);
+    let store_result =
+        context.merge_and_store(&repair.key, &repair.versions, operation, Method::Repair);
     let is_durable = false;
     send_store_reply(
         context,
@@ -143,14 +144,14 @@ fn on_hint_delivered(
 ) {
     // The sender uses an old membership configuration. With the current one, it can find the nodes that hold the key.
     if !context.is_holder(context.id, &hint.key) {
-        context.refuse(operation, NOT_A_HOLDER);
+        context.record_refusal(operation, NOT_A_HOLDER);
         return handover::send_progress(context, from);
     }
     // The sender keeps the hint, and readdresses it in the next step of the membership change.
     if handover.has_handed_over(context, &hint.key) {
-        return context.refuse(operation, HANDED_OVER);
+        return context.record_refusal(operation, HANDED_OVER);
     }
-    if !context.accepts(&hint.versions, operation) {
+    if !context.accepts_versions(&hint.versions, operation) {
         return;
     }
 
@@ -159,12 +160,12 @@ fn on_hint_delivered(
     let is_after_change = members_config.number > 0 && members_config.under_way.is_none();
     if is_after_change && context.local_store.storage.load(&hint.key) == Ok(Versions::new()) {
         let replicas = context.view.preference(&hint.key, context.replicas);
-        context.place(&hint.key, &replicas);
+        context.record_placement(&hint.key, &replicas);
     }
 
     // On failure, the reason is recorded and the sender keeps the hint.
     if context
-        .hold(&hint.key, &hint.versions, operation, Method::Handoff)
+        .merge_and_store(&hint.key, &hint.versions, operation, Method::Handoff)
         .is_ok()
     {
         confirm_hint(context, from, hint);
@@ -185,17 +186,20 @@ fn take_over_hint(
 ) {
     let wire::Handoff { key, versions, .. } = handoff;
     let Some(replica) = handoff.hint_for.and_then(|bits| known_node(context, bits)) else {
-        return context.refuse(operation, UNKNOWN_REPLICA);
+        return context.record_refusal(operation, UNKNOWN_REPLICA);
     };
-    if !context.accepts(versions, operation) {
+    if !context.accepts_versions(versions, operation) {
         return;
     }
     let local_store = &context.local_store;
     let hint = local_store.merged_hint(context.now.elapsed, replica, key, versions, operation);
     if context.is_departing() || !local_store.hints.has_room(replica, key, &hint) {
-        return context.refuse(operation, CANNOT_TAKE_OVER);
+        return context.record_refusal(operation, CANNOT_TAKE_OVER);
     }
-    if context.stand_in(replica, key, versions, operation).is_ok() {
+    if context
+        .store_as_fallback(replica, key, versions, operation)
+        .is_ok()
+    {
         confirm_hint(context, from, handoff);
     }
 }
@@ -291,7 +295,7 @@ fn check_members_version(
     let reason = format!(
         "{coordinator} uses membership view {members_version}, but the current one is {current}"
     );
-    context.refuse(operation, reason.clone());
+    context.record_refusal(operation, reason.clone());
     handover::send_progress(context, coordinator);
     Err(Refusal::new(StatusCode::Unavailable, reason))
 }

@@ -76,24 +76,28 @@ impl TokenCodec {
 
     /// Decodes a token, or several concatenated ones, into their marks. Fails if any part is damaged or comes from another cluster.
     pub(crate) fn open(self, token: &Bytes) -> Result<Vec<SessionMark>, Refusal> {
-        let decoded = SessionToken::decode(token.clone()).map_err(|_| foreign())?;
+        let decoded = SessionToken::decode(token.clone()).map_err(|_| foreign_token_refusal())?;
         // Unknown fields would be skipped, and a damaged token would pass for a shorter one.
         if decoded.encoded_len() != token.len() {
-            return Err(foreign());
+            return Err(foreign_token_refusal());
         }
         let mut marks = Vec::new();
         for Envelope { checksum, body } in decoded.parts {
             if checksum != xxh3_64_with_seed(&body, self.checksum_seed) {
-                return Err(foreign());
+                return Err(foreign_token_refusal());
             }
-            marks.extend(SessionPart::decode(body).map_err(|_| foreign())?.marks);
+            marks.extend(
+                SessionPart::decode(body)
+                    .map_err(|_| foreign_token_refusal())?
+                    .marks,
+            );
         }
         Ok(marks)
     }
 }
 
 /// The refusal of a token that this cluster did not make.
-pub(crate) fn foreign() -> Refusal {
+pub(crate) fn foreign_token_refusal() -> Refusal {
     let message = "the session token does not come from this store; use one from a reply, or none";
     Refusal::new(StatusCode::InvalidArgument, message)
 }
@@ -125,12 +129,19 @@ mod tests {
             TokenCodec::new(2, TokenScope::Keys),
             TokenCodec::new(1, TokenScope::Partitions),
         ] {
-            assert_eq!(other_codec.open(&both.clone().into()), Err(foreign()));
+            assert_eq!(
+                other_codec.open(&both.clone().into()),
+                Err(foreign_token_refusal())
+            );
         }
         for bit in 0..8 * both.len() {
             let mut damaged = both.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);
-            assert_eq!(tokens.open(&damaged.into()), Err(foreign()), "bit {bit}");
+            assert_eq!(
+                tokens.open(&damaged.into()),
+                Err(foreign_token_refusal()),
+                "bit {bit}"
+            );
         }
     }
 }

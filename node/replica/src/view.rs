@@ -90,7 +90,7 @@ impl ClusterView {
             sites: Sites::default(),
             is_by_site: false,
         };
-        view.request_members(members_config)?;
+        view.adopt_members(members_config)?;
         Ok(view)
     }
 
@@ -245,10 +245,7 @@ impl ClusterView {
     }
 
     /// Adopts a membership configuration. If it is invalid or the partitioner rejects it, the view stays as it was.
-    pub(crate) fn request_members(
-        &mut self,
-        members_config: MembershipConfig,
-    ) -> Result<(), String> {
+    pub(crate) fn adopt_members(&mut self, members_config: MembershipConfig) -> Result<(), String> {
         let coming = members_config.coming();
         self.check(&members_config, &coming)?;
 
@@ -333,7 +330,7 @@ mod tests {
         for step in 1..configs.len() {
             let mut followed = view(&first);
             for config in configs.iter().step_by(step) {
-                followed.request_members(config.clone()).unwrap();
+                followed.adopt_members(config.clone()).unwrap();
                 let started = view(config);
                 for key in 0..50_u8 {
                     let places =

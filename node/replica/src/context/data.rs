@@ -25,22 +25,22 @@ impl Context<'_> {
     /// The stored copy is damaged. The error is also recorded.
     pub fn load(&mut self, key: &[u8], operation: OperationId) -> Result<Versions, Refusal> {
         let stored = self.local_store.load(key);
-        stored.map_err(|CorruptData| self.damaged(key, operation))
+        stored.map_err(|CorruptData| self.record_damage(key, operation))
     }
 
     /// Records that the stored copy of a key is damaged, and returns the refusal that says so.
-    pub(crate) fn damaged(&mut self, key: &[u8], operation: OperationId) -> Refusal {
+    pub(crate) fn record_damage(&mut self, key: &[u8], operation: OperationId) -> Refusal {
         let message = damaged_copy(self.id, key);
-        self.refuse(operation, message.clone());
+        self.record_refusal(operation, message.clone());
         Refusal::new(StatusCode::DataLoss, message)
     }
 
     /// Returns `true` if a peer's versions are well-formed for this node's versioning strategy. Otherwise, records that they were refused.
-    pub(crate) fn accepts(&mut self, versions: &Versions, operation: OperationId) -> bool {
+    pub(crate) fn accepts_versions(&mut self, versions: &Versions, operation: OperationId) -> bool {
         let accepts = self.local_store.versioning.accepts_versions(versions);
         if !accepts {
             let reason = "a peer's versions come from another versioning strategy";
-            self.refuse(operation, reason);
+            self.record_refusal(operation, reason);
         }
         accepts
     }
@@ -50,7 +50,11 @@ impl Context<'_> {
     ///
     /// # Errors
     /// As [`Context::load`].
-    pub fn known(&mut self, key: &[u8], operation: OperationId) -> Result<Versions, Refusal> {
+    pub fn load_with_hints(
+        &mut self,
+        key: &[u8],
+        operation: OperationId,
+    ) -> Result<Versions, Refusal> {
         let stored = self.load(key, operation)?;
         let is_replica = || self.view.preference(key, self.replicas).contains(&self.id);
         if self.local_store.hints.is_empty() || is_replica() {
@@ -63,8 +67,8 @@ impl Context<'_> {
     /// `replica`, or if no repair strategy delivers hints.
     ///
     /// # Errors
-    /// As [`Context::keep_hint`] and [`Context::hold`].
-    pub fn stand_in(
+    /// As [`Context::keep_hint`] and [`Context::merge_and_store`].
+    pub fn store_as_fallback(
         &mut self,
         replica: NodeId,
         key: &Bytes,
@@ -72,7 +76,7 @@ impl Context<'_> {
         operation: OperationId,
     ) -> Result<(), Refusal> {
         if replica == self.id || self.local_store.hints.limits().is_none() {
-            return self.hold(key, versions, operation, Method::Store);
+            return self.merge_and_store(key, versions, operation, Method::Store);
         }
         self.keep_hint(replica, key, versions, operation)
     }
@@ -120,7 +124,8 @@ impl Context<'_> {
                     self.disk_full_message(),
                 );
             }
-            self.news.push_back(Notification::HintKept(replica));
+            self.notifications
+                .push_back(Notification::HintKept(replica));
             MaintenanceKind::HintKept
         } else {
             MaintenanceKind::HintDropped
@@ -139,7 +144,7 @@ impl Context<'_> {
     ///
     /// # Errors
     /// The versions cannot be stored. The reason is recorded.
-    pub fn hold(
+    pub fn merge_and_store(
         &mut self,
         key: &Bytes,
         versions: &Versions,
@@ -158,7 +163,7 @@ impl Context<'_> {
             // The incoming versions add nothing.
             Ok(None) => return Ok(()),
             Err(CorruptData) => {
-                let refusal = self.damaged(key, operation);
+                let refusal = self.record_damage(key, operation);
                 // Only a repair or a hand-over may overwrite a damaged copy. Other writers have not recovered the lost versions from peers.
                 if !matches!(method, Method::Repair | Method::Move) {
                     return Err(refusal);
@@ -166,14 +171,14 @@ impl Context<'_> {
                 versions.clone()
             }
         };
-        self.replace(key, joined, operation, method)
+        self.overwrite(key, joined, operation, method)
     }
 
     /// Overwrites the stored versions of a key without merging. `method` is the kind of message that caused the write.
     ///
     /// # Errors
-    /// As [`Context::hold`].
-    pub fn replace(
+    /// As [`Context::merge_and_store`].
+    pub fn overwrite(
         &mut self,
         key: &Bytes,
         versions: Versions,
@@ -225,9 +230,9 @@ impl Context<'_> {
     /// Removes a deleted key for good. `operation` is the delete that wrote its tombstone.
     ///
     /// # Errors
-    /// As [`Context::hold`].
+    /// As [`Context::merge_and_store`].
     pub fn collect(&mut self, key: &Bytes, operation: OperationId) -> Result<(), Refusal> {
-        self.replace(key, Versions::new(), operation, Method::Collect)?;
+        self.overwrite(key, Versions::new(), operation, Method::Collect)?;
         self.note_maintenance(MaintenanceKind::Collected, self.id, |event| {
             event.peer = None;
             event.key = key.clone();
@@ -261,7 +266,7 @@ impl Context<'_> {
         code: StatusCode,
         message: String,
     ) -> Result<(), Refusal> {
-        self.refuse(operation, message.clone());
+        self.record_refusal(operation, message.clone());
         Err(Refusal::new(code, message))
     }
 }

@@ -42,7 +42,7 @@ impl RemoteWatches {
             || interest.key.len() > limits.key_bytes as usize
         {
             let reason = format!("a watch of {from} exceeds this node's limits");
-            context.refuse(OperationId::NONE, reason);
+            context.record_refusal(OperationId::NONE, reason);
             return None;
         }
         let lapses_at = context.now.elapsed + limits.feed.lease();

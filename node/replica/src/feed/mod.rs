@@ -143,6 +143,6 @@ impl Feed {
 
 /// Refuses a client's request, and records that in the history.
 fn refuse(context: &mut Context<'_>, call_id: CallId, operation: OperationId, refusal: Refusal) {
-    context.refuse(operation, refusal.message.clone());
+    context.record_refusal(operation, refusal.message.clone());
     context.reply(call_id, Reply::Refused(refusal));
 }

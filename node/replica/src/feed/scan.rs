@@ -194,12 +194,12 @@ impl PendingScan {
         if page.next.as_ref().is_some_and(is_stuck)
             || page.keys.len() > self.range.limit as usize + MAX_SAME_HASH
         {
-            return context.refuse(operation, "a peer's page does not match the scan");
+            return context.record_refusal(operation, "a peer's page does not match the scan");
         }
         if page
             .keys
             .iter()
-            .all(|key| context.accepts(&key.versions, operation))
+            .all(|key| context.accepts_versions(&key.versions, operation))
         {
             self.missing.remove(&from);
             self.pages.push((from, page));

@@ -119,7 +119,7 @@ impl Watches {
         let operation = OperationId::from_bits(notice.operation);
         if !notice.versions.is_empty()
             && watch.failure.is_none()
-            && context.accepts(&notice.versions, operation)
+            && context.accepts_versions(&notice.versions, operation)
         {
             let max_keys = context.limits.feed.watched_keys;
             if remembered_keys < max_keys as usize || watch.seen.contains_key(&notice.key) {

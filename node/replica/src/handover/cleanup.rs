@@ -70,7 +70,7 @@ impl KeyCleanup {
         let holders = context.view.preference(key, context.replicas);
         if holders.contains(&context.id) {
             // Every holder records the placement, because the first one may not have received the key yet.
-            context.place(key, &holders);
+            context.record_placement(key, &holders);
             return;
         }
         // The next change may have begun already. If it returns the key to this node, the key stays.
@@ -78,7 +78,7 @@ impl KeyCleanup {
         if other_holders.is_some_and(|holders| holders.contains(&context.id)) {
             return;
         }
-        let drop_result = context.replace(key, Vec::new(), OperationId::NONE, Method::Move);
+        let drop_result = context.overwrite(key, Vec::new(), OperationId::NONE, Method::Move);
         self.dropped += u64::from(drop_result.is_ok());
     }
 }

@@ -167,7 +167,9 @@ impl HealingState {
     /// Notifies the strategies that a node no longer counts as unreachable. Hinted handoff, for example, waits for this notification.
     fn on_reachable_again(&mut self, context: &mut Context<'_>, node: NodeId) {
         let belief = context.view.belief(node);
-        context.news.push_back(Notification::Believed(node, belief));
+        context
+            .notifications
+            .push_back(Notification::Believed(node, belief));
         self.update_deadlines(context);
     }
 }

@@ -13,7 +13,9 @@ impl Handover {
         match message {
             Message::Members(members) => match MembershipConfig::from_bytes(&members.roll) {
                 Some(peer_config) => self.on_config(context, from, peer_config),
-                None => context.refuse(OperationId::NONE, "a membership view cannot be read"),
+                None => {
+                    context.record_refusal(OperationId::NONE, "a membership view cannot be read")
+                }
             },
             Message::MembersReply(report) => self.on_progress_report(context, from, &report),
             Message::Move(batch) => self.on_keys(context, from, batch),

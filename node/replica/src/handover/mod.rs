@@ -298,7 +298,7 @@ impl Handover {
 
     /// Adopts and persists a configuration, and starts its step. Returns `false` if the configuration is refused.
     fn adopt(&mut self, context: &mut Context<'_>, config: MembershipConfig) -> bool {
-        let is_adopted = context.request_members(config);
+        let is_adopted = context.adopt_members(config);
         if is_adopted {
             self.may_have_reported = false;
             self.start_step(context);

@@ -24,9 +24,13 @@ pub(super) fn receive(context: &mut Context<'_>, from: NodeId, batch: wire::Move
             continue;
         }
 
-        if context.accepts(&entry.versions, OperationId::NONE) {
-            let store_result =
-                context.hold(&entry.key, &entry.versions, OperationId::NONE, Method::Move);
+        if context.accepts_versions(&entry.versions, OperationId::NONE) {
+            let store_result = context.merge_and_store(
+                &entry.key,
+                &entry.versions,
+                OperationId::NONE,
+                Method::Move,
+            );
             if store_result.is_err() {
                 // Without a reply the sender retries, and there may be room by then.
                 return;
@@ -36,7 +40,7 @@ pub(super) fn receive(context: &mut Context<'_>, from: NodeId, batch: wire::Move
             context.view.offers_strays && context.view.members_config().under_way.is_none();
         if is_stray {
             // The holders record where their keys belong when a change ends, but none of them may have had this key then.
-            context.place(
+            context.record_placement(
                 &entry.key,
                 &context.view.preference(&entry.key, context.replicas),
             );

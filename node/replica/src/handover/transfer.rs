@@ -334,9 +334,10 @@ impl KeyTransfer {
             if let Some(strays) = &mut self.strays {
                 if key_recipients.is_empty() {
                     // This node owns the key. A transfer of strays replaces the cleanup, so it records where the key belongs.
-                    context.place(&key, &context.view.preference(&key, context.replicas));
+                    context
+                        .record_placement(&key, &context.view.preference(&key, context.replicas));
                 } else if planted!("strays-are-dropped-unseen") {
-                    let _ = context.replace(&key, Vec::new(), OperationId::NONE, Method::Move);
+                    let _ = context.overwrite(&key, Vec::new(), OperationId::NONE, Method::Move);
                     continue;
                 } else {
                     let digest = stored_digest(context, &key);
@@ -419,7 +420,7 @@ impl KeyTransfer {
         for stray in std::mem::take(strays) {
             if stored_digest(context, &stray.key) == stray.digest {
                 let drop_result =
-                    context.replace(&stray.key, Vec::new(), OperationId::NONE, Method::Move);
+                    context.overwrite(&stray.key, Vec::new(), OperationId::NONE, Method::Move);
                 dropped += u64::from(drop_result.is_ok());
             } else {
                 // The key has changed since its offer, so the holders may lack the new version.

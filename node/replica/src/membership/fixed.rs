@@ -53,7 +53,7 @@ struct PlannedFailure {
 
 impl Membership for StaticMembership {
     fn message(&mut self, context: &mut Context<'_>, _: NodeId, _: Bytes) {
-        context.refuse(
+        context.record_refusal(
             OperationId::NONE,
             "gossip is ignored, because the members are fixed",
         );

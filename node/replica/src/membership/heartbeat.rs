@@ -129,7 +129,7 @@ enum PeerState {
 impl Membership for HeartbeatTable {
     fn message(&mut self, context: &mut Context<'_>, from: NodeId, gossip: Bytes) {
         let Some(counts) = decode(gossip) else {
-            return context.refuse(
+            return context.record_refusal(
                 OperationId::NONE,
                 "a peer's gossip is not a table of heartbeats",
             );

@@ -93,7 +93,7 @@ impl Membership for SwimState {
         let packet = match SwimPacket::decode(gossip) {
             Some(packet) if is_peer(context, from) => packet,
             Some(_) | None => {
-                return context.refuse(
+                return context.record_refusal(
                     OperationId::NONE,
                     "gossip from an unknown node, or not in SWIM's format",
                 );
@@ -257,7 +257,7 @@ impl SwimState {
                 self.send(context, origin, PacketKind::Acknowledgement, probe);
             }
             PacketKind::Ping | PacketKind::PingRequest | PacketKind::Acknowledgement => {
-                context.refuse(OperationId::NONE, "a probe that is not for this node");
+                context.record_refusal(OperationId::NONE, "a probe that is not for this node");
             }
         }
     }

@@ -301,7 +301,7 @@ impl PluginRuntime {
         let message = decode(&custom.payload);
         if message.is_none() {
             let reason = format!("a {} message cannot be decoded", message_type.method());
-            context.refuse(self.cause.operation, reason);
+            context.record_refusal(self.cause.operation, reason);
         }
         message
     }

@@ -122,7 +122,8 @@ impl<R: Repair> RepairNode<'_, R> {
         let context = &mut self.node.context;
         let left = one.stored();
         let right = other.stored();
-        if !context.accepts(&left, OperationId::NONE) || !context.accepts(&right, OperationId::NONE)
+        if !context.accepts_versions(&left, OperationId::NONE)
+            || !context.accepts_versions(&right, OperationId::NONE)
         {
             return Versions::default();
         }
@@ -136,7 +137,7 @@ impl<R: Repair> RepairNode<'_, R> {
         let incoming = versions.stored();
         if incoming.is_empty()
             || !context.is_holder(context.id, key)
-            || !context.accepts(&incoming, OperationId::NONE)
+            || !context.accepts_versions(&incoming, OperationId::NONE)
         {
             return false;
         }
@@ -154,7 +155,7 @@ impl<R: Repair> RepairNode<'_, R> {
         let method = message_type.map_or(Method::Repair, Method::Custom);
         joined != stored
             && context
-                .replace(key, joined, OperationId::NONE, method)
+                .overwrite(key, joined, OperationId::NONE, method)
                 .is_ok()
     }
 }

@@ -386,7 +386,7 @@ fn readdress(context: &mut Context<'_>, former_replica: NodeId, key: &Bytes, hin
     let (old_holders, new_holders) = context.view.holders(key, context.replicas);
     let mut is_any_stored = false;
     for replica in new_holders.unwrap_or(old_holders) {
-        let store_result = context.stand_in(replica, key, &hint.versions, hint.operation);
+        let store_result = context.store_as_fallback(replica, key, &hint.versions, hint.operation);
         is_any_stored |= store_result.is_ok();
     }
     context.local_store.hints.leaving = None;

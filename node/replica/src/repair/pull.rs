@@ -161,13 +161,13 @@ impl PullRepair {
         let mut key_count = 0;
         let mut byte_count = 0;
         for wire::BulkKey { key, versions } in reply.keys {
-            if !context.accepts(&versions, OperationId::NONE) {
+            if !context.accepts_versions(&versions, OperationId::NONE) {
                 continue;
             }
             key_count += 1;
             byte_count += bytes_of(&key, &versions);
-            // `hold` records any failure.
-            let _ = context.hold(&key, &versions, OperationId::NONE, Method::BulkReply);
+            // `merge_and_store` records any failure.
+            let _ = context.merge_and_store(&key, &versions, OperationId::NONE, Method::BulkReply);
         }
         if key_count > 0 {
             context.note_maintenance(MaintenanceKind::Pulled, from, |event| {

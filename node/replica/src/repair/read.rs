@@ -118,8 +118,8 @@ fn repair(context: &mut Context<'_>, read: &FinishedRead) {
             continue;
         }
         if *node == context.id {
-            // `hold` records any failure, and the next read tries again.
-            let _ = context.hold(&read.key, &merged, read.operation, Method::Repair);
+            // `merge_and_store` records any failure, and the next read tries again.
+            let _ = context.merge_and_store(&read.key, &merged, read.operation, Method::Repair);
         } else {
             let repair = wire::Repair {
                 // Request 0 asks for no acknowledgement.

@@ -216,7 +216,7 @@ impl Components<'_> {
     /// Delivers the notifications that components have queued for each other, such as "this read has finished" for read repair. A component
     /// that reacts may queue more, and those are delivered too.
     pub(super) fn deliver_notifications(&mut self, context: &mut Context<'_>) {
-        while let Some(notification) = context.news.pop_front() {
+        while let Some(notification) = context.notifications.pop_front() {
             if let Notification::Believed(node, belief) = notification {
                 self.replication.believed(context, node, belief);
                 self.handover.believed(context);

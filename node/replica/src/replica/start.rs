@@ -131,7 +131,7 @@ impl Replica {
             local_store,
             sync_due: None,
             held_outputs: Vec::new(),
-            news: VecDeque::new(),
+            notifications: VecDeque::new(),
             alarm: None,
             has_selection: config.selection.is_some(),
             queue_delay: Duration::ZERO,

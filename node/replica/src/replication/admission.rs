@@ -40,13 +40,13 @@ pub(crate) fn check(
             ..
         } => {
             check_value(context, value, *checksum)?;
-            opened(context, &request.key, sealed_context)?;
+            open_context(context, &request.key, sealed_context)?;
         }
         RequestKind::Delete {
             context: Some(sealed_context),
             ..
         } => {
-            opened(context, &request.key, sealed_context)?;
+            open_context(context, &request.key, sealed_context)?;
         }
         RequestKind::Delete { context: None, .. }
         | RequestKind::Get { .. }
@@ -88,7 +88,11 @@ pub(crate) fn check_key(context: &Context<'_>, name: &str, key: &[u8]) -> Result
 }
 
 /// Decodes the opaque context that a client sent with a write. Fails if the versioning strategy does not recognize it.
-pub(crate) fn opened(context: &Context<'_>, key: &[u8], sealed: &Bytes) -> Result<Bytes, Refusal> {
+pub(crate) fn open_context(
+    context: &Context<'_>,
+    key: &[u8],
+    sealed: &Bytes,
+) -> Result<Bytes, Refusal> {
     context
         .local_store
         .versioning

@@ -59,7 +59,7 @@ pub(crate) fn answer(
 }
 
 /// Answers a probe: a read of this node's own copy and hints, which asks no other node.
-pub(crate) fn known_here(
+pub(crate) fn local_answer(
     context: &mut Context<'_>,
     key: &Bytes,
     operation: OperationId,
@@ -68,7 +68,7 @@ pub(crate) fn known_here(
         let message = format!("{} holds no keys; name a node that does", context.id);
         return Err(Refusal::new(StatusCode::FailedPrecondition, message));
     }
-    let versions = context.known(key, operation)?;
+    let versions = context.load_with_hints(key, operation)?;
     let covering_context = context.local_store.versioning.resolve(&versions);
     let replicas = context.view.preference(key, context.replicas);
     Ok(Answer {

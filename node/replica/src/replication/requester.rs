@@ -47,19 +47,19 @@ impl Requester {
         operation: OperationId,
         refusal: Refusal,
     ) {
-        context.refuse(operation, refusal.message.clone());
+        context.record_refusal(operation, refusal.message.clone());
         self.answer(context, operation, Reply::Refused(refusal));
     }
 }
 
 /// Converts the coordinator's response to a forwarded request into the reply for the client.
-pub(crate) fn returned(result: Option<wire::forward_reply::Result>) -> Reply {
+pub(crate) fn reply_from_coordinator(result: Option<wire::forward_reply::Result>) -> Reply {
     let empty = || Refusal::new(StatusCode::Unavailable, "the coordinator's reply is empty");
     result.map_or_else(|| Reply::Refused(empty()), Reply::from)
 }
 
 /// The reply to a client whose forwarded request got no answer.
-pub(crate) fn unanswered() -> Reply {
+pub(crate) fn forward_timeout_reply() -> Reply {
     let message = "the coordinator that the request was forwarded to did not answer in time";
     Reply::Refused(Refusal::new(StatusCode::DeadlineExceeded, message))
 }

@@ -11,7 +11,7 @@ use crate::plugin::node::{InputCause, Node, PluginRuntime};
 use crate::replication::Replication;
 use crate::replication::requester::Requester;
 use crate::request::{self, CallId};
-use crate::session::foreign;
+use crate::session::foreign_token_refusal;
 use crate::versioning::{NewWrite, StampedWrite, Versioning, Versions};
 use bytes::Bytes;
 use std::time::Duration;
@@ -99,7 +99,7 @@ impl<P: Protocol> ProtocolAdapter<P> {
             return;
         };
         let Some(tokens) = tokens.iter().map(|mark| decode(&mark.clock)).collect() else {
-            return self.state.reject(context, number, foreign());
+            return self.state.reject(context, number, foreign_token_refusal());
         };
         let client_context = clocks_in(&client_context).expect("admission has opened the context");
         self.runtime.cause = InputCause {
@@ -166,7 +166,8 @@ impl<P: Protocol> Replication for ProtocolAdapter<P> {
             return self.on_request(context, admitted);
         };
         if self.state.is_stuck() {
-            return context.refuse(operation, "a message was dropped, because the disk is full");
+            return context
+                .record_refusal(operation, "a message was dropped, because the disk is full");
         }
         if custom.is_read {
             self.state.note_responder(operation, from);

@@ -8,10 +8,10 @@ use crate::input::Output;
 use crate::plugin::encoding::context_of;
 use crate::plugin::node::InputCause;
 use crate::replication::admission;
-use crate::replication::answer::{answer, known_here};
+use crate::replication::answer::{answer, local_answer};
 use crate::replication::duplicates::DuplicateFilter;
 use crate::replication::pending_requests::{ExpiredTimer, PendingRequests};
-use crate::replication::requester::{Requester, returned};
+use crate::replication::requester::{Requester, reply_from_coordinator};
 use crate::request::{Refusal, Reply, Request, RequestKind, StatusCode, SupportedOptions};
 use crate::session::{TokenCodec, TokenScope};
 use crate::storage::CorruptData;
@@ -144,7 +144,7 @@ impl ProtocolState {
         };
         request.options.check(&request.call, supported)?;
         if request.call == RequestKind::Probe {
-            let local_answer = known_here(context, &key, operation)?;
+            let local_answer = local_answer(context, &key, operation)?;
             requester.answer(context, operation, Reply::Got(local_answer));
             return Ok(None);
         }
@@ -159,7 +159,7 @@ impl ProtocolState {
             self.responders.entry(operation).or_default();
         } else if operation.issuer().role() != Role::Client {
             // The history must know which nodes hold each key. A run's clients report that themselves.
-            context.place(&key, &context.view.preference(&key, context.replicas));
+            context.record_placement(&key, &context.view.preference(&key, context.replicas));
         }
         let deadline = context.now.elapsed + request.timeout.unwrap_or(self.timeout);
         let number = self
@@ -198,14 +198,14 @@ impl ProtocolState {
                         );
                     }
                 }
-                Err(refusal) => context.refuse(operation, refusal.message),
+                Err(refusal) => context.record_refusal(operation, refusal.message),
             },
             Message::ForwardReply(reply) => {
                 // A reply is ignored unless its request is still open, and has the same operation ID.
                 self.open.find(reply.request, operation)?;
                 let (open, _) = self.close(reply.request)?;
                 open.requester
-                    .answer(context, operation, returned(reply.result));
+                    .answer(context, operation, reply_from_coordinator(reply.result));
             }
             other => context.ignore(&other),
         }
@@ -273,7 +273,7 @@ impl ProtocolState {
         reason: &str,
     ) {
         if let Some((open, _)) = self.close(number) {
-            context.refuse(open.request.operation, reason.to_owned());
+            context.record_refusal(open.request.operation, reason.to_owned());
             outbox.push(open.output(Reply::Refused(Refusal::new(
                 StatusCode::FailedPrecondition,
                 reason.to_owned(),
@@ -432,7 +432,7 @@ impl ProtocolState {
                     operation,
                     method,
                 } => context
-                    .replace(key, versions.clone(), *operation, *method)
+                    .overwrite(key, versions.clone(), *operation, *method)
                     .is_ok(),
                 DiskWrite::Record { name, value } => context
                     .local_store

@@ -135,7 +135,7 @@ pub(super) fn join_peer_versions(context: &mut Context<'_>, peer: NodeId, value:
         key,
         versions: peer_versions,
     } = value;
-    if !context.accepts(&peer_versions, OperationId::NONE) {
+    if !context.accepts_versions(&peer_versions, OperationId::NONE) {
         return;
     }
     if !replica_set_of(context, &key).contains(&context.id) {
@@ -143,8 +143,8 @@ pub(super) fn join_peer_versions(context: &mut Context<'_>, peer: NodeId, value:
     }
     let stored = context.load(&key, OperationId::NONE).unwrap_or_default();
     let joined = context.local_store.versioning.sync(&stored, &peer_versions);
-    // `hold` records a full disk, and the next exchange finds the key again.
-    let _ = context.hold(&key, &joined, OperationId::NONE, Method::Repair);
+    // `merge_and_store` records a full disk, and the next exchange finds the key again.
+    let _ = context.merge_and_store(&key, &joined, OperationId::NONE, Method::Repair);
     if joined != peer_versions {
         let mut traffic = RepairTraffic::default();
         traffic.add(&key, &joined);
@@ -178,7 +178,7 @@ pub(super) fn requested_set(
     let set: Option<ReplicaSet> = nodes.collect();
     let shared_set = set.filter(|set| set.contains(&peer) && set.contains(&context.id));
     if shared_set.is_none() {
-        context.refuse(
+        context.record_refusal(
             OperationId::NONE,
             "anti-entropy asks about keys that the two nodes do not share",
         );

@@ -141,7 +141,7 @@ impl Repair for AntiEntropy {
             // The trees are being built, a few keys at a time. An exchange that began with the old trees cannot go on.
             self.exchange = None;
             for key in damaged_keys {
-                context.damaged(&key, OperationId::NONE);
+                context.record_damage(&key, OperationId::NONE);
             }
             self.schedule_exchange(context, 0.0..1.0);
         } else if self.exchange.is_some() {
@@ -375,7 +375,7 @@ fn send_answer(
         envelope.body = answer;
         context.send(to, Message::Sweep(envelope));
     } else {
-        context.refuse(
+        context.record_refusal(
             OperationId::NONE,
             "anti-entropy asks about a range that this node does not share",
         );

@@ -8,7 +8,7 @@ use super::scan::{RangeScan, routing_key};
 use super::{BatchState, LogReplication};
 use crate::context::Context;
 use crate::replication::admission::check_key;
-use crate::replication::answer::known_here;
+use crate::replication::answer::local_answer;
 use crate::replication::{Replication as _, admission, requester};
 use crate::request::{
     Answer, CallId, Refusal, Reply, Request, RequestKind, StatusCode, SupportedOptions,
@@ -32,7 +32,8 @@ impl LogReplication {
             let checked = request
                 .options
                 .check(&request.call, self.supported_options());
-            let local_answer = checked.and_then(|()| known_here(context, &request.key, operation));
+            let local_answer =
+                checked.and_then(|()| local_answer(context, &request.key, operation));
             let (_, info) = self.shared.directory.nearest(self.partition_of(&request));
             let is_off_replica = !is_host(&info.shape, context.id);
             let reply = match local_answer {
@@ -237,7 +238,7 @@ impl LogReplication {
             Ok((session_index, request)) => {
                 self.serve(context, from, forward.request, request, session_index)
             }
-            Err(refusal) => context.refuse(OperationId::NONE, refusal.message),
+            Err(refusal) => context.record_refusal(OperationId::NONE, refusal.message),
         }
     }
 

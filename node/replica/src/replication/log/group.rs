@@ -314,7 +314,7 @@ impl RaftGroup {
             && let Some(shape) = self.raft_log.shapes_from(index).first()
             && (shape.index > 0 || issuer.role() != Participant::Client)
         {
-            context.place(&write.key, &hosts(shape).collect::<Vec<_>>());
+            context.record_placement(&write.key, &hosts(shape).collect::<Vec<_>>());
         }
         let version = keys::version(position, write);
         Self::store(
@@ -351,7 +351,7 @@ impl RaftGroup {
         let was_added_to_index = shared.options.partition_by == PartitionBy::Range
             && stored_versions.unwrap_or_default().is_empty()
             && key_order::insert(&mut *context.local_store.storage, key)?;
-        let result = context.replace(key, vec![version], operation, by);
+        let result = context.overwrite(key, vec![version], operation, by);
         if was_added_to_index && result.is_err() {
             key_order::remove(&mut *context.local_store.storage, key);
         }

@@ -71,7 +71,7 @@ pub(super) fn load(
 ) -> Result<Versions, Refusal> {
     let versions = context.load(key, operation)?;
     if LogVersioning.is_lost(&versions) {
-        Err(context.damaged(key, operation))
+        Err(context.record_damage(key, operation))
     } else {
         Ok(versions)
     }

@@ -44,7 +44,7 @@ pub use options::{Collection, CollectionKind, CollectionMode, LogOptions, Partit
 pub use placement::Placement;
 
 use super::Replication;
-use super::requester::returned;
+use super::requester::reply_from_coordinator;
 use crate::context::Context;
 use crate::identity::NodeIdentity;
 use crate::local_store::scrubber::Scrubber;
@@ -186,14 +186,14 @@ impl LogReplication {
         let by = self.shared.options.partition_by;
         let Some(partition) = validation::partition(context, by, &message) else {
             let reason = format!("unexpected {} message from {from}", message.method());
-            return context.refuse(message.operation(), reason);
+            return context.record_refusal(message.operation(), reason);
         };
         let shared = &mut self.shared;
         let is_known =
             shared.directory.of(partition).is_some() || self.groups.contains_key(&partition);
         if !is_known && shared.directory.all().len().max(self.groups.len()) >= MAX_PARTITIONS {
             let reason = format!("{from} names a new partition, but {MAX_PARTITIONS} is the limit");
-            return context.refuse(OperationId::NONE, reason);
+            return context.record_refusal(OperationId::NONE, reason);
         }
         if let Message::Leader(announcement) = message {
             shared
@@ -335,11 +335,15 @@ impl Replication for LogReplication {
         match message {
             Message::Forward(forward) => self.on_forward(context, from, *forward),
             Message::ForwardReply(reply) if reply.result.is_none() => {
-                context.refuse(operation, "the leader's reply is empty");
+                context.record_refusal(operation, "the leader's reply is empty");
             }
             Message::ForwardReply(reply) => {
-                self.relay
-                    .close(context, reply.request, operation, returned(reply.result));
+                self.relay.close(
+                    context,
+                    reply.request,
+                    operation,
+                    reply_from_coordinator(reply.result),
+                );
             }
             Message::Fetch(fetch) => self.on_fetch(context, from, fetch),
             Message::Repair(repair) => self.on_repair(context, repair),

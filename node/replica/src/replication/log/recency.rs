@@ -13,7 +13,7 @@ use super::options::{LogOptions, ReadMode};
 use super::relay::Requester;
 use crate::context::Context;
 use crate::request::{Refusal, Request};
-use crate::session::{TokenCodec, foreign};
+use crate::session::{TokenCodec, foreign_token_refusal};
 use bytes::Bytes;
 use prost::Message as _;
 use std::collections::BTreeMap;
@@ -61,11 +61,17 @@ impl Session {
     pub(super) fn open(tokens: TokenCodec, token: &Bytes) -> Result<Self, Refusal> {
         let mut session = Self::default();
         for mark in tokens.open(token)? {
-            let hashes = u128::from_be_bytes(mark.name[..].try_into().map_err(|_| foreign())?);
+            let hashes = u128::from_be_bytes(
+                mark.name[..]
+                    .try_into()
+                    .map_err(|_| foreign_token_refusal())?,
+            );
             let first_hash = (hashes >> u64::BITS) as u64;
             let last_hash = hashes as u64;
             let keys = match mark.clock.split_first() {
-                Some((_marker, keys)) => Some(KeyRange::decode(keys).map_err(|_| foreign())?),
+                Some((_marker, keys)) => {
+                    Some(KeyRange::decode(keys).map_err(|_| foreign_token_refusal())?)
+                }
                 None => None,
             };
             session.add(

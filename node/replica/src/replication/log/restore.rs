@@ -26,7 +26,7 @@ impl LogReplication {
         if self.scrub_due <= now {
             self.scrub_due = now + self.shared.options.election.0;
             for key in self.scrubber.step(context.local_store) {
-                context.damaged(&key, OperationId::NONE);
+                context.record_damage(&key, OperationId::NONE);
                 damaged.push(key);
             }
         }
@@ -84,7 +84,7 @@ impl LogReplication {
             restore(context, &repair.key, versions);
         } else if repair.request >= group.raft_log.base_index()
             && !repair.versions.is_empty()
-            && context.accepts(&repair.versions, OperationId::NONE)
+            && context.accepts_versions(&repair.versions, OperationId::NONE)
         {
             restore(context, &repair.key, repair.versions);
         }
@@ -134,5 +134,5 @@ fn intact_versions(context: &Context<'_>, key: &[u8]) -> Option<Versions> {
 /// Overwrites the damaged copy of a key with these versions.
 fn restore(context: &mut Context<'_>, key: &Bytes, versions: Versions) {
     // If the disk is full, the next pass of the scrubber tries again.
-    let _ = context.replace(key, versions, OperationId::NONE, Method::Repair);
+    let _ = context.overwrite(key, versions, OperationId::NONE, Method::Repair);
 }

@@ -246,7 +246,7 @@ impl RaftGroup {
         let hosts: Vec<_> = hosts(shape).collect();
         if context.detail >= DetailLevel::Arrivals {
             for key in extent.keys(&*context.local_store.storage, None, usize::MAX) {
-                context.place(&key, &hosts);
+                context.record_placement(&key, &hosts);
             }
         }
         if shape.index == self.applied {

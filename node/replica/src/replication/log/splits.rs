@@ -61,7 +61,7 @@ impl LogReplication {
         for key in &keys {
             if !self.groups.values().any(|group| group.covers(key)) {
                 // A removal needs no room.
-                let _ = context.replace(key, Versions::new(), OperationId::NONE, Method::Move);
+                let _ = context.overwrite(key, Versions::new(), OperationId::NONE, Method::Move);
                 if self.shared.options.partition_by == PartitionBy::Range {
                     key_order::remove(&mut *context.local_store.storage, key);
                 }

@@ -39,7 +39,7 @@ use crate::replication::Replication;
 use crate::replication::duplicates::DuplicateFilter;
 use crate::replication::outcomes::UpdateResultCache;
 use crate::replication::pending_requests::{ExpiredTimer, PendingRequests};
-use crate::replication::requester::unanswered;
+use crate::replication::requester::forward_timeout_reply;
 use crate::request::{CallId, Request};
 use crate::selection::Selection;
 use crate::session::{TokenCodec, TokenScope};
@@ -172,8 +172,10 @@ impl Coordinator {
         match request {
             PendingRequest::Read(read) => read.on_deadline(context),
             PendingRequest::Write(write) => self.finish_write(context, write),
-            PendingRequest::Search(search) => context.reply(search.call_id, unanswered()),
-            PendingRequest::Forwarded(call_id) => context.reply(call_id, unanswered()),
+            PendingRequest::Search(search) => {
+                context.reply(search.call_id, forward_timeout_reply())
+            }
+            PendingRequest::Forwarded(call_id) => context.reply(call_id, forward_timeout_reply()),
         }
     }
 

@@ -138,7 +138,7 @@ impl PendingRead {
         if !asks_itself {
             return ReadProgress::default();
         }
-        let own_versions = context.known(&self.request.key, self.request.operation);
+        let own_versions = context.load_with_hints(&self.request.key, self.request.operation);
         self.record_response(
             context,
             request_number,
@@ -169,7 +169,7 @@ impl Coordinator {
         operation: OperationId,
         reply: wire::FetchReply,
     ) {
-        if !context.accepts(&reply.versions, operation) {
+        if !context.accepts_versions(&reply.versions, operation) {
             return;
         }
         let request_number = reply.request;

@@ -9,7 +9,7 @@
 use crate::context::Context;
 use crate::refusals::SESSION_FORGOT_KEY;
 use crate::request::Refusal;
-use crate::session::{CatchUpPolicy, TokenCodec, foreign};
+use crate::session::{CatchUpPolicy, TokenCodec, foreign_token_refusal};
 use crate::versioning::Versions;
 use bytes::Bytes;
 use std::cmp::Reverse;
@@ -54,7 +54,7 @@ impl SessionPolicy {
                 .local_store
                 .versioning
                 .join_marks(&history.mark, &entry.clock);
-            history.mark = joined.ok_or_else(foreign)?;
+            history.mark = joined.ok_or_else(foreign_token_refusal)?;
             history.last_used = history.last_used.max(entry.number);
         }
         Ok(Session { policy: self, keys })

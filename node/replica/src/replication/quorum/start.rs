@@ -12,7 +12,7 @@ use super::write::Put;
 use super::{Coordinator, PendingRequest};
 use crate::context::Context;
 use crate::level::Level;
-use crate::replication::requester::{Requester, returned};
+use crate::replication::requester::{Requester, reply_from_coordinator};
 use crate::replication::{admission, answer};
 use crate::request::{
     CallId, Refusal, Reply, Request, RequestKind, ReturnSiblings, StatusCode, SupportedOptions,
@@ -165,7 +165,7 @@ impl Coordinator {
     ) {
         let mut request = match Request::forwarded(forward.call) {
             Ok(request) => request,
-            Err(refusal) => return context.refuse(operation, refusal.message),
+            Err(refusal) => return context.record_refusal(operation, refusal.message),
         };
 
         // If the network delivers a write twice, stamping both copies would create two versions.
@@ -197,7 +197,7 @@ impl Coordinator {
             return;
         };
         self.pending.remove(reply.request);
-        context.reply(call_id, returned(reply.result));
+        context.reply(call_id, reply_from_coordinator(reply.result));
     }
 
     /// Coordinates a request on this node. Refuses the request if it is invalid, exceeds a limit or cannot reach its quorum.
@@ -300,7 +300,7 @@ impl Coordinator {
                 self.start_read_then_write(context, state, update)
             }
             RequestKind::Probe => {
-                let local_answer = answer::known_here(context, &state.key, state.operation)?;
+                let local_answer = answer::local_answer(context, &state.key, state.operation)?;
                 requester.answer(context, state.operation, Reply::Got(local_answer));
                 Ok(())
             }

@@ -76,7 +76,7 @@ impl Coordinator {
         let quorum = self
             .options
             .write_quorum_for(context, &request, put.needs, put.level)?;
-        let supersedes = admission::opened(context, &request.key, &put.sealed_context)?;
+        let supersedes = admission::open_context(context, &request.key, &put.sealed_context)?;
 
         // No replica may show a session's write without what the session saw before. So the write must first read those versions.
         if request.session_has_used_key() {
@@ -233,17 +233,17 @@ impl PendingWrite {
         let operation = self.request.operation;
         if let Some(replica) = self.request.targets[own_index].stands_for {
             // This node is a fallback, so it keeps the write as a hint.
-            context.stand_in(replica, key, &self.versions, operation)?;
+            context.store_as_fallback(replica, key, &self.versions, operation)?;
         } else if self.request.replicas.contains(&context.id) {
             // Stamping has already applied the write to this replica's stored versions.
-            context.replace(key, local_versions, operation, self.method)?;
+            context.overwrite(key, local_versions, operation, self.method)?;
         } else {
             // This node is receiving the key in a hand-over. Merge, because the write was stamped without the versions already here.
-            context.hold(key, &self.versions, operation, self.method)?;
+            context.merge_and_store(key, &self.versions, operation, self.method)?;
         }
         for replica in self.request.extra_replicas_of(context.id) {
             // The write is stored already. A further hint over the limit is reported and dropped.
-            let _ = context.stand_in(replica, key, &self.versions, operation);
+            let _ = context.store_as_fallback(replica, key, &self.versions, operation);
         }
         Ok(Acknowledgement {
             is_durable: context.is_durable(),
@@ -412,6 +412,6 @@ fn record_placement_if_unknown(context: &mut Context<'_>, request: &RequestState
     let members_have_changed = context.view.members_config().number > 0;
     let is_new_key = || context.local_store.storage.load(&request.key) == Ok(Versions::new());
     if !is_from_client_of_run || (members_have_changed && is_new_key()) {
-        context.place(&request.key, &request.replicas);
+        context.record_placement(&request.key, &request.replicas);
     }
 }

@@ -55,7 +55,7 @@ impl StreamReplication {
                 "{} has lost writes of {node} with its storage; their keys are behind until they are written again",
                 context.id
             );
-            context.refuse(OperationId::NONE, reason);
+            context.record_refusal(OperationId::NONE, reason);
             self.received[from] = acknowledged;
         }
 
@@ -242,7 +242,7 @@ pub(super) fn store(
     }
     let operation = OperationId::from_bits(write.operation);
     context
-        .replace(&write.key, latest, operation, method)
+        .overwrite(&write.key, latest, operation, method)
         .map_err(|_| DiskFull)
 }
 

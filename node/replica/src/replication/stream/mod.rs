@@ -23,7 +23,7 @@ use super::Replication;
 use super::duplicates::DuplicateFilter;
 use super::outcomes::UpdateResultCache;
 use super::pending_requests::{ExpiredTimer, PendingRequests};
-use super::requester::{Requester, returned, unanswered};
+use super::requester::{Requester, forward_timeout_reply, reply_from_coordinator};
 use crate::context::Context;
 use crate::durability::SyncPolicy;
 use crate::identity::NodeIdentity;
@@ -351,19 +351,19 @@ impl Replication for StreamReplication {
                         self.admit(context, Requester::Peer(from, forward.request), request);
                     }
                 }
-                Err(refusal) => context.refuse(operation, refusal.message),
+                Err(refusal) => context.record_refusal(operation, refusal.message),
             },
             Message::ForwardReply(reply) => {
                 if let Some(&mut PendingRequest::Forwarded(requester)) =
                     self.open.find(reply.request, operation)
                 {
                     self.open.remove(reply.request);
-                    requester.answer(context, operation, returned(reply.result));
+                    requester.answer(context, operation, reply_from_coordinator(reply.result));
                 }
             }
             other => {
                 if self.on_message(context, from, other).is_none() {
-                    context.refuse(
+                    context.record_refusal(
                         operation,
                         format!("unexpected {method} message from {from}"),
                     );
@@ -395,7 +395,7 @@ impl Replication for StreamReplication {
                     );
                 }
                 ExpiredTimer::Deadline(PendingRequest::Forwarded(requester)) => {
-                    requester.answer(context, OperationId::NONE, unanswered());
+                    requester.answer(context, OperationId::NONE, forward_timeout_reply());
                 }
                 ExpiredTimer::Alarm(_) => {}
             }

@@ -8,12 +8,12 @@ use crate::context::Context;
 use crate::datatype::{self, UpdateWrite};
 use crate::refusals::site_behind_session;
 use crate::replication::admission;
-use crate::replication::answer::{answer, known_here};
+use crate::replication::answer::{answer, local_answer};
 use crate::replication::requester::Requester;
 use crate::request::{
     Refusal, Reply, Request, RequestKind, StatusCode, SupportedOptions, Update, UpdateResult,
 };
-use crate::session::foreign;
+use crate::session::foreign_token_refusal;
 use crate::storage::DiskFull;
 use crate::versioning::{Versions, operations};
 use bytes::Bytes;
@@ -58,7 +58,7 @@ impl StreamReplication {
         let operation = request.operation;
         match request.call {
             RequestKind::Probe => {
-                let known = known_here(context, &request.key, operation)?;
+                let known = local_answer(context, &request.key, operation)?;
                 requester.answer(context, operation, Reply::Got(known));
                 return Ok(());
             }
@@ -194,13 +194,13 @@ impl StreamReplication {
         let mut past = CausalPast::default();
         let mut has_raised_stable = false;
         for mark in self.tokens.open(token)? {
-            let mark_past = CausalPast::decode(&mark.clock).ok_or_else(foreign)?;
+            let mark_past = CausalPast::decode(&mark.clock).ok_or_else(foreign_token_refusal)?;
             let names_unknown_members = mark_past.numbers.len() > self.members.len();
             let names_future_writes = self.own_index.is_some_and(|own_index| {
                 mark_past.numbers.get(own_index) > self.received.get(own_index)
             });
             if names_unknown_members || names_future_writes {
-                return Err(foreign());
+                return Err(foreign_token_refusal());
             }
 
             // A past that this site has given out is stable in this site, even if this node has not heard so yet.
@@ -375,7 +375,7 @@ impl StreamReplication {
 
         // The history must know which nodes hold each key. A run's clients report that themselves.
         if operation.issuer().role() != Role::Client {
-            context.place(key, &replicas);
+            context.record_placement(key, &replicas);
         }
         local_request.past = past;
         Ok(())

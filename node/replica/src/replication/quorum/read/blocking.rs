@@ -59,7 +59,10 @@ impl PendingRead {
                 };
                 context.send(node, Message::Store(store));
             } else if node == context.id {
-                if context.hold(key, merged, operation, Method::Repair).is_ok() {
+                if context
+                    .merge_and_store(key, merged, operation, Method::Repair)
+                    .is_ok()
+                {
                     answer.response = ReadResponse::Versions(merged.clone());
                 }
             } else {

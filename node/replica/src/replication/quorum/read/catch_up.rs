@@ -77,7 +77,7 @@ impl PendingRead {
             if self.request.targets[index].node != context.id {
                 self.send_fetch(context, request_number, index);
             } else if let Ok(own_versions) =
-                context.known(&self.request.key, self.request.operation)
+                context.load_with_hints(&self.request.key, self.request.operation)
             {
                 self.merge_later_answer(context, context.id, &own_versions);
             }

@@ -134,7 +134,7 @@ impl PendingWrite {
         };
         let stamped = match stamp(context, counters, &self.request, tombstone) {
             Ok(stamped) => stamped,
-            Err(refusal) => return context.refuse(operation, refusal.message),
+            Err(refusal) => return context.record_refusal(operation, refusal.message),
         };
         self.versions = stamped.sent;
         self.method = Method::Delete;
