@@ -28,6 +28,8 @@ pub(super) struct ReadEvidence {
     latest: Vec<Option<LatestWrite>>,
     /// For each server, the recent steps of its progress, oldest first.
     progress: BTreeMap<NodeId, VecDeque<Progress>>,
+    /// The servers that have acknowledged a write.
+    writers: BTreeSet<NodeId>,
     missed: BTreeMap<OperationId, MissedWrite>,
 }
 
@@ -94,8 +96,8 @@ impl ReadEvidence {
         }
     }
 
-    /// True if a fault that destroys data has spared the server of this read, and the server has shown no write from after that fault.
-    /// A replica of a crashed primary is in that state until it copies the primary's data again.
+    /// True if this read went to a mere replica of a primary that has crashed, and the replica has shown no write from after the crash.
+    /// It may still have data that the primary has lost, and drop that data as soon as it copies the primary again.
     pub(super) fn may_be_behind(&self, seen: &ObservedEvent<'_>, read: &Operation) -> bool {
         let mut faults = seen.phases.spans().iter();
         let Some(fault) = faults.rfind(|fault| destroys_data(fault) && fault.from <= read.invoked)
@@ -103,7 +105,11 @@ impl ReadEvidence {
             return false;
         };
         let server = server_of(read);
-        !fault.concerns(server) && self.progress_at(server, read.invoked) < Some(fault.from)
+        let is_spared_replica = !self.writers.contains(&server) && !fault.concerns(server);
+        let hit_a_primary = self.writers.iter().any(|writer| fault.concerns(*writer));
+        is_spared_replica
+            && hit_a_primary
+            && self.progress_at(server, read.invoked) < Some(fault.from)
     }
 
     /// The doubtful writes. `servers` is the number of servers that hold data; without it, no loss counts as proved.
@@ -185,6 +191,7 @@ impl ReadEvidence {
 
     fn note_write(&mut self, seen: &ObservedEvent<'_>, write: &Operation, key: usize) {
         let server = server_of(write);
+        self.writers.insert(server);
         self.advance(server, write.returned, write.invoked);
         let replaced = self.latest[key].replace(LatestWrite {
             id: write.id,
