@@ -1,6 +1,6 @@
 //! Tables by operation id. An issuer numbers its operations in order, so the recent ones lie side by side in memory.
 
-use crate::lookup::{FastMap, LEAST_SWEEP};
+use crate::lookup::{FastMap, MIN_CLEANUP_SIZE};
 use std::collections::hash_map::Entry;
 use std::time::Duration;
 use tidemark_core::id::OperationId;
@@ -8,9 +8,10 @@ use tidemark_core::time::nanoseconds;
 
 /// A map from operations to values.
 pub struct ByOperation<V> {
-    /// For [`PAGE`] consecutive ids, the place of each in `slots`, counted from 1; 0 if it has no value.
+    /// Each page covers [`PAGE`] consecutive ids. It has each id's position in `slots`, counted from 1, or 0 if the id has no value.
     pages: FastMap<u64, [u32; PAGE]>,
     slots: Vec<Option<V>>,
+    /// The positions of the empty slots, counted from 1.
     free: Vec<u32>,
 }
 
@@ -39,10 +40,10 @@ impl<V> ByOperation<V> {
         self.slots[slot].as_mut()
     }
 
-    /// The value of an operation. If it has none, `new` makes it.
+    /// The value of an operation. If the operation has none, the result of `new` is inserted first.
     pub fn get_or_insert_with(&mut self, id: OperationId, new: impl FnOnce() -> V) -> &mut V {
-        let (page, line) = split(id);
-        let index = &mut self.pages.entry(page).or_default()[line];
+        let (page, offset) = split(id);
+        let index = &mut self.pages.entry(page).or_default()[offset];
         if *index == 0 {
             *index = self.free.pop().unwrap_or_else(|| {
                 self.slots.push(None);
@@ -52,12 +53,13 @@ impl<V> ByOperation<V> {
         self.slots[*index as usize - 1].get_or_insert_with(new)
     }
 
+    /// Removes the value of an operation and returns it. A page that becomes empty is freed.
     pub fn remove(&mut self, id: OperationId) -> Option<V> {
-        let (page, line) = split(id);
+        let (page, offset) = split(id);
         let Entry::Occupied(mut page) = self.pages.entry(page) else {
             return None;
         };
-        let index = std::mem::take(&mut page.get_mut()[line]);
+        let index = std::mem::take(&mut page.get_mut()[offset]);
         let value = self.slots[(index as usize).checked_sub(1)?].take()?;
         if *page.get() == [0; PAGE] {
             page.remove();
@@ -73,7 +75,9 @@ impl<V> ByOperation<V> {
         }
         self.pages.retain(|_, page| {
             for index in page.iter_mut().filter(|index| **index > 0) {
-                *index *= u32::from(self.slots[*index as usize - 1].is_some());
+                if self.slots[*index as usize - 1].is_none() {
+                    *index = 0;
+                }
             }
             *page != [0; PAGE]
         });
@@ -84,35 +88,38 @@ impl<V> ByOperation<V> {
             .extend(places.filter(|index| self.slots[*index as usize - 1].is_none()));
     }
 
+    /// The index in `slots` of an operation's value, if it has one.
     fn slot(&self, id: OperationId) -> Option<usize> {
-        let (page, line) = split(id);
-        (self.pages.get(&page)?[line] as usize).checked_sub(1)
+        let (page, offset) = split(id);
+        (self.pages.get(&page)?[offset] as usize).checked_sub(1)
     }
 }
 
 /// A map from operations to values that forgets those that were not changed within a run's [`memory`](crate::lookup::memory).
 pub struct RecentOperations<V> {
-    /// With the time of the last change, in nanoseconds.
+    /// Each value, with the time of its last change in nanoseconds.
     entries: ByOperation<(u64, V)>,
-    sweep_at: usize,
+    /// The number of entries at which old ones are dropped next.
+    cleanup_at: usize,
 }
 
 impl<V> Default for RecentOperations<V> {
     fn default() -> Self {
         Self {
             entries: ByOperation::default(),
-            sweep_at: LEAST_SWEEP,
+            cleanup_at: MIN_CLEANUP_SIZE,
         }
     }
 }
 
 impl<V: Default> RecentOperations<V> {
-    /// The value of an operation, to be changed now. From time to time this also drops entries older than `memory`.
+    /// Returns an operation's value for changing, inserting a default if needed, and notes `now` as the time of its last change. From
+    /// time to time this also drops entries older than `memory`.
     pub fn touch(&mut self, now: Duration, memory: Duration, id: OperationId) -> &mut V {
-        if self.entries.count() >= self.sweep_at {
+        if self.entries.count() >= self.cleanup_at {
             let oldest = nanoseconds(now.saturating_sub(memory));
             self.entries.retain(|(at, _)| *at >= oldest);
-            self.sweep_at = LEAST_SWEEP.max(2 * self.entries.count());
+            self.cleanup_at = MIN_CLEANUP_SIZE.max(2 * self.entries.count());
         }
         let (at, value) = self.entries.get_or_insert_with(id, Default::default);
         *at = nanoseconds(now);
@@ -128,11 +135,13 @@ impl<V: Default> RecentOperations<V> {
     }
 }
 
+/// Splits an id into the number of its page and its offset within that page.
 #[inline]
 fn split(id: OperationId) -> (u64, usize) {
     (id.bits() / PAGE as u64, (id.bits() % PAGE as u64) as usize)
 }
 
+/// The number of consecutive ids in a page.
 const PAGE: usize = 16;
 
 #[cfg(test)]
@@ -145,7 +154,8 @@ mod tests {
     proptest! {
         #[test]
         fn it_holds_what_an_ordered_map_holds(steps in vec((0_u8..8, 0_u64..3, 0_u64..40), 0..300)) {
-            let (mut table, mut map) = (ByOperation::default(), BTreeMap::new());
+            let mut table = ByOperation::default();
+            let mut map = BTreeMap::new();
             for ((step, issuer, sequence), value) in steps.into_iter().zip(0_u32..) {
                 let id = OperationId::from_bits(issuer << 48 | sequence);
                 match step {
@@ -174,16 +184,14 @@ mod tests {
     #[test]
     fn only_old_operations_are_forgotten() {
         let mut recent = RecentOperations::<()>::default();
-        let last = 5 * LEAST_SWEEP as u64;
+        let last = 5 * MIN_CLEANUP_SIZE as u64;
         for number in 1..=last {
-            let (now, id) = (
-                Duration::from_millis(number),
-                OperationId::from_bits(number),
-            );
+            let now = Duration::from_millis(number);
+            let id = OperationId::from_bits(number);
             recent.touch(now, Duration::from_secs(1), id);
             let oldest = number.saturating_sub(1_000).max(1);
             assert!(recent.get(OperationId::from_bits(oldest)).is_some());
         }
-        assert!(recent.entries.slots.len() <= LEAST_SWEEP);
+        assert!(recent.entries.slots.len() <= MIN_CLEANUP_SIZE);
     }
 }

@@ -17,9 +17,9 @@ pub struct Equivalence {
     pub margin: f64,
     /// The measured difference.
     pub difference: f64,
-    /// The lower end of its 90% interval.
+    /// The lower end of the difference's 90% interval.
     pub low: f64,
-    /// The upper end of its 90% interval.
+    /// The upper end of the difference's 90% interval.
     pub high: f64,
     /// Whether the 90% interval lies within the margin.
     pub is_equivalent: bool,
@@ -31,19 +31,20 @@ pub struct Equivalence {
 #[must_use]
 pub fn equivalence(difference: &Replicates, margin: f64) -> Option<Equivalence> {
     let (freedom, error) = difference.error()?;
-    let half = student_one_sided(freedom) * error;
-    let all = difference.all;
+    let half_width = student_one_sided(freedom) * error;
+    let estimate = difference.all;
     Some(Equivalence {
         margin,
-        difference: all,
-        low: all - half,
-        high: all + half,
-        is_equivalent: is_within((all - half, all + half), margin),
-        is_different: all.abs() > student(freedom) * error,
+        difference: estimate,
+        low: estimate - half_width,
+        high: estimate + half_width,
+        is_equivalent: is_within((estimate - half_width, estimate + half_width), margin),
+        is_different: estimate.abs() > student(freedom) * error,
     })
 }
 
-/// Two shares that are both 0 have a margin of 0, and are equivalent.
+/// True if an interval lies strictly inside ± `margin`, or is exactly 0. The second case makes two shares of 0 equivalent, although their
+/// margin is 0 too.
 pub fn is_within((low, high): (f64, f64), margin: f64) -> bool {
     (low > -margin && high < margin) || (low == 0.0 && high == 0.0)
 }
@@ -56,17 +57,17 @@ mod tests {
     fn it_is_equivalent_iff_the_90_percent_interval_lies_within_the_margin() {
         // By hand: mean 0.01, standard deviation 0.01, error 0.01 / √3 = 0.005774, t(2) = 2.9200: ± 0.01686.
         let differences = Replicates::mean(&[0.0, 0.01, 0.02]);
-        let found = equivalence(&differences, 0.03).unwrap();
-        assert!((found.high - 0.02686).abs() < 1e-4, "{found:?}");
-        assert!(found.is_equivalent && !found.is_different);
+        let result = equivalence(&differences, 0.03).unwrap();
+        assert!((result.high - 0.02686).abs() < 1e-4, "{result:?}");
+        assert!(result.is_equivalent && !result.is_different);
         assert!(!equivalence(&differences, 0.02).unwrap().is_equivalent);
     }
 
     #[test]
     fn it_may_be_different_and_equivalent() {
         // By hand: mean 0.01, error 0.0001 / √3, t(2) = 4.3027: 0.01 ± 0.00025 leaves out 0.
-        let found = equivalence(&Replicates::mean(&[0.0099, 0.01, 0.0101]), 0.03).unwrap();
-        assert!(found.is_equivalent && found.is_different, "{found:?}");
+        let result = equivalence(&Replicates::mean(&[0.0099, 0.01, 0.0101]), 0.03).unwrap();
+        assert!(result.is_equivalent && result.is_different, "{result:?}");
         assert_eq!(equivalence(&Replicates::mean(&[0.01]), 0.03), None);
     }
 }

@@ -5,46 +5,47 @@ use tidemark_core::span::Span;
 /// A goal in its three parts, without the spaces around them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Inequality<'a> {
-    /// What is before the sign.
+    /// The text before the sign, which names a figure.
     pub figure: &'a str,
     /// The sign.
     pub sign: Sign,
-    /// What is after it.
+    /// The text after the sign.
     pub bound: &'a str,
 }
 
 /// How a figure must compare with a bound.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sign {
-    /// Whether it is `<` or `<=`.
+    /// True for `<` and `<=`, which make the bound an upper limit.
     pub is_upper: bool,
-    /// Whether it is `<` or `>`.
+    /// True for `<` and `>`, which exclude the bound itself.
     pub is_strict: bool,
 }
 
 impl<'a> Inequality<'a> {
-    /// `None` without a sign. The arrow in the name of a fault like `n1 -> n2` is none.
+    /// Splits a goal at its comparison sign; `None` if it has none. Arrows in the name of a fault, as in `n1 -> n2`, are not taken for
+    /// signs.
     pub fn parse(text: &'a str) -> Option<Self> {
         ["<=", ">=", "≤", "≥", "<", ">"]
             .into_iter()
-            .find_map(|word| {
+            .find_map(|symbol| {
                 let is_sign =
                     |at: &usize| !text[..*at].ends_with('-') && !text[*at..].starts_with("<->");
-                let at = text.match_indices(word).map(|(at, _)| at).find(is_sign)?;
+                let at = text.match_indices(symbol).map(|(at, _)| at).find(is_sign)?;
                 Some(Self {
                     figure: text[..at].trim(),
                     sign: Sign {
-                        is_upper: word.starts_with(['<', '≤']),
-                        is_strict: word.len() == 1,
+                        is_upper: symbol.starts_with(['<', '≤']),
+                        is_strict: symbol.len() == 1,
                     },
-                    bound: text[at + word.len()..].trim(),
+                    bound: text[at + symbol.len()..].trim(),
                 })
             })
     }
 }
 
 impl Sign {
-    /// Whether the value is on the right side of the bound.
+    /// True if `value` compares with `bound` as this sign demands.
     pub fn holds(self, value: f64, bound: f64) -> bool {
         let room = if self.is_upper {
             bound - value
@@ -55,14 +56,16 @@ impl Sign {
     }
 }
 
-/// Reads `99.9%` or `0.999`.
+/// Parses a share that is written as `99.9%` or as `0.999`.
 pub fn share(text: &str) -> Option<f64> {
     // 99.9 divided by 100 would not be exactly 0.999.
-    let percent = text.strip_suffix('%').map(|it| format!("{}e-2", it.trim()));
+    let percent = text
+        .strip_suffix('%')
+        .map(|number| format!("{}e-2", number.trim()));
     percent.as_deref().unwrap_or(text).parse().ok()
 }
 
-/// Reads a time like `1.5s`.
+/// Parses a time like `1.5s`, and returns it in milliseconds.
 pub fn milliseconds(text: &str) -> Option<f64> {
     Some(text.trim().parse::<Span>().ok()?.as_f64() / 1e6)
 }
@@ -87,7 +90,7 @@ mod tests {
             assert_eq!(goal.figure, "stale during n1 <-> n2");
             let bound = share(goal.bound).unwrap();
             assert_eq!(
-                [0.9, 0.999, 1.0].map(|it| goal.sign.holds(it, bound)),
+                [0.9, 0.999, 1.0].map(|value| goal.sign.holds(value, bound)),
                 holds,
                 "{sign}"
             );

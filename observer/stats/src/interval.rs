@@ -6,17 +6,17 @@
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
-/// Wilson's 95% interval for a share of `of` independent opportunities; [0, 1] if there are none.
+/// Wilson's 95% interval for a share that was observed in `of` independent trials; [0, 1] if there were none.
 #[must_use]
 pub fn wilson(share: f64, of: f64) -> (f64, f64) {
     if of <= 0.0 {
         return (0.0, 1.0);
     }
-    let z = Z * Z / of;
-    let centre = share + z / 2.0;
-    let half = Z * ((share * (1.0 - share) + z / 4.0) / of).sqrt();
-    let low = (centre - half) / (1.0 + z);
-    let high = (centre + half) / (1.0 + z);
+    let z2_per_trial = Z * Z / of;
+    let centre = share + z2_per_trial / 2.0;
+    let half_width = Z * ((share * (1.0 - share) + z2_per_trial / 4.0) / of).sqrt();
+    let low = (centre - half_width) / (1.0 + z2_per_trial);
+    let high = (centre + half_width) / (1.0 + z2_per_trial);
     (
         if share <= 0.0 { 0.0 } else { low.max(0.0) },
         if share >= 1.0 { 1.0 } else { high.min(1.0) },
@@ -34,20 +34,23 @@ pub struct Bootstrap {
     pub variance: f64,
 }
 
-/// Resamples blocks of (count, opportunities) with replacement, each stratum separately.
+/// Estimates the uncertainty of a share by a block bootstrap. Each block is a pair of (events, opportunities), and the blocks of each
+/// stratum are resampled separately, with replacement.
 ///
 /// `None` if no resample had an opportunity.
 #[must_use]
 pub fn bootstrap(strata: &[Vec<(u64, u64)>], seed: u64) -> Option<Bootstrap> {
-    let mut chance = Xoshiro256PlusPlus::seed_from_u64(seed);
+    let mut rng = Xoshiro256PlusPlus::seed_from_u64(seed);
     let mut shares = Vec::with_capacity(RESAMPLES);
     for _ in 0..RESAMPLES {
-        let (mut count, mut of) = (0, 0);
+        let mut count = 0;
+        let mut of = 0;
         for blocks in strata {
             for _ in blocks {
-                let block = blocks[below(blocks.len(), chance.next_u64())];
-                count += block.0;
-                of += block.1;
+                let (block_count, block_opportunities) =
+                    blocks[below(blocks.len(), rng.next_u64())];
+                count += block_count;
+                of += block_opportunities;
             }
         }
         if of > 0 {
@@ -69,6 +72,7 @@ pub fn bootstrap(strata: &[Vec<(u64, u64)>], seed: u64) -> Option<Bootstrap> {
     })
 }
 
+/// Scales 64 random bits to a number in `0..bound`.
 fn below(bound: usize, bits: u64) -> usize {
     ((u128::from(bits) * bound as u128) >> 64) as usize
 }
@@ -100,21 +104,22 @@ mod tests {
 
     /// Blocks of 20 reads that are all stale together with probability 0.2.
     fn clustered(seed: u64) -> Vec<(u64, u64)> {
-        let mut chance = Xoshiro256PlusPlus::seed_from_u64(seed);
+        let mut rng = Xoshiro256PlusPlus::seed_from_u64(seed);
         let stale = |bits: u64| below(5, bits) == 0;
         (0..100)
-            .map(|_| (if stale(chance.next_u64()) { 20 } else { 0 }, 20))
+            .map(|_| (if stale(rng.next_u64()) { 20 } else { 0 }, 20))
             .collect()
     }
 
     #[test]
     fn the_bootstrap_covers_where_wilson_does_not() {
-        let (mut covered, mut covered_by_wilson) = (0, 0);
+        let mut covered = 0;
+        let mut covered_by_wilson = 0;
         for seed in 0..200 {
             let blocks = clustered(seed);
-            let share = blocks.iter().map(|block| block.0).sum::<u64>() as f64 / 2000.0;
-            let found = bootstrap(&[blocks], seed).expect("there are reads");
-            covered += usize::from(found.low <= 0.2 && 0.2 <= found.high);
+            let share = blocks.iter().map(|(count, _)| count).sum::<u64>() as f64 / 2000.0;
+            let estimate = bootstrap(&[blocks], seed).expect("there are reads");
+            covered += usize::from(estimate.low <= 0.2 && 0.2 <= estimate.high);
             let (low, high) = wilson(share, 2000.0);
             covered_by_wilson += usize::from(low <= 0.2 && 0.2 <= high);
         }
@@ -125,7 +130,10 @@ mod tests {
     #[test]
     fn strata_are_resampled_apart() {
         let strata = [vec![(0, 10); 10], vec![(10, 10); 10]];
-        let found = bootstrap(&strata, 1).expect("there are reads");
-        assert_eq!((found.low, found.high, found.variance), (0.5, 0.5, 0.0));
+        let estimate = bootstrap(&strata, 1).expect("there are reads");
+        assert_eq!(
+            (estimate.low, estimate.high, estimate.variance),
+            (0.5, 0.5, 0.0)
+        );
     }
 }

@@ -3,14 +3,14 @@
 //! Reference: M. Ayer et al., “An empirical distribution function for sampling with incomplete information”, Annals of
 //! Mathematical Statistics 26 (1955): pool adjacent violators.
 
-/// One step of the fit. It reaches up to the next step.
+/// One step of a fitted step function. It covers the ages from `from` up to where the next step begins.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct IsotonicStep {
     /// The smallest age in this step.
     pub from: u64,
-    /// How many of its observations are true.
+    /// How many of the step's observations are true.
     pub count: u64,
-    /// How many observations it contains.
+    /// How many observations the step contains.
     pub of: u64,
 }
 
@@ -26,12 +26,15 @@ impl IsotonicStep {
 #[must_use]
 pub fn isotonic(observations: &[(u64, bool)]) -> Vec<IsotonicStep> {
     let mut steps: Vec<IsotonicStep> = Vec::new();
-    for ages in observations.chunk_by(|a, b| a.0 == b.0) {
+    for same_age in observations.chunk_by(|(age, _), (next_age, _)| age == next_age) {
+        let (age, _) = same_age[0];
         let mut step = IsotonicStep {
-            from: ages[0].0,
-            count: ages.iter().filter(|(_, is_true)| *is_true).count() as u64,
-            of: ages.len() as u64,
+            from: age,
+            count: same_age.iter().filter(|(_, is_true)| *is_true).count() as u64,
+            of: same_age.len() as u64,
         };
+
+        // Merge with earlier steps until the shares rise. They are compared by cross-multiplying, which is exact.
         while let Some(last) = steps.last() {
             if u128::from(last.count) * u128::from(step.of)
                 < u128::from(step.count) * u128::from(last.of)

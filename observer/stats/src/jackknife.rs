@@ -5,7 +5,7 @@
 //! Reference: R. G. Miller, “The jackknife: a review”, Biometrika 61 (1974); P. S. Kott, “The delete-a-group jackknife”,
 //! Journal of Official Statistics 17 (2001).
 
-/// A statistic over all seeds, and over all seeds but one.
+/// A statistic computed over all seeds, and again with each seed left out in turn.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Replicates {
     /// The value over all seeds.
@@ -17,11 +17,13 @@ pub struct Replicates {
 impl Replicates {
     /// Combines this statistic with another one over the same seeds.
     #[must_use]
-    pub fn with(&self, other: &Self, f: impl Fn(f64, f64) -> f64) -> Self {
+    pub fn with(&self, other: &Self, combine: impl Fn(f64, f64) -> f64) -> Self {
         let pairs = self.without.iter().zip(&other.without);
         Self {
-            all: f(self.all, other.all),
-            without: pairs.map(|(one, other)| f(*one, *other)).collect(),
+            all: combine(self.all, other.all),
+            without: pairs
+                .map(|(value, other)| combine(*value, *other))
+                .collect(),
         }
     }
 
@@ -29,8 +31,8 @@ impl Replicates {
     #[must_use]
     pub fn interval(&self) -> Option<(f64, f64)> {
         let (freedom, error) = self.error()?;
-        let half = student(freedom) * error;
-        Some((self.all - half, self.all + half))
+        let half_width = student(freedom) * error;
+        Some((self.all - half_width, self.all + half_width))
     }
 
     /// Degrees of freedom and standard error. `None` if there are fewer than two seeds, or a replicate is not finite.
@@ -50,36 +52,42 @@ impl Replicates {
 /// The 97.5% quantile of Student's t distribution with this many degrees of freedom, at least 1.
 #[must_use]
 pub fn student(freedom: usize) -> f64 {
-    quantile(freedom, &TABLE, NORMAL)
+    quantile(freedom, &STUDENT_TWO_SIDED, NORMAL_TWO_SIDED)
 }
 
 /// The 95% quantile of Student's t distribution with this many degrees of freedom, at least 1.
 #[must_use]
 pub fn student_one_sided(freedom: usize) -> f64 {
-    quantile(freedom, &ONE_SIDED, NORMAL_ONE_SIDED)
+    quantile(freedom, &STUDENT_ONE_SIDED, NORMAL_ONE_SIDED)
 }
 
+/// A quantile of Student's t distribution: from `table` for up to 20 degrees of freedom, and otherwise approximated from `z`, the same
+/// quantile of the normal distribution.
 fn quantile(freedom: usize, table: &[f64; 20], z: f64) -> f64 {
     if let Some(quantile) = table.get(freedom.saturating_sub(1)) {
         return *quantile;
     }
     // Cornish and Fisher's expansion about the normal quantile, exact to four decimals above 20 degrees of freedom.
     let v = freedom as f64;
-    let (z3, z5, z7) = (z.powi(3), z.powi(5), z.powi(7));
+    let z3 = z.powi(3);
+    let z5 = z.powi(5);
+    let z7 = z.powi(7);
     z + (z3 + z) / (4.0 * v)
         + (5.0 * z5 + 16.0 * z3 + 3.0 * z) / (96.0 * v.powi(2))
         + (3.0 * z7 + 19.0 * z5 + 17.0 * z3 - 15.0 * z) / (384.0 * v.powi(3))
 }
 
-const NORMAL: f64 = 1.959_963_984_540_054;
-/// For 1 to 20 degrees of freedom.
-const TABLE: [f64; 20] = [
+/// The 97.5% quantile of the normal distribution.
+const NORMAL_TWO_SIDED: f64 = 1.959_963_984_540_054;
+/// The 97.5% quantiles of Student's t distribution, for 1 to 20 degrees of freedom.
+const STUDENT_TWO_SIDED: [f64; 20] = [
     12.7062, 4.3027, 3.1824, 2.7764, 2.5706, 2.4469, 2.3646, 2.3060, 2.2622, 2.2281, 2.2010,
     2.1788, 2.1604, 2.1448, 2.1314, 2.1199, 2.1098, 2.1009, 2.0930, 2.0860,
 ];
+/// The 95% quantile of the normal distribution.
 const NORMAL_ONE_SIDED: f64 = 1.644_853_626_951_472_2;
-/// For 1 to 20 degrees of freedom.
-const ONE_SIDED: [f64; 20] = [
+/// The 95% quantiles of Student's t distribution, for 1 to 20 degrees of freedom.
+const STUDENT_ONE_SIDED: [f64; 20] = [
     6.3138, 2.9200, 2.3534, 2.1318, 2.0150, 1.9432, 1.8946, 1.8595, 1.8331, 1.8125, 1.7959, 1.7823,
     1.7709, 1.7613, 1.7531, 1.7459, 1.7396, 1.7341, 1.7291, 1.7247,
 ];

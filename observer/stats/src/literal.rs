@@ -2,7 +2,8 @@
 
 use std::borrow::Cow;
 
-/// Text for one line of Markdown. Signs that cannot begin markup where they stand, as in `R < N` or `[1, 2]`, stay as they are.
+/// Escapes a text for use within one line of Markdown. Characters that cannot begin markup where they stand, as in `R < N` or `[1, 2]`,
+/// are left as they are.
 #[must_use]
 pub fn markdown(text: &str) -> String {
     let letters: Vec<char> = text.chars().collect();
@@ -21,19 +22,22 @@ pub fn markdown(text: &str) -> String {
             '+' | '-' => index == 0 && after == ' ' && letters.len() > 1,
             _ => false,
         };
-        escaped.extend(is_markup.then_some('\\'));
+        if is_markup {
+            escaped.push('\\');
+        }
         escaped.push(if letter.is_control() { ' ' } else { letter });
     }
     escaped
 }
 
-/// A cell of a CSV file. If a spreadsheet would take it for a formula, it gets an apostrophe in front.
+/// Prepares a text for a cell of a CSV file: puts an apostrophe in front if a spreadsheet would take it for a formula.
 #[must_use]
 pub fn cell(text: &str) -> Cow<'_, str> {
     let has_sign = text.len() > 1 && text.starts_with(['=', '+', '-', '@']);
-    match has_sign && text.parse::<f64>().is_err() {
-        true => format!("'{text}").into(),
-        false => text.into(),
+    if has_sign && text.parse::<f64>().is_err() {
+        format!("'{text}").into()
+    } else {
+        text.into()
     }
 }
 

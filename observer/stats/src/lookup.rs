@@ -7,36 +7,44 @@ use std::hash::Hash;
 use std::time::Duration;
 use tidemark_core::span::Span;
 
+/// A hash map with a fast, fixed hasher. Nothing may depend on its order.
 pub type FastMap<K, V> = HashMap<K, V, FixedState>;
+/// A hash set with a fast, fixed hasher. Nothing may depend on its order.
 pub type FastSet<T> = HashSet<T, FixedState>;
 
 /// The elements of `some` that are not in `others`, without duplicates, in their original order.
 pub fn lacking<T: Copy + Eq + Hash>(some: &[T], others: &[T]) -> SmallVec<[T; 4]> {
-    let mut found = SmallVec::new();
-    if some.len().saturating_mul(some.len() + others.len()) <= FEW {
-        for one in some {
-            if !others.contains(one) && !found.contains(one) {
-                found.push(*one);
+    let mut missing = SmallVec::new();
+    if some.len().saturating_mul(some.len() + others.len()) <= MAX_LINEAR_COMPARISONS {
+        for element in some {
+            if !others.contains(element) && !missing.contains(element) {
+                missing.push(*element);
             }
         }
-        return found;
+        return missing;
     }
     let mut known: FastSet<T> = others.iter().copied().collect();
-    found.extend(some.iter().copied().filter(|one| known.insert(*one)));
-    found
+    for element in some {
+        if known.insert(*element) {
+            missing.push(*element);
+        }
+    }
+    missing
 }
 
 /// A map that forgets entries older than a run's [`memory`].
 pub struct ExpiringMap<K, V> {
+    /// Each value, with the time at which it was inserted.
     entries: FastMap<K, (Duration, V)>,
-    sweep_at: usize,
+    /// The number of entries at which old ones are dropped next.
+    cleanup_at: usize,
 }
 
 impl<K, V> Default for ExpiringMap<K, V> {
     fn default() -> Self {
         Self {
             entries: FastMap::default(),
-            sweep_at: LEAST_SWEEP,
+            cleanup_at: MIN_CLEANUP_SIZE,
         }
     }
 }
@@ -45,9 +53,9 @@ impl<K: Eq + Hash, V> ExpiringMap<K, V> {
     /// Inserts or replaces a value. From time to time this also drops entries older than `memory`.
     pub fn insert(&mut self, now: Duration, memory: Duration, key: K, value: V) {
         self.entries.insert(key, (now, value));
-        if self.entries.len() >= self.sweep_at {
+        if self.entries.len() >= self.cleanup_at {
             self.entries.retain(|_, (at, _)| *at + memory >= now);
-            self.sweep_at = LEAST_SWEEP.max(2 * self.entries.len());
+            self.cleanup_at = MIN_CLEANUP_SIZE.max(2 * self.entries.len());
         }
     }
 
@@ -64,7 +72,7 @@ impl<K: Eq + Hash, V> ExpiringMap<K, V> {
     }
 }
 
-/// The element at an index. The vector grows to have it.
+/// Returns the element at `index`. If the vector is too short, it is first extended with default values.
 pub fn grown<T: Default>(values: &mut Vec<T>, index: usize) -> &mut T {
     if values.len() <= index {
         values.resize_with(index + 1, T::default);
@@ -72,15 +80,16 @@ pub fn grown<T: Default>(values: &mut Vec<T>, index: usize) -> &mut T {
     &mut values[index]
 }
 
-/// How long a run remembers entries: one minute of the plan's time, but at least one minute of its own.
+/// How long a run's tables keep their entries: one minute, multiplied by the plan's `time_scale` if that is above 1.
 pub fn memory(time_scale: f64) -> Duration {
     MINUTE.scaled(time_scale.max(1.0)).0
 }
 
 const MINUTE: Span = Span(Duration::from_secs(60));
-pub(crate) const LEAST_SWEEP: usize = 1 << 16;
+/// A table with fewer entries than this is not searched for old ones.
+pub(crate) const MIN_CLEANUP_SIZE: usize = 1 << 16;
 /// Up to this many comparisons, a linear search is faster than building a set.
-const FEW: usize = 1 << 8;
+const MAX_LINEAR_COMPARISONS: usize = 1 << 8;
 
 #[cfg(test)]
 mod tests {
@@ -95,9 +104,9 @@ mod tests {
             others in vec(0_u8..60, 0..40),
         ) {
             let mut expected = Vec::new();
-            for one in &some {
-                if !others.contains(one) && !expected.contains(one) {
-                    expected.push(*one);
+            for element in &some {
+                if !others.contains(element) && !expected.contains(element) {
+                    expected.push(*element);
                 }
             }
             prop_assert_eq!(lacking(&some, &others).to_vec(), expected);

@@ -2,6 +2,7 @@
 
 use smallvec::SmallVec;
 
+/// A set of indices, stored as ranges of consecutive ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ranges {
     /// Half-open ranges, sorted and neither overlapping nor adjacent.
@@ -9,6 +10,7 @@ pub struct Ranges {
 }
 
 impl Ranges {
+    /// The set of all indices in `0..end`.
     pub fn below(end: u32) -> Self {
         let mut set = Self::default();
         set.add_range(0, end);
@@ -17,7 +19,9 @@ impl Ranges {
 
     pub fn contains(&self, index: u32) -> bool {
         let after = self.ranges.partition_point(|(from, _)| *from <= index);
-        after > 0 && index < self.ranges[after - 1].1
+        self.ranges[..after]
+            .last()
+            .is_some_and(|(_, until)| index < *until)
     }
 
     /// The number of ranges.
@@ -35,51 +39,59 @@ impl Ranges {
         self.add_range(index, index + 1);
     }
 
+    /// Adds all indices of `other`.
     pub fn extend(&mut self, other: &Self) {
         if self.ranges.is_empty() {
             return self.ranges.extend_from_slice(&other.ranges);
         }
-        // Ancestries mostly differ only at their ends.
+        // The sets are usually the ancestors of writes, which mostly differ only at their ends. Skip the ranges that both begin with.
         let pairs = self.ranges.iter().zip(&other.ranges);
-        let shared = pairs.take_while(|(own, other)| own == other).count();
+        let shared = pairs.take_while(|(range, other)| range == other).count();
         for (from, until) in &other.ranges[shared..] {
             self.add_range(*from, *until);
         }
     }
 
+    /// Adds the indices of `other` that are below `end`.
     pub fn extend_below(&mut self, other: &Self, end: u32) {
         // Skips the ranges of `other` that the set has already, since they may be many.
-        let mut at = 0;
+        let mut position = 0;
         loop {
-            let own = self.ranges.partition_point(|(from, _)| *from <= at);
-            at = at.max(self.ranges[..own].last().map_or(0, |(_, until)| *until));
-            let next = other.ranges.partition_point(|(_, until)| *until <= at);
+            let begun = self.ranges.partition_point(|(from, _)| *from <= position);
+            position = position.max(self.ranges[..begun].last().map_or(0, |(_, until)| *until));
+            let next = other
+                .ranges
+                .partition_point(|(_, until)| *until <= position);
             match other.ranges.get(next) {
-                Some((from, until)) if at.max(*from) < end => {
-                    at = (*until).min(end);
-                    self.add_range(*from, at);
+                Some((from, until)) if position.max(*from) < end => {
+                    position = (*until).min(end);
+                    self.add_range(*from, position);
                 }
                 Some(_) | None => return,
             }
         }
     }
 
+    /// The number of indices in the set that are below `end`.
     pub fn count_below(&self, end: u32) -> u32 {
         let below = self.ranges.iter().take_while(|(from, _)| *from < end);
         below.map(|(from, until)| (*until).min(end) - from).sum()
     }
 
+    /// The number of indices that are in both sets.
     pub fn common(&self, other: &Self) -> u64 {
-        let both = |(from, until): &(u32, u32)| {
+        let overlap = |(from, until): &(u32, u32)| {
             u64::from(other.count_below(*until) - other.count_below(*from))
         };
-        self.ranges.iter().map(both).sum()
+        self.ranges.iter().map(overlap).sum()
     }
 
     /// The indices in `begin..end` that are not in the set, in rising order.
     pub fn gaps(&self, begin: u32, end: u32) -> impl Iterator<Item = u32> {
-        let reaches = move |range: &&(u32, u32)| range.1 >= begin;
+        let reaches = move |(_, until): &&(u32, u32)| *until >= begin;
         let ranges = move || self.ranges.iter().filter(reaches);
+
+        // A gap begins at `begin` or where a range ends, and lasts until the next range or `end`.
         let starts = std::iter::once(begin).chain(ranges().map(|(_, until)| *until));
         let ends = ranges().map(|(from, _)| *from);
         starts
@@ -87,6 +99,7 @@ impl Ranges {
             .flat_map(move |(from, until)| from..until.min(end))
     }
 
+    /// Adds the indices in `from..until`, and merges the ranges that they overlap or touch.
     fn add_range(&mut self, from: u32, until: u32) {
         if from == until {
             return;
@@ -97,8 +110,9 @@ impl Ranges {
             self.ranges.insert(first, (from, until));
             return;
         }
-        self.ranges[first].0 = self.ranges[first].0.min(from);
-        self.ranges[first].1 = self.ranges[last - 1].1.max(until);
+        let (first_from, _) = self.ranges[first];
+        let (_, last_until) = self.ranges[last - 1];
+        self.ranges[first] = (first_from.min(from), last_until.max(until));
         self.ranges.drain(first + 1..last);
     }
 }

@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 /// How often something happened, out of how often it could have, with a 95% interval.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Rate {
-    /// How often it happened.
+    /// How often the event happened.
     pub count: u64,
-    /// How often it could have happened.
+    /// How often the event could have happened.
     pub of: u64,
     /// The share; `None` if `of` is 0.
     pub share: Option<f64>,
@@ -41,7 +41,7 @@ pub enum IntervalMethod {
     Nothing,
 }
 
-/// A distribution in seven numbers.
+/// A summary of a distribution: the number of values, their mean, four percentiles and the maximum.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the fields are quantiles")]
 pub struct DistributionSummary {
@@ -54,12 +54,12 @@ pub struct DistributionSummary {
     pub max: f64,
 }
 
-/// The one-way delay of one method between nodes.
+/// The measured one-way delay of one kind of message between nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct OneWayDelay {
-    /// `W`, `A`, `R` or `S`.
+    /// The leg of the WARS model: `W` (write), `A` (acknowledgement), `R` (read) or `S` (response).
     pub name: String,
-    /// The method of its messages.
+    /// The method of the messages, such as `Store` or `Fetch`.
     pub method: String,
     /// The delay in milliseconds.
     pub ms: DistributionSummary,
@@ -67,10 +67,10 @@ pub struct OneWayDelay {
     pub quantiles_ms: Vec<f64>,
 }
 
-/// With fewer observations than this, a rate says nothing.
+/// The fewest observations from which a rate is meaningful.
 pub const FEW: u64 = 30;
 
-/// Reads at ages from `from_ms` up to but not including `until_ms`.
+/// One bin of a freshness curve: the reads that came from `from_ms` up to, but not including, `until_ms` after a write.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the fields are named for what they hold")]
 pub struct AgeBin {
@@ -84,7 +84,7 @@ pub struct AgeBin {
     pub isotonic: f64,
 }
 
-/// A made-up rate, for tests.
+/// A rate of `count` out of `of` with a made-up interval, for tests.
 pub fn rate(count: u64, of: u64) -> Rate {
     let share = count as f64 / of as f64;
     let half = 2.6 * (share * (1.0 - share) / of as f64).sqrt() + 1.0 / of as f64;

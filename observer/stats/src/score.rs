@@ -9,17 +9,17 @@
 /// The values that a figure can have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Domain {
-    /// From 0 to 1.
+    /// A share, from 0 to 1.
     Share,
-    /// From 0 on.
+    /// Any value from 0 upwards.
     Positive,
-    /// From −1 to 1.
+    /// A value from −1 to 1.
     Signed,
 }
 
 impl Domain {
-    /// The interval around `value`, given the half-width of Student's interval. Each side is the wider of Student's and the score
-    /// interval's, except that no side reaches a bound that the value has left.
+    /// The confidence interval around `value`, where `margin` is the half-width of Student's interval. Each side is the wider of
+    /// Student's and the score interval's. A value above 0 keeps a lower end above 0, and a share below 1 an upper end below 1.
     #[must_use]
     pub fn interval(self, value: f64, margin: f64) -> (f64, f64) {
         self.mirrored(value, margin, |value| {
@@ -27,25 +27,31 @@ impl Domain {
                 return (0.0, 0.0);
             }
             let (low, high) = match self {
+                // Wilson's interval, for the sample size that would give this margin.
                 Self::Share => {
-                    let inverse = margin * margin / (value * (1.0 - value));
-                    let half = (margin * margin + inverse * inverse / 4.0).sqrt();
-                    let centre = value + inverse / 2.0;
-                    let ends = [centre - half, centre + half].map(|end| end / (1.0 + inverse));
+                    let z2_per_trial = margin * margin / (value * (1.0 - value));
+                    let half_width = (margin * margin + z2_per_trial * z2_per_trial / 4.0).sqrt();
+                    let centre = value + z2_per_trial / 2.0;
+                    let ends = [centre - half_width, centre + half_width]
+                        .map(|end| end / (1.0 + z2_per_trial));
                     ends.into()
                 }
+                // The ends are the two solutions μ of (μ − value)² = margin² · μ / value.
                 Self::Positive | Self::Signed => {
                     let shift = margin * margin / value / 2.0;
                     let high = value + shift + margin.hypot(shift);
                     (value * value / high, high)
                 }
             };
+
+            // Student's lower end may be 0 or less, which would deny that the event happened.
             let floor = low * low / value;
             (low.min(value - margin).max(floor), high.max(value + margin))
         })
     }
 
-    /// The values that are as far from `value` as `allowance` more events would take it, or as many times fewer.
+    /// An interval that allows for events which the seeds happened to miss. It reaches up to `value + allowance`, and down by the same
+    /// factor.
     #[must_use]
     pub fn allowing(self, value: f64, allowance: f64) -> (f64, f64) {
         self.mirrored(value, allowance, |value| match value + allowance {
@@ -54,7 +60,8 @@ impl Domain {
         })
     }
 
-    /// A share near 1 is treated as its complement, which is near 0.
+    /// Applies `ends`, which computes an interval for a value near 0, within this domain. A share above one half is treated as its
+    /// complement, and a signed value simply gets ± `margin`.
     fn mirrored(self, value: f64, margin: f64, ends: impl Fn(f64) -> (f64, f64)) -> (f64, f64) {
         match self {
             Self::Signed => ((value - margin).max(-1.0), (value + margin).min(1.0)),

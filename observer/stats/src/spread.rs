@@ -6,13 +6,17 @@ use std::sync::OnceLock;
 use std::time::Duration;
 use tidemark_core::time::nanoseconds;
 
-/// A histogram of times spans hundreds of kilobytes, so values wait in a list and are counted many at a time.
+/// A distribution of values, kept to three significant digits.
+///
+/// Its histogram can span hundreds of kilobytes, so new values wait in a list and are recorded many at a time.
 #[derive(Clone, Debug)]
 pub struct Distribution {
+    /// The values that have been recorded.
     counted: Histogram<u64>,
+    /// The values that have not been recorded in `counted` yet.
     waiting: Vec<u64>,
-    /// Both together, once somebody has asked.
-    whole: OnceLock<Box<Histogram<u64>>>,
+    /// A cached histogram of both `counted` and `waiting`. Every change clears it.
+    combined: OnceLock<Box<Histogram<u64>>>,
 }
 
 impl Default for Distribution {
@@ -20,7 +24,7 @@ impl Default for Distribution {
         Self {
             counted: Histogram::new(DIGITS).expect("three digits are within the limits"),
             waiting: Vec::new(),
-            whole: OnceLock::new(),
+            combined: OnceLock::new(),
         }
     }
 }
@@ -28,49 +32,53 @@ impl Default for Distribution {
 impl Distribution {
     #[inline]
     pub fn add(&mut self, value: u64) {
-        self.whole.take();
+        self.combined.take();
         self.waiting.push(value);
-        if self.waiting.len() == MOST_WAITING {
+        if self.waiting.len() == MAX_WAITING {
             record(&mut self.counted, &self.waiting);
             self.waiting.clear();
         }
     }
 
+    /// Adds the same value `times` times.
     pub fn add_many(&mut self, value: u64, times: u64) {
-        self.whole.take();
+        self.combined.take();
         self.counted.record_n(value, times).expect(RESIZES);
     }
 
+    /// Adds a duration, in nanoseconds.
     #[inline]
     pub fn add_time(&mut self, time: Duration) {
         self.add(nanoseconds(time));
     }
 
     pub(crate) fn merge(&mut self, other: &Self) {
-        self.whole.take();
+        self.combined.take();
         self.counted.add(other.histogram()).expect(RESIZES);
     }
 
+    /// The distribution of the values of all `parts` together.
     pub fn merged<'a>(parts: impl IntoIterator<Item = &'a Self>) -> Self {
-        let mut all = Self::default();
+        let mut merged = Self::default();
         for part in parts {
-            all.merge(part);
+            merged.merge(part);
         }
-        all
+        merged
     }
 
     pub fn count(&self) -> u64 {
         self.counted.len() + self.waiting.len() as u64
     }
 
+    /// The histogram of all values added so far.
     pub fn histogram(&self) -> &Histogram<u64> {
         if self.waiting.is_empty() {
             return &self.counted;
         }
-        self.whole.get_or_init(|| {
-            let mut whole = Box::new(self.counted.clone());
-            record(&mut whole, &self.waiting);
-            whole
+        self.combined.get_or_init(|| {
+            let mut combined = Box::new(self.counted.clone());
+            record(&mut combined, &self.waiting);
+            combined
         })
     }
 
@@ -79,24 +87,28 @@ impl Distribution {
         self.histogram().value_at_quantile(quantile) as f64 / unit
     }
 
-    /// The quantiles at rising `shares`, as [`Self::quantile`] gives them, in one pass.
+    /// The quantiles at `shares`, which must be ascending. Gives the same results as [`Self::quantile`], in one pass over the histogram.
     pub fn quantiles(&self, shares: impl IntoIterator<Item = f64>, unit: f64) -> Vec<f64> {
-        let mut steps = self.histogram().iter_recorded();
-        let (mut reached, mut value) = (0, 0);
-        let at = |share: f64| {
+        let mut buckets = self.histogram().iter_recorded();
+        let mut reached = 0;
+        let mut value = 0;
+        let quantile_at = |share: f64| {
             let rank = ((share.min(1.0) * self.count() as f64).ceil() as u64).max(1);
             while reached < rank
-                && let Some(step) = steps.next()
+                && let Some(bucket) = buckets.next()
             {
-                reached += step.count_at_value();
-                value = step.value_iterated_to();
+                reached += bucket.count_at_value();
+                value = bucket.value_iterated_to();
             }
-            match share == 0.0 {
-                true => self.histogram().lowest_equivalent(value) as f64 / unit,
-                false => value as f64 / unit,
+
+            // Like the histogram's own quantile, take the bucket's lower end for a share of 0, and its upper end otherwise.
+            if share == 0.0 {
+                self.histogram().lowest_equivalent(value) as f64 / unit
+            } else {
+                value as f64 / unit
             }
         };
-        shares.into_iter().map(at).collect()
+        shares.into_iter().map(quantile_at).collect()
     }
 
     /// Summarises the distribution in multiples of `unit`. `None` if it is empty.
@@ -140,13 +152,16 @@ pub fn spread(sorted: &[u64], unit: f64) -> Option<DistributionSummary> {
     })
 }
 
-/// The time in nanoseconds (39 hours) that stands for "never". Histograms with a larger one need more memory.
+/// The time that stands for "never", in nanoseconds (39 hours). A larger value would make histograms need more memory.
 pub const NEVER: u64 = 1 << 47;
 /// Nanoseconds in a millisecond.
 pub const MS: f64 = 1e6;
+/// The unit for values that are reported as they are, such as counts.
 pub const ONE: f64 = 1.0;
+/// The significant digits that a histogram keeps.
 const DIGITS: u8 = 3;
-const MOST_WAITING: usize = 1 << 13;
+/// The number of waiting values at which they are recorded in the histogram.
+const MAX_WAITING: usize = 1 << 13;
 const RESIZES: &str = "a histogram that resizes takes every value";
 
 #[cfg(test)]
@@ -159,7 +174,7 @@ mod tests {
     #[test]
     fn values_count_whether_they_wait_or_not() {
         let mut distribution = Distribution::default();
-        for count in 1..=2 * MOST_WAITING as u64 + 1 {
+        for count in 1..=2 * MAX_WAITING as u64 + 1 {
             distribution.add(count / 16);
             if count % 4_096 < 2 {
                 assert_eq!(
@@ -175,9 +190,11 @@ mod tests {
         #[test]
         fn many_quantiles_are_those_asked_one_by_one(values in vec(0_u64..50_000, 1..60)) {
             let mut distribution = Distribution::default();
-            values.into_iter().for_each(|value| distribution.add(value));
+            for value in values {
+                distribution.add(value);
+            }
             let shares = (0..=20).map(|part| f64::from(part) / 20.0);
-            let each: Vec<_> = shares.clone().map(|it| distribution.quantile(it, MS)).collect();
+            let each: Vec<_> = shares.clone().map(|share| distribution.quantile(share, MS)).collect();
             prop_assert_eq!(distribution.quantiles(shares, MS), each);
         }
     }

@@ -4,32 +4,34 @@
 #[derive(Clone, Debug)]
 pub struct SystematicSample<T> {
     kept: Vec<T>,
+    /// The number of items offered so far, kept or not.
     added: usize,
     step: usize,
-    /// The largest size. It must be even, so that halving keeps the items evenly spaced.
-    most: usize,
+    /// The most items that the sample holds. It must be even, so that halving keeps the items evenly spaced.
+    capacity: usize,
 }
 
 impl<T> Default for SystematicSample<T> {
     fn default() -> Self {
-        Self::with_room(MOST)
+        Self::with_capacity(DEFAULT_CAPACITY)
     }
 }
 
 impl<T> SystematicSample<T> {
-    fn with_room(most: usize) -> Self {
+    fn with_capacity(capacity: usize) -> Self {
         Self {
             kept: Vec::new(),
             added: 0,
             step: 1,
-            most,
+            capacity,
         }
     }
 
+    /// Offers an item, which is kept if it falls on the current step. A full sample first drops every other item.
     pub fn add(&mut self, item: T) {
         if self.added.is_multiple_of(self.step) {
-            if self.kept.len() == self.most {
-                let mut places = 0..self.most;
+            if self.kept.len() == self.capacity {
+                let mut places = 0..self.capacity;
                 let is_even = |_: &T| places.next().is_some_and(|index| index % 2 == 0);
                 self.kept.retain(is_even);
                 self.step *= 2;
@@ -39,18 +41,19 @@ impl<T> SystematicSample<T> {
         self.added += 1;
     }
 
-    /// The n of "every n-th item".
+    /// The current spacing: one in this many items is kept.
     pub fn step(&self) -> usize {
         self.step
     }
 
+    /// The items in the sample, in the order in which they were added.
     pub fn kept(&self) -> &[T] {
         &self.kept
     }
 }
 
-/// Enough for every read of nearly a day, at 50 reads per second.
-const MOST: usize = 1 << 22;
+/// The default size of a sample: enough for every read of nearly a day, at 50 reads per second.
+const DEFAULT_CAPACITY: usize = 1 << 22;
 
 #[cfg(test)]
 mod tests {
@@ -58,7 +61,7 @@ mod tests {
 
     #[test]
     fn what_is_kept_is_spread_evenly() {
-        let mut thinned = SystematicSample::with_room(4);
+        let mut thinned = SystematicSample::with_capacity(4);
         let mut after = Vec::new();
         for item in 0..17 {
             thinned.add(item);

@@ -20,8 +20,12 @@ pub fn count(number: u64) -> String {
 /// Formats a count with its noun, which is given in the plural: "1 read", "2,718 reads".
 #[must_use]
 pub fn counted(number: u64, nouns: &str) -> String {
-    let noun = nouns.strip_suffix('s').filter(|_| number == 1);
-    format!("{} {}", count(number), noun.unwrap_or(nouns))
+    let noun = if number == 1 {
+        nouns.strip_suffix('s').unwrap_or(nouns)
+    } else {
+        nouns
+    };
+    format!("{} {noun}", count(number))
 }
 
 /// Formats a share in per cent, never rounding it to 0% or 100%.
@@ -93,15 +97,21 @@ pub fn number(value: f64) -> String {
 /// Formats the median and the 99th percentile of times in milliseconds.
 #[must_use]
 pub fn spread_ms(spread: Option<&DistributionSummary>) -> String {
-    spread.map_or_else(none, |s| {
-        format!("{} / {}", milliseconds(s.p50), milliseconds(s.p99))
+    spread.map_or_else(none, |summary| {
+        format!(
+            "{} / {}",
+            milliseconds(summary.p50),
+            milliseconds(summary.p99)
+        )
     })
 }
 
 /// Formats the median and the maximum of a distribution.
 #[must_use]
 pub fn spread(spread: Option<&DistributionSummary>) -> String {
-    spread.map_or_else(none, |s| format!("{} / {}", number(s.p50), number(s.max)))
+    spread.map_or_else(none, |summary| {
+        format!("{} / {}", number(summary.p50), number(summary.max))
+    })
 }
 
 /// The plural noun for operations of this kind.
@@ -120,7 +130,7 @@ pub fn none() -> String {
     "–".to_owned()
 }
 
-/// Quotes each fault in the name of a phase.
+/// Formats the name of a phase, such as `loss + crash`, as its faults in quotes: “loss” and “crash”.
 #[must_use]
 pub fn faults(phase: &str) -> String {
     let quoted: Vec<_> = phase
@@ -137,15 +147,21 @@ pub fn bare(share: f64) -> String {
 
 /// The number of decimals that keeps a share from being rounded to 0% or 100%.
 fn decimals(share: f64) -> usize {
-    match share.min(1.0 - share) {
-        edge if edge <= 0.0 => 0,
-        edge if edge >= 0.005 => 1,
-        edge if edge >= 0.000_1 => 2,
-        edge if edge >= 0.000_01 => 3,
-        _ => 5,
+    let distance_to_end = share.min(1.0 - share);
+    if distance_to_end <= 0.0 {
+        0
+    } else if distance_to_end >= 0.005 {
+        1
+    } else if distance_to_end >= 0.000_1 {
+        2
+    } else if distance_to_end >= 0.000_01 {
+        3
+    } else {
+        5
     }
 }
 
+/// Formats a number with at most `decimals` decimals, without trailing zeros.
 fn trimmed(value: f64, decimals: usize) -> String {
     let text = format!("{value:.decimals$}");
     if text.contains('.') {
@@ -158,7 +174,7 @@ fn trimmed(value: f64, decimals: usize) -> String {
 /// A no-break space, which keeps a number and its unit on one line.
 pub const SPACE: char = '\u{a0}';
 
-/// Adds a capital letter and a full stop.
+/// Turns a clause into a sentence: capitalizes its first letter and adds a full stop.
 pub fn sentence(text: &str) -> String {
     let mut letters = text.chars();
     let first = letters.next().into_iter().flat_map(char::to_uppercase);
