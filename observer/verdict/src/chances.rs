@@ -5,25 +5,25 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tidemark_stats::words::counted;
 
-/// The chances that a claim had to break. A node or a fault that was asked for is listed even if it had none.
+/// How many opportunities (*chances*) a run gave a claim to break. A node or a fault that had to be tested is listed even if it had none.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Chances {
-    /// What is counted, as a plural.
+    /// What is counted as a chance, as a plural noun such as `reads`.
     pub unit: String,
-    /// How many there were in all.
+    /// The total number of chances.
     pub count: u64,
-    /// How many each node took part in.
+    /// The number of chances that each node took part in.
     pub nodes: BTreeMap<String, u64>,
-    /// How many came during or after each fault.
+    /// The number of chances that came during or after each fault.
     pub faults: BTreeMap<String, u64>,
-    /// Why a fault had none, or the whole run (`None`), where more than that is known.
+    /// The known reasons for having no chances, by the name of the fault. The key `None` stands for the whole run.
     #[serde(skip)]
     pub(crate) obstacles: BTreeMap<Option<String>, NotJudgedReason>,
 }
 
 impl Chances {
-    /// So many chances, for a claim that is about no particular node or fault.
+    /// Creates `count` chances, counted in `unit`, for a claim that is about no particular node or fault.
     pub fn new(count: u64, unit: &str) -> Self {
         Self {
             unit: unit.to_owned(),
@@ -32,73 +32,83 @@ impl Chances {
         }
     }
 
-    /// Adds those of another seed.
+    /// Adds the chances that the same claim had with another seed.
     pub fn add(&mut self, more: &Self) {
         if self.unit.is_empty() {
             self.unit.clone_from(&more.unit);
         }
         // A seed with chances that belong to no node had no silent node either.
-        let is_served = [&*self, more]
+        let some_seed_needs_no_nodes = [&*self, more]
             .iter()
-            .any(|it| it.count > 0 && it.nodes.is_empty());
+            .any(|chances| chances.count > 0 && chances.nodes.is_empty());
         self.count += more.count;
-        for (own, more) in [
+        for (counts, more) in [
             (&mut self.nodes, &more.nodes),
             (&mut self.faults, &more.faults),
         ] {
             for (name, count) in more {
-                *own.entry(name.clone()).or_default() += count;
+                *counts.entry(name.clone()).or_default() += count;
             }
         }
-        self.nodes.retain(|_, count| *count > 0 || !is_served);
+        self.nodes
+            .retain(|_, count| *count > 0 || !some_seed_needs_no_nodes);
         self.obstacles.extend(more.obstacles.clone());
     }
 
-    /// Takes back the chances under a fault, or all of them (`None`).
+    /// Sets the chances under `fault` to zero, or all chances if it is `None`, and records `obstacle` as the reason.
     pub fn withdraw(&mut self, fault: Option<&str>, obstacle: NotJudgedReason) {
         match fault {
-            Some(fault) => _ = self.faults.insert(fault.to_owned(), 0),
+            Some(fault) => {
+                self.faults.insert(fault.to_owned(), 0);
+            }
             None => {
                 self.count = 0;
-                self.faults.values_mut().for_each(|it| *it = 0);
+                for count in self.faults.values_mut() {
+                    *count = 0;
+                }
             }
         }
         self.obstacles.insert(fault.map(str::to_owned), obstacle);
     }
 
-    /// What they leave untested, if anything. This alone decides whether a claim that was not broken has held.
+    /// Why these chances are too few to judge a claim: there were none at all, none at some node, or none under some fault. `None` if
+    /// they suffice. This alone decides whether a claim that was not broken has held.
     #[must_use]
     pub fn gap(&self) -> Option<NotJudgedReason> {
         let unit = &self.unit;
-        let lacking =
-            |all: &BTreeMap<String, u64>| Some(all.iter().find(|it| *it.1 == 0)?.0.clone());
-        let known = |fault| self.obstacles.get(&fault).cloned();
-        let unused = |cause, remedy| NotJudgedReason::new(ReasonKind::NoOpportunity, cause, remedy);
+        let first_untested = |counts: &BTreeMap<String, u64>| {
+            let (name, _) = counts.iter().find(|(_, count)| **count == 0)?;
+            Some(name.clone())
+        };
+        let known_obstacle = |fault| self.obstacles.get(&fault).cloned();
+        let no_opportunity =
+            |cause, remedy| NotJudgedReason::new(ReasonKind::NoOpportunity, cause, remedy);
         if self.count == 0 {
             let remedy = "let clients write keys and read them back, or run for longer";
-            return known(None).or_else(|| Some(unused(format!("there were no {unit}"), remedy)));
+            return known_obstacle(None)
+                .or_else(|| Some(no_opportunity(format!("there were no {unit}"), remedy)));
         }
-        if let Some(node) = lacking(&self.nodes) {
+        if let Some(node) = first_untested(&self.nodes) {
             let cause = format!("the node {node} did not serve its requests");
             let remedy = "make it answer, or send it no requests";
             return Some(NotJudgedReason::new(ReasonKind::SilentNode, cause, remedy));
         }
-        let fault = lacking(&self.faults)?;
+        let fault = first_untested(&self.faults)?;
         let cause = format!("there were no {unit} during or after the fault “{fault}”");
-        known(Some(fault)).or_else(|| {
-            Some(unused(
+        known_obstacle(Some(fault)).or_else(|| {
+            Some(no_opportunity(
                 cause,
                 "begin the fault earlier, or raise `duration`",
             ))
         })
     }
 
-    /// In a few words, like `412 reads at 3 nodes, under 2 faults`.
+    /// Describes the chances in a few words, like `412 reads at 3 nodes, under 2 faults`.
     #[must_use]
     pub fn words(&self) -> String {
-        let part = |before, all: &BTreeMap<_, _>, nouns| match all.len() {
+        let part = |prefix, counts: &BTreeMap<_, _>, nouns| match counts.len() {
             0 => String::new(),
-            number => format!("{before} {}", counted(number as u64, nouns)),
+            number => format!("{prefix} {}", counted(number as u64, nouns)),
         };
         counted(self.count, &self.unit)
             + &part(" at", &self.nodes, "nodes")
@@ -118,16 +128,16 @@ mod tests {
             faults: [("crash".to_owned(), under_crash)].into(),
             ..Chances::new(count, "reads")
         };
-        let mut all = Chances::default();
+        let mut total = Chances::default();
         for (seed, words) in [
             (run(0, 0, 0), "no reads"),
             (run(9, 0, 4), "n2"),
             (run(9, 3, 0), "“crash”"),
         ] {
             assert!(seed.gap().unwrap().cause.contains(words), "{seed:?}");
-            all.add(&seed);
+            total.add(&seed);
         }
-        assert_eq!(all.gap(), None);
-        assert_eq!(all.words(), "18 reads at 2 nodes, under 1 fault");
+        assert_eq!(total.gap(), None);
+        assert_eq!(total.words(), "18 reads at 2 nodes, under 1 fault");
     }
 }

@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 pub struct Claim {
     /// What is claimed, in words.
     pub statement: String,
-    /// Decides which incidents can explain its result.
+    /// The kind of the claim, which decides which incidents can explain its result.
     pub property: ClaimKind,
-    /// How it ended.
+    /// Whether the claim held, was broken, or was not judged.
     #[serde(flatten)]
     pub status: Status,
 }
@@ -32,9 +32,9 @@ impl Claim {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClaimKind {
-    /// Something never happens. One counterexample breaks it, however late anything was.
+    /// Something bad never happens. One counterexample breaks such a claim, and no delay can excuse it.
     Safety,
-    /// Something happens in the end, or before a timeout.
+    /// Something good happens eventually, or before a timeout.
     Liveness,
     /// A measured figure stays within a bound.
     Bound,
@@ -44,21 +44,21 @@ pub enum ClaimKind {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "status", rename_all = "kebab-case")]
 pub enum Status {
-    /// It was tested, and held. Only [`Status::held`] makes it.
+    /// The claim was tested, and held. Only [`Status::held`] creates this variant.
     #[non_exhaustive]
     Held {
         /// What was measured, or else the chances in words.
         evidence: String,
-        /// Empty in the results of earlier releases.
+        /// The opportunities that the claim had to break. Empty in the results of earlier releases.
         #[serde(default)]
         chances: Chances,
     },
-    /// It was tested, and did not hold.
+    /// The claim was tested, and did not hold.
     Broken {
         /// The counterexample, or what was measured.
         evidence: String,
     },
-    /// The run does not show whether it holds.
+    /// The run does not show whether the claim holds.
     NotJudged(NotJudgedReason),
 }
 
@@ -80,13 +80,13 @@ impl Status {
         Self::Held { evidence, chances }
     }
 
-    /// Broken, with this evidence.
+    /// The status of a claim that was broken. `evidence` is the counterexample or the measurement.
     pub fn broken(evidence: impl Into<String>) -> Self {
         let evidence = evidence.into();
         Self::Broken { evidence }
     }
 
-    /// Not judged, because of `cause`; `remedy` would decide it.
+    /// The status of a claim that could not be judged. `cause` says why, and `remedy` what would allow a judgement.
     pub fn not_judged(
         reason: ReasonKind,
         cause: impl Into<String>,
@@ -96,11 +96,15 @@ impl Status {
     }
 }
 
-/// Keeps a short measurement beside the reason for which it does not count.
+/// Words the cause of a result that does not count: "it held (0%), but …". The evidence is left out unless it is one short line.
 pub(crate) fn seemed(result: &str, evidence: &str, cause: &str) -> String {
-    const SHORT: usize = 60;
-    match evidence.is_empty() || evidence.chars().count() > SHORT || evidence.contains('\n') {
-        true => format!("it {result}, but {cause}"),
-        false => format!("it {result} ({evidence}), but {cause}"),
+    const MAX_EVIDENCE_CHARS: usize = 60;
+    if evidence.is_empty()
+        || evidence.chars().count() > MAX_EVIDENCE_CHARS
+        || evidence.contains('\n')
+    {
+        format!("it {result}, but {cause}")
+    } else {
+        format!("it {result} ({evidence}), but {cause}")
     }
 }

@@ -12,88 +12,88 @@ use tidemark_stats::words::{count, counted};
 pub enum Incident {
     /// A process ended without a fault.
     ProcessDied {
-        /// Its node.
+        /// The node whose process ended.
         node: String,
         /// Seconds since the run began.
         at_s: f64,
-        /// What it had printed last.
+        /// The last lines that the process printed.
         last_lines: Vec<String>,
     },
-    /// The run ended before its time.
+    /// The run ended earlier than planned.
     CutShort,
     /// The only operations without success were those that the end of the run cut off.
     OpenOperations {
-        /// How many.
+        /// The number of operations that were cut off.
         operations: u64,
     },
     /// No operation succeeded.
     NoAnswers,
     /// The load began without some of its initial keys.
     UnwrittenKeys {
-        /// The initial writes that did not succeed.
+        /// The number of initial writes that did not succeed.
         failed: u64,
-        /// All initial writes.
+        /// The number of all initial writes.
         of: u64,
     },
     /// The store stopped serving for good, although no fault was left.
     NoRecovery {
-        /// `read`, `write` or `operation`.
+        /// The kind of operation that stopped succeeding: `read`, `write` or `operation`.
         operation: String,
-        /// When the last one succeeded, in seconds since the run began.
+        /// When such an operation last succeeded, in seconds since the run began.
         at_s: f64,
     },
-    /// A node served no request, although no fault kept it from that.
+    /// A node served no request, although no fault prevented it from serving.
     SilentNode {
-        /// Its name.
+        /// The name of the silent node.
         node: String,
     },
     /// The machine did not keep up.
     Overload(Overload),
     /// A fault hit no message and no machine.
     IdleFault {
-        /// Its name in the plan.
+        /// The fault's name in the plan.
         fault: String,
     },
     /// A fault could not do what the plan says, or the store cannot have noticed it.
     IneffectiveFault {
-        /// Its name in the plan.
+        /// The fault's name in the plan.
         fault: String,
-        /// What kept it from that.
+        /// Why the fault had no effect.
         cause: String,
-        /// What would help.
+        /// What would make the fault effective.
         remedy: String,
     },
     /// A command of a fault failed or did not end, so the store may not have been as the plan says.
     FailedFault {
-        /// Its name in the plan.
+        /// The fault's name in the plan.
         fault: String,
         /// What went wrong.
         cause: String,
-        /// What would help.
+        /// What would make the command succeed.
         remedy: String,
     },
     /// A server ended by itself after a fault that can make it do so, such as a full disk.
     ExitAfterFault {
-        /// Its node.
+        /// The node whose server ended.
         node: String,
         /// Seconds since the run began.
         at_s: f64,
-        /// The name of the fault that best explains it.
+        /// The name of the fault that best explains the exit.
         fault: String,
         /// The kind of that fault.
         kind: String,
-        /// Whether it had also had to recover from a power loss.
+        /// True if the server had also had to recover from a power loss.
         has_lost_power: bool,
-        /// What it had printed last.
+        /// The last lines that the server printed.
         last_lines: Vec<String>,
     },
     /// A server was restarted after a fault, and gave no answer in the time that it may take to start.
     HangAfterFault {
-        /// Its node.
+        /// The node whose server did not answer.
         node: String,
-        /// When it was restarted, in seconds since the run began.
+        /// When the server was restarted, in seconds since the run began.
         at_s: f64,
-        /// The name of the fault that best explains it.
+        /// The name of the fault that best explains the hang.
         fault: String,
         /// The kind of that fault.
         kind: String,
@@ -107,27 +107,28 @@ pub enum Incident {
 pub enum Overload {
     /// A process of the run did not run at all for a while.
     Stall {
-        /// For how long.
+        /// How long the process stood still, in milliseconds.
         ms: f64,
     },
     /// A thread of the run waited for a core.
     CoreWait {
-        /// The largest part of a few seconds that it waited.
+        /// The largest share of any period of a few seconds that the thread spent waiting.
         share: f64,
     },
     /// Messages were delivered later than planned.
     LateMessages {
-        /// The part of all messages.
+        /// The share of all messages that were late.
         share: f64,
-        /// How late each of them was, at least.
+        /// The least by which each of those messages was late, in milliseconds.
         ms: f64,
     },
 }
 
 impl Incident {
-    /// Whether it could be why a claim ended like this. No incident undoes a counterexample to safety.
+    /// True if this incident could be the reason why a claim of this kind got this status, so that the status must not count. No incident
+    /// excuses a counterexample to safety.
     pub(crate) const fn explains(&self, property: ClaimKind, status: &Status) -> bool {
-        let (spares, hinders) = match self {
+        let (may_hide_violation, may_cause_violation) = match self {
             Self::ProcessDied { .. } | Self::CutShort => (true, true),
             Self::OpenOperations { .. } => (false, matches!(property, ClaimKind::Liveness)),
             // The chances of a claim show what these have left untested.
@@ -138,24 +139,28 @@ impl Incident {
             | Self::IdleFault { .. }
             | Self::IneffectiveFault { .. }
             | Self::FailedFault { .. } => (false, false),
-            // That is how the store takes the fault.
+            // These are the store's own reaction to a fault, so they excuse nothing.
             Self::ExitAfterFault { .. } | Self::HangAfterFault { .. } => (false, false),
-            // Timeouts are longer than that.
+            // Such a short delay cannot cause a timeout, but it can distort a measured figure.
             Self::Overload(Overload::LateMessages { ms, .. }) if *ms < SHORTEST_TIMEOUT_MS => {
                 (false, matches!(property, ClaimKind::Bound))
             }
             Self::Overload(_) => (false, true),
         };
         match status {
-            Status::Held { .. } => spares,
-            Status::Broken { .. } => hinders && !matches!(property, ClaimKind::Safety),
-            Status::NotJudged(it) => {
-                spares && matches!(it.reason, ReasonKind::NoOpportunity | ReasonKind::IdleFault)
+            Status::Held { .. } => may_hide_violation,
+            Status::Broken { .. } => may_cause_violation && !matches!(property, ClaimKind::Safety),
+            Status::NotJudged(obstacle) => {
+                may_hide_violation
+                    && matches!(
+                        obstacle.reason,
+                        ReasonKind::NoOpportunity | ReasonKind::IdleFault
+                    )
             }
         }
     }
 
-    /// Says what happened, and what would give a run without it.
+    /// This incident as a reason for not judging a claim: what happened, and how to get a run without it.
     #[must_use]
     pub fn obstacle(&self) -> NotJudgedReason {
         let (reason, cause, remedy) = match self {
@@ -255,6 +260,7 @@ impl Incident {
 }
 
 impl Overload {
+    /// Describes the overload as a clause for a message.
     fn symptom(self) -> String {
         match self {
             Self::Stall { ms } => format!("a process stood still for {:.1} s", ms / 1e3),
@@ -275,4 +281,5 @@ impl Overload {
 }
 
 const MORE_WARMUP: &str = "raise `warmup`, or use fewer keys";
+/// Messages that are late by less than this are assumed to cause no timeout.
 const SHORTEST_TIMEOUT_MS: f64 = 100.0;

@@ -6,16 +6,16 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct NotJudgedReason {
-    /// For programs.
+    /// The kind of reason, for programs to read.
     pub reason: ReasonKind,
-    /// For people: a clause in lower case, without a full stop.
+    /// The reason in words, for people: a clause in lower case, without a full stop.
     pub cause: String,
     /// What would decide the claim, as an instruction in lower case.
     pub remedy: String,
 }
 
 impl NotJudgedReason {
-    /// An obstacle with these words.
+    /// Creates a reason of this kind, with its cause and its remedy in words.
     pub fn new(reason: ReasonKind, cause: impl Into<String>, remedy: impl Into<String>) -> Self {
         Self {
             reason,
@@ -25,14 +25,14 @@ impl NotJudgedReason {
     }
 }
 
-/// The kinds of obstacles.
+/// The kinds of reasons why a claim was not judged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum ReasonKind {
     /// Nothing happened that could have broken the claim.
     NoOpportunity,
-    /// The interval reaches to both sides of the bound, or there are too few observations.
+    /// The figure's confidence interval reaches to both sides of the bound, or there are too few observations.
     TooUncertain,
     /// So many operations failed that they may hide the answer.
     FailedOperations,

@@ -7,44 +7,44 @@ use maud::{Markup, html};
 use std::collections::BTreeSet;
 
 impl Verdict {
-    /// A sentence for each incident. One that happened in several cells is told once.
+    /// Describes each incident in a sentence. An incident that happened in several cells gets one sentence that names them.
     #[must_use]
     pub fn incident_sentences(&self) -> Vec<String> {
         let mut causes: Vec<(String, Vec<&str>)> = Vec::new();
-        for it in &self.incidents {
-            let cause = it.incident.obstacle().cause;
+        for scoped in &self.incidents {
+            let cause = scoped.incident.obstacle().cause;
             match causes.iter_mut().find(|(known, _)| *known == cause) {
-                Some((_, scopes)) => scopes.push(&it.scope),
-                None => causes.push((cause, vec![&it.scope])),
+                Some((_, scopes)) => scopes.push(&scoped.scope),
+                None => causes.push((cause, vec![&scoped.scope])),
             }
         }
-        let told = |(cause, scopes): (String, Vec<&str>)| match scopes[..] {
+        let to_sentence = |(cause, scopes): (String, Vec<&str>)| match scopes[..] {
             [] | ["", ..] => sentence(&cause),
-            [one] => format!("In “{one}”, {cause}."),
-            [one, other] => format!("In “{one}” and “{other}”, {cause}."),
-            [one, ..] => format!("In “{one}” and {} others, {cause}.", scopes.len() - 1),
+            [first] => format!("In “{first}”, {cause}."),
+            [first, second] => format!("In “{first}” and “{second}”, {cause}."),
+            [first, ..] => format!("In “{first}” and {} others, {cause}.", scopes.len() - 1),
         };
-        causes.into_iter().map(told).collect()
+        causes.into_iter().map(to_sentence).collect()
     }
 
-    /// The lines of the claims that `is_shown` chooses, under a heading for each topic, which follows an empty line.
+    /// Formats the claims that `is_shown` accepts for the terminal. Each topic begins with an empty line and a heading.
     pub fn lines(&self, is_shown: impl Fn(&ClaimEntry) -> bool) -> Vec<String> {
         let mut lines = Vec::new();
         for topic in self.topics() {
             let mut shown = self
                 .claims
                 .iter()
-                .filter(|it| it.topic == topic && is_shown(it))
+                .filter(|entry| entry.topic == topic && is_shown(entry))
                 .peekable();
             if shown.peek().is_some() {
-                lines.extend([String::new(), topic.words()[0].to_owned()]);
+                lines.extend([String::new(), topic.words().plural.to_owned()]);
             }
             lines.extend(shown.flat_map(ClaimEntry::lines));
         }
         lines
     }
 
-    /// The lines of all claims, each with its line break.
+    /// Formats all claims for the terminal, as one text that ends with a line break.
     #[must_use]
     pub fn text(&self) -> String {
         self.lines(|_| true)
@@ -53,40 +53,24 @@ impl Verdict {
             .collect()
     }
 
-    /// Says why the exit code is not 0, if it is not.
+    /// The message that explains a nonzero exit code; `None` if the exit code is 0.
     #[must_use]
     pub fn complaint(&self) -> Option<String> {
         let outcome = self.outcome();
-        let deciding = || self.claims.iter().filter(|it| it.decides);
-        let counts = self.topics().into_iter().filter_map(|topic| {
-            let all = deciding().filter(|it| it.topic == topic);
-            let found: Vec<_> = all.clone().filter(|it| it.outcome() == outcome).collect();
-            // Users know their goals, but "1 of 1 checks failed" would tell them nothing.
-            if let (ClaimSource::Check, [only]) = (topic, &found[..])
-                && let Status::Broken { evidence } = &only.claim.status
-            {
-                return Some(evidence.clone());
-            }
-            let found = found.len();
-            let [nouns, _, broken] = topic.words();
-            let how = if outcome == Outcome::Broken {
-                broken
-            } else {
-                "could not be judged"
-            };
-            (found > 0).then(|| format!("{found} of {} {nouns} {how}", all.count()))
-        });
+        let deciding = || self.claims.iter().filter(|entry| entry.decides);
+        let topics = self.topics().into_iter();
+        let counts = topics.filter_map(|topic| self.summarize_topic(topic, outcome));
         let counts = counts.collect::<Vec<_>>().join("; ");
         match outcome {
             Outcome::NoClaims | Outcome::Held => None,
-            Outcome::Broken => Some(counts + &self.sound_cells()),
-            Outcome::NotJudged => deciding().find_map(|it| match &it.claim.status {
+            Outcome::Broken => Some(counts + &self.cells_meeting_all_goals()),
+            Outcome::NotJudged => deciding().find_map(|entry| match &entry.claim.status {
                 Status::NotJudged(obstacle) => Some(format!("{counts}: {}", obstacle.cause)),
                 Status::Held { .. } | Status::Broken { .. } => None,
             }),
             Outcome::ProcessDied => self
                 .deaths()
-                .find(|it| matches!(it.0, Incident::ProcessDied { .. }))
+                .find(|(incident, _)| matches!(incident, Incident::ProcessDied { .. }))
                 .map(|(incident, lines)| {
                     let quote = lines.iter().map(|line| format!("\n  {line}"));
                     let last = if lines.is_empty() {
@@ -99,17 +83,50 @@ impl Verdict {
         }
     }
 
+    /// Says how many deciding claims of a topic have this outcome, such as "1 of 3 goals missed". `None` if none has.
+    fn summarize_topic(&self, topic: ClaimSource, outcome: Outcome) -> Option<String> {
+        let deciding = self
+            .claims
+            .iter()
+            .filter(|entry| entry.decides && entry.topic == topic);
+        let matching: Vec<_> = deciding
+            .clone()
+            .filter(|entry| entry.outcome() == outcome)
+            .collect();
+        if matching.is_empty() {
+            return None;
+        }
+
+        // Users know their goals, but "1 of 1 checks failed" would tell them nothing.
+        if let (ClaimSource::Check, [only]) = (topic, &matching[..])
+            && let Status::Broken { evidence } = &only.claim.status
+        {
+            return Some(evidence.clone());
+        }
+        let TopicWords { plural, broken, .. } = topic.words();
+        let result = if outcome == Outcome::Broken {
+            broken
+        } else {
+            "could not be judged"
+        };
+        Some(format!(
+            "{} of {} {plural} {result}",
+            matching.len(),
+            deciding.count()
+        ))
+    }
+
     /// The first paragraphs of a report: the incidents, and how the claims ended.
     #[must_use]
     pub fn opening(&self) -> Markup {
         let count = |outcome| {
-            let deciding = self.claims.iter().filter(|it| it.decides);
-            deciding.filter(|it| it.outcome() == outcome).count()
+            let deciding = self.claims.iter().filter(|entry| entry.decides);
+            deciding.filter(|entry| entry.outcome() == outcome).count()
         };
         let [held, broken, open] = [Outcome::Held, Outcome::Broken, Outcome::NotJudged].map(count);
         html! {
             @for sentence in self.incident_sentences() { p.incident { (sentence) } }
-            @for (_, lines) in self.deaths().filter(|it| !it.1.is_empty()) {
+            @for (_, lines) in self.deaths().filter(|(_, lines)| !lines.is_empty()) {
                 p { "The process that died had last printed:" }
                 pre { (lines.join("\n")) }
             }
@@ -119,11 +136,11 @@ impl Verdict {
         }
     }
 
-    /// All claims for a report, the worst first. Empty without claims.
+    /// The HTML list of all claims for a report, the worst first. Empty if there are no claims.
     #[must_use]
     pub fn markup(&self) -> Markup {
         let mut claims: Vec<_> = self.claims.iter().collect();
-        claims.sort_by_key(|it| std::cmp::Reverse((it.decides, it.outcome())));
+        claims.sort_by_key(|entry| std::cmp::Reverse((entry.decides, entry.outcome())));
         html! {
             @if !claims.is_empty() {
                 dl.claims {
@@ -136,21 +153,21 @@ impl Verdict {
         }
     }
 
-    /// Names the cells that meet all their goals, as the end of a sentence.
-    fn sound_cells(&self) -> String {
+    /// A clause that names the cells of a sweep that meet all their goals, to be appended to the complaint. Empty if there are none.
+    fn cells_meeting_all_goals(&self) -> String {
         let goals = || {
             self.claims
                 .iter()
-                .filter(|it| it.topic == ClaimSource::Goal && it.decides)
+                .filter(|entry| entry.topic == ClaimSource::Goal && entry.decides)
         };
-        let is_sound = |scope: &&str| {
+        let has_only_held_claims = |scope: &&str| {
             self.claims
                 .iter()
-                .all(|it| it.scope != *scope || it.outcome() == Outcome::Held)
+                .all(|entry| entry.scope != *scope || entry.outcome() == Outcome::Held)
         };
         let mut scopes: Vec<_> = goals()
-            .map(|it| it.scope.as_str())
-            .filter(is_sound)
+            .map(|entry| entry.scope.as_str())
+            .filter(has_only_held_claims)
             .collect();
         scopes.dedup();
         match scopes[..] {
@@ -160,9 +177,10 @@ impl Verdict {
     }
 
     fn topics(&self) -> BTreeSet<ClaimSource> {
-        self.claims.iter().map(|it| it.topic).collect()
+        self.claims.iter().map(|entry| entry.topic).collect()
     }
 
+    /// The incidents in which a process ended, each with the last lines that it printed.
     fn deaths(&self) -> impl Iterator<Item = (&Incident, &Vec<String>)> {
         self.incidents().filter_map(|incident| match incident {
             Incident::ProcessDied { last_lines, .. }
@@ -173,10 +191,10 @@ impl Verdict {
 }
 
 impl ClaimEntry {
-    /// Its mark, the claim, and how it ended.
+    /// The claim's first line: a mark (✓, ✗ or ?), its scope, its statement and its result.
     #[must_use]
     pub fn heading(&self) -> String {
-        let [_, held, broken] = self.topic.words();
+        let TopicWords { held, broken, .. } = self.topic.words();
         let (mark, result) = match self.claim.status {
             Status::Held { .. } => ('✓', held),
             Status::Broken { .. } => ('✗', broken),
@@ -189,7 +207,7 @@ impl ClaimEntry {
         )
     }
 
-    /// The evidence, or the obstacle and what would remove it.
+    /// The text below the heading: the evidence or, if the claim was not judged, the cause and the remedy.
     #[must_use]
     pub fn detail(&self) -> String {
         match &self.claim.status {
@@ -197,44 +215,66 @@ impl ClaimEntry {
                 format!("{evidence}; {}", chances.words())
             }
             Status::Held { evidence, .. } | Status::Broken { evidence } => evidence.clone(),
-            Status::NotJudged(it) if it.remedy.is_empty() => sentence(&it.cause),
-            Status::NotJudged(it) => {
-                format!("{}\nTo decide it, {}.", sentence(&it.cause), it.remedy)
+            Status::NotJudged(obstacle) if obstacle.remedy.is_empty() => sentence(&obstacle.cause),
+            Status::NotJudged(obstacle) => {
+                format!(
+                    "{}\nTo decide it, {}.",
+                    sentence(&obstacle.cause),
+                    obstacle.remedy
+                )
             }
         }
     }
 
-    /// One line if the evidence fits beside the claim.
+    /// Formats the claim for the terminal: one line if the detail fits beside the heading, and otherwise the detail indented below it.
     fn lines(&self) -> Vec<String> {
-        let (heading, detail) = (self.heading(), self.detail());
-        let is_short = heading.chars().count() + detail.chars().count() + 3 <= COLUMNS
+        let heading = self.heading();
+        let detail = self.detail();
+        let is_short = heading.chars().count() + detail.chars().count() + 3 <= MAX_COLUMNS
             && !detail.contains('\n')
             && !detail.ends_with('.');
         if is_short && !detail.is_empty() {
             return vec![format!("{heading} ({detail})")];
         }
-        let indented = detail.lines().flat_map(|line| folded(&format!("  {line}")));
-        folded(&heading).into_iter().chain(indented).collect()
+        let indented = detail.lines().flat_map(|line| wrap(&format!("  {line}")));
+        wrap(&heading).into_iter().chain(indented).collect()
     }
 }
 
 impl ClaimSource {
-    /// Its claims, and what one of them is if it has held, and if not.
-    const fn words(self) -> [&'static str; 3] {
-        match self {
-            Self::Promise => ["promises", "kept", "broken"],
-            Self::Goal => ["goals", "met", "missed"],
-            Self::Limit => ["limits", "kept", "broken"],
-            Self::Check => ["checks", "passed", "failed"],
+    /// The words for claims from this source and for their results.
+    const fn words(self) -> TopicWords {
+        let (plural, held, broken) = match self {
+            Self::Promise => ("promises", "kept", "broken"),
+            Self::Goal => ("goals", "met", "missed"),
+            Self::Limit => ("limits", "kept", "broken"),
+            Self::Check => ("checks", "passed", "failed"),
+        };
+        TopicWords {
+            plural,
+            held,
+            broken,
         }
     }
 }
 
-/// A clause as a sentence. One that begins with a name such as `n1` keeps its small letter.
+/// The vocabulary for one source of claims.
+struct TopicWords {
+    /// What the claims are called, such as "goals".
+    plural: &'static str,
+    /// The word for a claim that held, such as "met".
+    held: &'static str,
+    /// The word for a claim that was broken, such as "missed".
+    broken: &'static str,
+}
+
+/// Turns a clause into a sentence with a capital letter and a full stop. A name at its start, such as `n1`, is not capitalized.
 fn sentence(clause: &str) -> String {
-    let first = clause.split(' ').next().unwrap_or_default();
-    let is_word = first.chars().all(|it| it.is_ascii_lowercase() || it == ',');
-    let (head, rest) = clause.split_at(usize::from(is_word && !first.is_empty()));
+    let first_word = clause.split(' ').next().unwrap_or_default();
+    let is_word = first_word
+        .chars()
+        .all(|letter| letter.is_ascii_lowercase() || letter == ',');
+    let (head, rest) = clause.split_at(usize::from(is_word && !first_word.is_empty()));
     let stop = if clause.ends_with(['.', '?']) {
         ""
     } else {
@@ -243,12 +283,13 @@ fn sentence(clause: &str) -> String {
     format!("{}{rest}{stop}", head.to_uppercase())
 }
 
-/// Breaks a line at spaces. A line that is indented twice is a row of evidence, and stays whole.
-fn folded(line: &str) -> Vec<String> {
+/// Breaks a line at spaces into lines of at most [`MAX_COLUMNS`] characters, where possible. A line indented by four spaces is a row of
+/// evidence, and stays whole.
+fn wrap(line: &str) -> Vec<String> {
     let mut lines = vec![line.to_owned()];
     while !line.starts_with("    ")
         && let Some(last) = lines.last_mut()
-        && let Some((end, _)) = last.char_indices().nth(COLUMNS)
+        && let Some((end, _)) = last.char_indices().nth(MAX_COLUMNS)
         && let Some(space) = last[..end].rfind(' ').filter(|space| *space > 2)
     {
         let rest = last.split_off(space);
@@ -257,7 +298,7 @@ fn folded(line: &str) -> Vec<String> {
     lines
 }
 
-const COLUMNS: usize = 100;
+const MAX_COLUMNS: usize = 100;
 
 #[cfg(test)]
 mod tests {

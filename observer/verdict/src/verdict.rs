@@ -6,12 +6,12 @@ use crate::incident::Incident;
 use serde::ser::{SerializeStruct as _, Serializer};
 use serde::{Deserialize, Serialize};
 
-/// All that a command has judged. Claims can be added, but neither changed nor removed.
+/// The incidents and the claims that a command has judged. Claims can be added, but neither changed nor removed.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 pub struct Verdict {
     pub(crate) incidents: Vec<ScopedIncident>,
     pub(crate) claims: Vec<ClaimEntry>,
-    /// The chances that its run or cell gives to claims.
+    /// What the run or cell exercised, from which the chances of its claims are computed.
     #[serde(skip)]
     pub coverage: Coverage,
 }
@@ -31,13 +31,13 @@ pub(crate) struct ScopedIncident {
 pub struct ClaimEntry {
     /// Where the claim comes from.
     pub topic: ClaimSource,
-    /// The cell or run that it is about; empty if there is only one.
+    /// The cell or run that the claim is about; empty if there is only one.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub scope: String,
     /// The claim, with the incidents taken into account.
     #[serde(flatten)]
     pub claim: Claim,
-    /// Whether it counts for the outcome. If not, another claim sums it up.
+    /// True if the claim counts for the outcome. If not, another claim sums it up.
     pub decides: bool,
 }
 
@@ -64,7 +64,7 @@ pub enum Outcome {
     NoClaims,
     /// Every claim was tested, and held.
     Held,
-    /// No claim is broken, but one was not judged.
+    /// No claim is broken, but at least one could not be judged.
     NotJudged,
     /// A claim is broken.
     Broken,
@@ -73,7 +73,7 @@ pub enum Outcome {
 }
 
 impl Verdict {
-    /// Begins the verdict on a run with these incidents, the gravest first.
+    /// Starts a verdict without claims, for a run with these incidents. They must be ordered with the most serious first.
     pub fn new(incidents: impl IntoIterator<Item = Incident>) -> Self {
         let scoped = |incident| ScopedIncident {
             scope: String::new(),
@@ -85,15 +85,15 @@ impl Verdict {
         }
     }
 
-    /// The same with the chances of its run.
+    /// Returns this verdict with the coverage of its run, from which the chances of claims are computed.
     #[must_use]
     pub fn covering(self, coverage: Coverage) -> Self {
         Self { coverage, ..self }
     }
 
-    /// Adds a claim, and returns how it ends: not judged, if an incident could explain its result.
+    /// Adds a claim and returns its final status. If an incident could explain the claim's result, the status becomes "not judged".
     pub fn judge(&mut self, topic: ClaimSource, mut claim: Claim) -> &Status {
-        let explains = |it: &&Incident| it.explains(claim.property, &claim.status);
+        let explains = |incident: &&Incident| incident.explains(claim.property, &claim.status);
         if let Some(mut obstacle) = self.incidents().find(explains).map(Incident::obstacle) {
             obstacle.cause = match &claim.status {
                 Status::Held { evidence, .. } => seemed("held", evidence, &obstacle.cause),
@@ -111,40 +111,45 @@ impl Verdict {
         &self.claims[self.claims.len() - 1].claim.status
     }
 
-    /// Adds the verdict on a part, such as a cell. Its incidents bear only on its own claims.
+    /// Adds the incidents and claims of a part, such as a cell of a sweep, under the name `scope`. The part's incidents affect only its
+    /// own claims.
     pub fn include(&mut self, scope: &str, part: Self) {
-        let within = |inner: String| match scope.is_empty() || inner.is_empty() {
-            true => format!("{scope}{inner}"),
-            false => format!("{scope} · {inner}"),
+        let within = |inner: String| {
+            if scope.is_empty() || inner.is_empty() {
+                format!("{scope}{inner}")
+            } else {
+                format!("{scope} · {inner}")
+            }
         };
-        self.incidents
-            .extend(part.incidents.into_iter().map(|it| ScopedIncident {
-                scope: within(it.scope),
-                ..it
-            }));
-        self.claims
-            .extend(part.claims.into_iter().map(|it| ClaimEntry {
-                scope: within(it.scope),
-                ..it
-            }));
+        for mut incident in part.incidents {
+            incident.scope = within(incident.scope);
+            self.incidents.push(incident);
+        }
+        for mut entry in part.claims {
+            entry.scope = within(entry.scope);
+            self.claims.push(entry);
+        }
     }
 
-    /// Lets one claim decide in place of all others so far, which stay in the list.
+    /// Adds a claim that sums up all earlier ones. They stay in the list, but no longer count for the outcome.
     pub fn sum_up(&mut self, topic: ClaimSource, claim: Claim) {
-        self.claims.iter_mut().for_each(|it| it.decides = false);
+        for entry in &mut self.claims {
+            entry.decides = false;
+        }
         self.add(topic, claim);
     }
 
-    /// Adds a claim about all parts, whose result has taken their incidents into account.
+    /// Adds a claim as it is, without checking it against the incidents. This is for a claim about all parts, whose result already takes
+    /// their incidents into account.
     pub fn add(&mut self, topic: ClaimSource, claim: Claim) {
         let mut part = Self::default();
         part.judge(topic, claim);
         self.include("", part);
     }
 
-    /// What happened without being asked for.
+    /// The incidents of the run and of all included parts.
     pub fn incidents(&self) -> impl Iterator<Item = &Incident> {
-        self.incidents.iter().map(|it| &it.incident)
+        self.incidents.iter().map(|scoped| &scoped.incident)
     }
 
     /// Every claim, in the order in which they were added.
@@ -153,14 +158,14 @@ impl Verdict {
         &self.claims
     }
 
-    /// The worst that happened.
+    /// The overall outcome: `ProcessDied` if a process died without a fault, and otherwise the worst outcome of any deciding claim.
     #[must_use]
     pub fn outcome(&self) -> Outcome {
-        let is_death = |it: &Incident| matches!(it, Incident::ProcessDied { .. });
+        let is_death = |incident: &Incident| matches!(incident, Incident::ProcessDied { .. });
         if self.incidents().any(is_death) {
             return Outcome::ProcessDied;
         }
-        let deciding = self.claims.iter().filter(|it| it.decides);
+        let deciding = self.claims.iter().filter(|entry| entry.decides);
         deciding
             .map(ClaimEntry::outcome)
             .max()
@@ -253,16 +258,17 @@ mod tests {
     /// If this fails, an incident in one cell hides a result of another, or fails a run of which nothing was asked.
     #[test]
     fn an_incident_bears_only_on_the_claims_of_its_part() {
-        let (mut all, mut second) = (Verdict::default(), Verdict::default());
-        all.include("first", Verdict::new([Incident::CutShort]));
-        assert_eq!(all.outcome(), Outcome::NoClaims);
+        let mut whole = Verdict::default();
+        let mut second = Verdict::default();
+        whole.include("first", Verdict::new([Incident::CutShort]));
+        assert_eq!(whole.outcome(), Outcome::NoClaims);
         second.judge(
             ClaimSource::Goal,
             Claim::new("it", Bound, Status::broken("")),
         );
-        all.include("second", second);
-        assert_eq!(all.outcome(), Outcome::Broken);
-        all.sum_up(ClaimSource::Goal, Claim::new("any", Bound, held()));
-        assert_eq!((all.outcome(), all.claims().len()), (Outcome::Held, 2));
+        whole.include("second", second);
+        assert_eq!(whole.outcome(), Outcome::Broken);
+        whole.sum_up(ClaimSource::Goal, Claim::new("any", Bound, held()));
+        assert_eq!((whole.outcome(), whole.claims().len()), (Outcome::Held, 2));
     }
 }
