@@ -12,8 +12,9 @@ use tidemark_core::id::{Actor, NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_core::time::nanoseconds;
 
-/// A value as the text of a cell. A long run has hundreds of millions of cells, which `Display` would take too long for.
+/// A value that can be written as a cell of a CSV row. A long run has hundreds of millions of cells, so `Display` would be too slow.
 pub(super) trait Cell {
+    /// Appends the cell's text to `row`.
     fn put(&self, row: &mut Vec<u8>);
 }
 
@@ -39,21 +40,21 @@ impl Cell for bool {
     }
 }
 
-/// In nanoseconds.
+/// A duration is written in nanoseconds.
 impl Cell for Duration {
     fn put(&self, row: &mut Vec<u8>) {
         nanoseconds(*self).put(row);
     }
 }
 
-/// In quotes where RFC 4180 needs them.
+/// A text is put in quotes where RFC 4180 needs them.
 impl Cell for str {
     fn put(&self, row: &mut Vec<u8>) {
         if self
             .bytes()
             .any(|byte| matches!(byte, b',' | b'"' | b'\n' | b'\r'))
         {
-            shown(format_args!("\"{}\"", self.replace('"', "\"\"")), row);
+            put_display(format_args!("\"{}\"", self.replace('"', "\"\"")), row);
         } else {
             row.extend_from_slice(self.as_bytes());
         }
@@ -79,7 +80,7 @@ impl Cell for NodeId {
 impl Cell for OperationId {
     fn put(&self, row: &mut Vec<u8>) {
         if self.is_none() || !self.is_known() {
-            return shown(self, row);
+            return put_display(self, row);
         }
         self.issuer().put(row);
         row.push(b'.');
@@ -87,13 +88,16 @@ impl Cell for OperationId {
     }
 }
 
-/// An entry of a clock.
+/// An entry of a vector clock is written as `actor:counter`.
 impl Cell for (Actor, u64) {
     fn put(&self, row: &mut Vec<u8>) {
         let (actor, counter) = self;
-        match *actor == Actor::new(actor.node(), 1, 1) {
-            true => actor.node().put(row),
-            false => shown(actor, row),
+
+        // An actor in its node's first life is written as the node alone, which is faster than `Display`.
+        if *actor == Actor::new(actor.node(), 1, 1) {
+            actor.node().put(row);
+        } else {
+            put_display(actor, row);
         }
         row.push(b':');
         counter.put(row);
@@ -108,6 +112,7 @@ impl<T: Cell> Cell for Option<T> {
     }
 }
 
+/// The elements of a list are separated by spaces.
 impl<T: Cell> Cell for Vec<T> {
     fn put(&self, row: &mut Vec<u8>) {
         for (index, value) in self.iter().enumerate() {
@@ -129,7 +134,8 @@ impl Cell for Digest {
     }
 }
 
-fn shown(value: impl Display, row: &mut Vec<u8>) {
+/// Appends a value by its `Display`, which is slower than a [`Cell`] and meant for rare cases.
+fn put_display(value: impl Display, row: &mut Vec<u8>) {
     write!(row, "{value}").expect("memory takes every write");
 }
 
@@ -149,7 +155,7 @@ impl<T: Serialize> Cell for VariantName<'_, T> {
     }
 }
 
-/// A key as plain text if possible, otherwise in hex.
+/// Formats a key as plain text if possible, and otherwise in hex.
 pub struct Key<'a>(pub &'a [u8]);
 
 impl Key<'_> {
@@ -171,16 +177,17 @@ impl Key<'_> {
         digits.as_bytes().chunks(2).map(byte).collect()
     }
 
-    /// Its cell in a table. That is also in hex if a spreadsheet would take the key for a formula.
+    /// The key as a cell of a table. Unlike `Display`, this also uses hex if a spreadsheet would take the key for a formula.
     #[must_use]
     pub fn cell(&self) -> String {
-        match self.is_formula() {
-            true => self.hex(),
-            false => self.to_string(),
+        if self.is_formula() {
+            self.hex()
+        } else {
+            self.to_string()
         }
     }
 
-    /// A sign alone, or before digits, is harmless.
+    /// True if a spreadsheet would take the key for a formula. A sign alone, or a plus or minus before digits, is harmless.
     fn is_formula(&self) -> bool {
         match self.0 {
             [b'=' | b'@', _, ..] => true,
@@ -189,12 +196,14 @@ impl Key<'_> {
         }
     }
 
+    /// The key as `0x` and its bytes in hex.
     fn hex(&self) -> String {
         let digits = self.0.iter().flat_map(|byte| [byte >> 4, byte & 15]);
         let digits = digits.filter_map(|digit| char::from_digit(digit.into(), 16));
         HEX.chars().chain(digits).collect()
     }
 
+    /// True if the key can be written as it is: printable ASCII that needs no quotes in CSV, and cannot be mistaken for hex.
     fn is_plain(&self) -> bool {
         let is_plain = |byte: &u8| matches!(byte, b' '..=b'~') && !matches!(byte, b',' | b'"');
         !self.0.is_empty()
@@ -216,22 +225,26 @@ impl Display for Key<'_> {
 
 impl Cell for Key<'_> {
     fn put(&self, row: &mut Vec<u8>) {
-        match self.is_plain() && !self.is_formula() {
-            true => row.extend_from_slice(self.0),
-            false => row.extend_from_slice(self.hex().as_bytes()),
+        if self.is_plain() && !self.is_formula() {
+            row.extend_from_slice(self.0);
+        } else {
+            row.extend_from_slice(self.hex().as_bytes());
         }
     }
 }
 
+/// Parses an entry of a vector clock, such as `n1:3`.
 pub(super) fn entry(text: &str) -> Option<(Actor, u64)> {
     let (actor, counter) = text.split_once(':')?;
     Some((actor.parse().ok()?, counter.parse().ok()?))
 }
 
+/// A deserializer that reads a cell as the name of an enum's variant.
 pub(super) fn word(text: &str) -> StrDeserializer<'_, WordError> {
     text.into_deserializer()
 }
 
+/// The prefix of a key in hex.
 const HEX: &str = "0x";
 
 #[cfg(test)]
@@ -249,7 +262,8 @@ mod tests {
         #[test]
         fn cells_read_as_names_do(node: u16, number in 0_u16..20, bits: u64, life in 1_u32..3) {
             for node in [NodeId::from_bits(node), NodeId::client(number)] {
-                let (operation, actor) = (OperationId::new(node, bits), Actor::new(node, life, 1));
+                let operation = OperationId::new(node, bits);
+                let actor = Actor::new(node, life, 1);
                 assert_eq!(text(&node), node.to_string());
                 assert_eq!(text(&operation), operation.to_string());
                 assert_eq!(text(&(actor, bits)), format!("{actor}:{bits}"));

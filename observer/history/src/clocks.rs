@@ -7,13 +7,13 @@ use tidemark_stats::spread::MS;
 /// How a source's times are corrected from some moment on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Correction {
-    /// The first corrected time.
+    /// The earliest time, after correction, to which this correction applies.
     pub from_ns: u64,
     /// The source, such as `n3~1`.
     pub source: String,
     /// The clock that the source reads.
     pub clock: String,
-    /// Added to the source's times.
+    /// The offset that is added to the source's times.
     pub offset_ns: i64,
     /// The largest error of a corrected time.
     pub bound_ns: u64,
@@ -40,21 +40,23 @@ impl Correction {
     }
 }
 
+/// Sums up the corrections of a run, with one entry for each clock.
 pub fn figures(corrections: &[Correction]) -> Vec<ClockFigures> {
     let mut clocks = BTreeMap::<&str, ClockFigures>::new();
-    for one in corrections {
-        let clock = clocks.entry(&one.clock).or_default();
-        if !clock.sources.contains(&one.source) {
-            clock.sources.push(one.source.clone());
+    for correction in corrections {
+        let clock = clocks.entry(&correction.clock).or_default();
+        if !clock.sources.contains(&correction.source) {
+            clock.sources.push(correction.source.clone());
         }
-        clock.offset_ms = one.offset_ns as f64 / MS;
-        clock.bound_ms = clock.bound_ms.max(one.bound_ns as f64 / MS);
-        clock.operations |= one.operations;
+        clock.offset_ms = correction.offset_ns as f64 / MS;
+        clock.bound_ms = clock.bound_ms.max(correction.bound_ns as f64 / MS);
+        clock.operations |= correction.operations;
     }
     clocks.into_values().collect()
 }
 
-/// The largest difference between two clients' corrected clocks, in milliseconds: one may be late by the largest bound, another early.
+/// The most by which the corrected clocks of two clients can differ, in milliseconds. It is twice the largest error bound, because one
+/// clock may be that much behind and another that much ahead.
 pub fn error_ms(clocks: &[ClockFigures]) -> f64 {
     let clients = clocks.iter().filter(|clock| clock.operations);
     2.0 * clients.map(|clock| clock.bound_ms).fold(0.0, f64::max)
@@ -63,7 +65,7 @@ pub fn error_ms(clocks: &[ClockFigures]) -> f64 {
 /// A clock that sources read instead of the observer's, and how their times were corrected.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ClockFigures {
-    /// The sources that read it, such as `n3~1`.
+    /// The sources that read this clock, such as `n3~1`.
     pub sources: Vec<String>,
     /// The offset that was last added to their times.
     pub offset_ms: f64,
@@ -90,15 +92,17 @@ mod tests {
 
     #[test]
     fn lines_come_back_and_one_cut_short_is_left_out() {
-        let all = [
+        let corrections = [
             correction("n1~1", "a b", 3, false),
             correction("a \"source\",\none", "c", u64::MAX, true),
         ];
-        let lines = all.iter().map(|one| one.line().unwrap());
+        let lines = corrections
+            .iter()
+            .map(|correction| correction.line().unwrap());
         let mut text = String::from_utf8(lines.collect::<Vec<_>>().concat()).unwrap();
-        assert_eq!(Correction::read(&text).unwrap(), all);
+        assert_eq!(Correction::read(&text).unwrap(), corrections);
         text.truncate(text.len() - 1);
-        assert_eq!(Correction::read(&text).unwrap(), all[..1]);
+        assert_eq!(Correction::read(&text).unwrap(), corrections[..1]);
         assert_eq!(Correction::read("").unwrap(), []);
         let error = Correction::read("{\"from_ns\":1}\n").expect_err("there is more to it");
         assert!(error.to_string().contains("source"), "{error}");

@@ -9,16 +9,16 @@ use xxhash_rust::xxh3::xxh3_64;
 pub struct Fingerprint(WordHasher);
 
 impl Fingerprint {
-    /// Adds those of the events that a run with this level of detail keeps.
+    /// Hashes the events that a run with this level of detail keeps, and skips the others.
     pub fn add(&mut self, events: &[Event], detail: DetailLevel) {
         for event in events {
-            // The hashes of stored runs lack these, which follow from the other events.
-            let is_closing = matches!(event, Event::Fate(it) if it.is_closing());
+            // The fingerprints of stored runs do not include closing records, which follow from the other events.
+            let is_closing = matches!(event, Event::Fate(record) if record.is_closing());
             if !is_closing && (detail == DetailLevel::All || event.detail() <= detail) {
-                // A mixer of its own lets the processor work on several events at once.
-                let mut own = WordHasher::default();
-                event.hash(&mut own);
-                self.0.write_u64(own.finish());
+                // A separate hasher for each event lets the processor work on several events at once.
+                let mut event_hasher = WordHasher::default();
+                event.hash(&mut event_hasher);
+                self.0.write_u64(event_hasher.finish());
             }
         }
     }
@@ -40,7 +40,7 @@ impl Hasher for WordHasher {
     fn write_u64(&mut self, number: u64) {
         self.0 = (self.0 ^ number)
             .wrapping_add(1)
-            .wrapping_mul(ODD)
+            .wrapping_mul(MULTIPLIER)
             .rotate_left(29);
     }
 
@@ -73,4 +73,5 @@ impl Hasher for WordHasher {
     }
 }
 
-const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
+/// An odd number, so that multiplying by it loses no information.
+const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;

@@ -4,7 +4,7 @@
 //!
 //! Begin with [`TableWriter`] and [`EventReader`].
 //!
-//! The files of a run's history: which file holds which event, and how to read them all back in order of time.
+//! # The files of a run's history
 //!
 //! Five CSV files hold a run's events. All times are in nanoseconds since the run's epoch. Lists are separated by spaces, and an
 //! empty cell means that there is no value. Participants are written `n3`, `g1` or `c12`, as in a plan, and operations `c3.17`,
@@ -84,6 +84,7 @@ pub const FILES: [&str; 5] = [
     "upkeep.csv",
 ];
 
+/// The names of each table's columns, in the order of [`FILES`].
 const COLUMNS: [&[&str]; FILES.len()] = [
     &[
         "operation",

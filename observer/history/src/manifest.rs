@@ -13,9 +13,9 @@ pub struct Manifest {
     pub plan_toml: String,
     /// The command that repeats the run.
     pub replay: String,
-    /// The version of tidemark that ran it.
+    /// The version of tidemark that executed the run.
     pub version: String,
-    /// The commit of tidemark that ran it; empty if unknown.
+    /// The commit of tidemark that executed the run; empty if unknown.
     pub commit: String,
     /// The start time, in UTC.
     pub started_utc: String,
@@ -24,10 +24,10 @@ pub struct Manifest {
 }
 
 impl Manifest {
-    /// The command that explains an operation of the run.
+    /// The `why` command line that explains an operation of this run.
     #[doc(hidden)]
     pub fn why(&self, operation: OperationId) -> String {
-        // It begins like the command that repeats the run, which can be `cargo run --release -- run quickstart`.
+        // Start the program in the same way as the replay command, which can be `cargo run --release -- run quickstart`.
         let program = match self.replay.find(CARGO) {
             Some(end) => &self.replay[..end + CARGO.len()],
             None => self.replay.split_inclusive(' ').next().unwrap_or_default(),
@@ -37,5 +37,5 @@ impl Manifest {
     }
 }
 
-/// What stands between cargo's arguments and the program's.
+/// The separator between cargo's arguments and the program's.
 pub(crate) const CARGO: &str = " -- ";

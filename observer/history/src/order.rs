@@ -14,12 +14,15 @@ use tidemark_core::event::{Event, EventGap};
 /// first, because a fault may be written only when it ends, however long it lasted.
 pub struct EventReader<'a> {
     tables: Vec<TableCursor<'a>>,
-    /// Sorted except for the events added since the last sort, so that sorting again is cheap.
+    /// The events that have been read but may still be preceded by others. They are sorted except for those added since the last sort, so
+    /// sorting again is cheap.
     waiting: Vec<BufferedEvent>,
+    /// The sorted events that can be returned.
     ready: vec::IntoIter<BufferedEvent>,
     /// How far every file must be read before more events are ready.
-    wanted: Duration,
-    given: Duration,
+    read_until: Duration,
+    /// The latest time of any event returned so far.
+    latest_returned: Duration,
     late: u64,
     truncated: u64,
     unreadable: u64,
@@ -40,8 +43,8 @@ impl<'a> EventReader<'a> {
             tables: tables.collect::<Result<_, _>>()?,
             waiting: Vec::new(),
             ready: Vec::new().into_iter(),
-            wanted: WINDOW + STEP,
-            given: Duration::ZERO,
+            read_until: WINDOW + STEP,
+            latest_returned: Duration::ZERO,
             late: 0,
             truncated: 0,
             unreadable: 0,
@@ -72,7 +75,8 @@ impl<'a> EventReader<'a> {
             self.tables.remove(furthest_behind);
             return Ok(());
         };
-        let (line, event) = (row.line(), read::event(table.index, &mut row));
+        let line = row.line();
+        let event = read::event(table.index, &mut row);
         let event = event.unwrap_or_else(|error| {
             self.unreadable += 1;
             self.first_unreadable.get_or_insert(error);
@@ -88,19 +92,25 @@ impl<'a> EventReader<'a> {
             table.reached = table.reached.max(at);
         }
         self.waiting.push(BufferedEvent {
-            order: (at, rank(&event), line),
+            order: SortKey {
+                at,
+                rank: rank(&event),
+                line,
+            },
             event,
         });
         Ok(())
     }
 
-    /// Releases events that are older than `reached` by [`WINDOW`]; all events if `reached` is `None`, at the end of the files.
+    /// Moves the events that are more than [`WINDOW`] older than `reached` to `ready`. `None` means that all files have ended, and moves
+    /// all.
     fn make_ready(&mut self, reached: Option<Duration>) {
-        let earlier = reached.map(|reached| reached.saturating_sub(WINDOW));
+        let cutoff = reached.map(|reached| reached.saturating_sub(WINDOW));
         self.waiting.sort_by_key(|waiting| waiting.order);
-        let is_ready = |waiting: &BufferedEvent| earlier.is_none_or(|it| waiting.order.0 < it);
-        let rest = self.waiting.partition_point(is_ready);
-        let rest = self.waiting.split_off(rest);
+        let is_ready =
+            |waiting: &BufferedEvent| cutoff.is_none_or(|cutoff| waiting.order.at < cutoff);
+        let ready_count = self.waiting.partition_point(is_ready);
+        let rest = self.waiting.split_off(ready_count);
         self.ready = std::mem::replace(&mut self.waiting, rest).into_iter();
     }
 }
@@ -112,14 +122,14 @@ impl Iterator for EventReader<'_> {
         while self.ready.as_slice().is_empty() {
             let tables = self.tables.iter().enumerate();
             match tables.min_by_key(|(_, table)| table.reached) {
-                Some((index, behind)) if behind.reached < self.wanted => {
+                Some((index, behind)) if behind.reached < self.read_until => {
                     if let Err(error) = self.read(index) {
                         return Some(Err(error));
                     }
                 }
                 Some((_, behind)) => {
                     let reached = behind.reached;
-                    self.wanted = reached.saturating_add(STEP);
+                    self.read_until = reached.saturating_add(STEP);
                     self.make_ready(Some(reached));
                 }
                 None if self.waiting.is_empty() => return None,
@@ -127,28 +137,40 @@ impl Iterator for EventReader<'_> {
             }
         }
         let BufferedEvent { order, event } = self.ready.next()?;
+
+        // A placement always has time 0, wherever it stands in the file, so it is never counted as late.
         let is_timeless = matches!(event, Event::Placed { .. });
-        self.late += u64::from(order.0 < self.given && !is_timeless);
-        self.given = self.given.max(order.0);
+        self.late += u64::from(order.at < self.latest_returned && !is_timeless);
+        self.latest_returned = self.latest_returned.max(order.at);
         Some(Ok(event))
     }
 }
 
+/// One of the files, and how far it has been read.
 struct TableCursor<'a> {
+    /// The file's index in [`FILES`].
     index: usize,
     rows: RowReader<'a>,
-    /// The latest time read from it. Stays 0 for the faults, so that they are read first.
+    /// The latest time read from the file. It stays 0 for `faults.csv`, so that this file is read first.
     reached: Duration,
 }
 
+/// An event that waits to be returned in order.
 struct BufferedEvent {
-    /// Its time, its rank and its line.
-    order: (Duration, u8, u64),
+    order: SortKey,
     event: Event,
 }
 
-/// The place of an event among others at the same time: faults, ends of operations (after which others may begin), what nodes
-/// saw, fates, upkeep.
+/// Events sort by these fields, in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct SortKey {
+    at: Duration,
+    rank: u8,
+    line: u64,
+}
+
+/// Orders events that have the same time; a lower rank comes first. Faults are first, then the returns of operations (after which others
+/// may begin), what nodes saw, the fates of messages, and maintenance.
 #[inline]
 pub fn rank(event: &Event) -> u8 {
     match event {
@@ -170,8 +192,9 @@ pub fn rank(event: &Event) -> u8 {
 
 /// How many [`rank`]s there are.
 pub const RANKS: usize = 5;
+/// The index of `faults.csv` in [`FILES`].
 const FAULTS: usize = 3;
 /// How long an event waits for earlier ones.
 const WINDOW: Duration = Duration::from_secs(10);
-/// How much further every file is read at a time.
+/// How much further in time every file is read before the next events are released.
 const STEP: Duration = Duration::from_secs(1);

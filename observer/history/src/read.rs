@@ -14,19 +14,32 @@ use tidemark_core::message::Method;
 
 type RowParser = fn(&mut Row<'_>) -> Result<Event, HistoryError>;
 
-const READERS: [RowParser; FILES.len()] = [operation, other, message_record, span, upkeep];
+/// The parser of each table's rows, in the order of [`FILES`].
+const PARSERS: [RowParser; FILES.len()] = [
+    returned_event,
+    general_event,
+    message_record,
+    fault_span,
+    maintenance_event,
+];
 
 /// Parses a row of the table with this index in [`FILES`].
 pub(super) fn event(table: usize, row: &mut Row<'_>) -> Result<Event, HistoryError> {
     row.whole()?;
-    READERS[table](row)
+    PARSERS[table](row)
 }
 
-/// A parsed row and its line. An error is about this row alone.
+/// A row's line number and its parsed content. An error concerns only this row, so the next one can still be read.
 pub(crate) type ParsedRow<T> = Result<(u64, T), HistoryError>;
 
-const OPS: &[&str] = COLUMNS[0];
-const EVENTS: &[&str] = COLUMNS[1];
+/// The index of `ops.csv` in [`FILES`].
+const OPS_TABLE: usize = 0;
+/// The index of `events.csv` in [`FILES`].
+const EVENTS_TABLE: usize = 1;
+
+// The columns of each table.
+const OPS: &[&str] = COLUMNS[OPS_TABLE];
+const EVENTS: &[&str] = COLUMNS[EVENTS_TABLE];
 const FATES: &[&str] = COLUMNS[2];
 const FAULTS: &[&str] = COLUMNS[3];
 const UPKEEP: &[&str] = COLUMNS[4];
@@ -35,8 +48,9 @@ const UPKEEP: &[&str] = COLUMNS[4];
 pub struct OperationReader<'a>(RowReader<'a>);
 
 impl<'a> OperationReader<'a> {
+    /// Starts reading an `ops.csv`. Fails if its header has other columns.
     pub fn new(input: impl Read + 'a) -> Result<Self, HistoryError> {
-        RowReader::new(Box::new(input), FILES[0], COLUMNS[0]).map(Self)
+        RowReader::new(Box::new(input), FILES[OPS_TABLE], OPS).map(Self)
     }
 
     /// The next operation; `None` at the end. After an outer error, the table cannot be read any further.
@@ -45,7 +59,7 @@ impl<'a> OperationReader<'a> {
         let row = self.0.next()?;
         Ok(row.map(|mut row| {
             row.whole()?;
-            Ok((row.line(), whole(&mut row)?))
+            Ok((row.line(), operation(&mut row)?))
         }))
     }
 
@@ -62,9 +76,10 @@ pub struct InvocationReader<'a> {
 }
 
 impl<'a> InvocationReader<'a> {
+    /// Starts reading an `events.csv`. Fails if its header has other columns.
     pub fn new(input: impl Read + 'a) -> Result<Self, HistoryError> {
         Ok(Self {
-            rows: RowReader::new(Box::new(input), FILES[1], COLUMNS[1])?,
+            rows: RowReader::new(Box::new(input), FILES[EVENTS_TABLE], EVENTS)?,
             lacks_events: false,
         })
     }
@@ -75,11 +90,11 @@ impl<'a> InvocationReader<'a> {
         while let Some(mut row) = self.rows.next()? {
             row.whole()?;
             // These are most of the rows, and parsing them takes long.
-            if OTHERS.contains(&row.text(const { Column::of(EVENTS, "event") })?) {
+            if SKIPPED_EVENTS.contains(&row.text(const { Column::of(EVENTS, "event") })?) {
                 continue;
             }
             let line = row.line();
-            match event(1, &mut row)? {
+            match event(EVENTS_TABLE, &mut row)? {
                 Event::Invoked(invocation) => return Ok(Some((line, *invocation))),
                 Event::Gap(gap) => self.lacks_events |= gap.count > 0,
                 _ => {}
@@ -95,11 +110,13 @@ impl<'a> InvocationReader<'a> {
     }
 }
 
-fn operation(row: &mut Row<'_>) -> Result<Event, HistoryError> {
-    Ok(Event::Returned(Box::new(whole(row)?)))
+/// Parses a row of `ops.csv` as an event.
+fn returned_event(row: &mut Row<'_>) -> Result<Event, HistoryError> {
+    Ok(Event::Returned(Box::new(operation(row)?)))
 }
 
-fn whole(row: &mut Row<'_>) -> Result<Operation, HistoryError> {
+/// Parses a row of `ops.csv`.
+fn operation(row: &mut Row<'_>) -> Result<Operation, HistoryError> {
     Ok(Operation {
         id: row.value(const { Column::of(OPS, "operation") })?,
         purpose: row.word(const { Column::of(OPS, "purpose") })?,
@@ -111,19 +128,20 @@ fn whole(row: &mut Row<'_>) -> Result<Operation, HistoryError> {
         outcome: row.word(const { Column::of(OPS, "outcome") })?,
         status: status(row.text(const { Column::of(OPS, "status") })?),
         asked: row.value(const { Column::of(OPS, "asked") })?,
-        coordinator: row.maybe(const { Column::of(OPS, "coordinator") })?,
+        coordinator: row.optional(const { Column::of(OPS, "coordinator") })?,
         answered: row.list(const { Column::of(OPS, "answered") })?,
         versions: row.list(const { Column::of(OPS, "versions") })?,
-        context_from: row.maybe(const { Column::of(OPS, "context_from") })?,
+        context_from: row.optional(const { Column::of(OPS, "context_from") })?,
         clock: row.clock(const { Column::of(OPS, "clock") })?,
         context_bytes: row.value(const { Column::of(OPS, "context_bytes") })?,
         value_bytes: row.value(const { Column::of(OPS, "value_bytes") })?,
         attempts: row.value(const { Column::of(OPS, "attempts") })?,
-        count: row.maybe(const { Column::of(OPS, "count") })?,
+        count: row.optional(const { Column::of(OPS, "count") })?,
         manual: manual_call(row)?,
     })
 }
 
+/// Parses the details of a call that no client of the run made; `None` for an ordinary operation.
 fn manual_call(row: &Row<'_>) -> Result<Option<Box<ManualCall>>, HistoryError> {
     let timed_by = const { Column::of(OPS, "timed_by") };
     if row.text(timed_by)?.is_empty() {
@@ -135,6 +153,7 @@ fn manual_call(row: &Row<'_>) -> Result<Option<Box<ManualCall>>, HistoryError> {
     })))
 }
 
+/// Parses a row of `fates.csv`.
 fn message_record(row: &mut Row<'_>) -> Result<Event, HistoryError> {
     Ok(Event::Fate(Box::new(MessageRecord {
         at: row.time(const { Column::of(FATES, "at_ns") })?,
@@ -147,7 +166,7 @@ fn message_record(row: &mut Row<'_>) -> Result<Event, HistoryError> {
         verdict: row.word(const { Column::of(FATES, "verdict") })?,
         intended: row.time(const { Column::of(FATES, "intended_ns") })?,
         achieved: row
-            .maybe(const { Column::of(FATES, "achieved_ns") })?
+            .optional(const { Column::of(FATES, "achieved_ns") })?
             .map(Duration::from_nanos),
         rules: row
             .text(const { Column::of(FATES, "rules") })?
@@ -157,15 +176,17 @@ fn message_record(row: &mut Row<'_>) -> Result<Event, HistoryError> {
     })))
 }
 
-fn span(row: &mut Row<'_>) -> Result<Event, HistoryError> {
+/// Parses a row of `faults.csv`.
+fn fault_span(row: &mut Row<'_>) -> Result<Event, HistoryError> {
     let kind = row.text(const { Column::of(FAULTS, "kind") })?;
     let about = row.text(const { Column::of(FAULTS, "about") })?;
     Ok(Event::Fault(Box::new(FaultSpan {
-        targets: match row.maybe(const { Column::of(FAULTS, "failed") })? {
+        targets: match row.optional(const { Column::of(FAULTS, "failed") })? {
             Some(has_failed) => FaultTargets {
                 nodes: row.list(const { Column::of(FAULTS, "nodes") })?,
                 has_failed,
             },
+            // Tables of earlier formats have no columns for the targets, so they are taken from the description.
             None => FaultTargets::of_words(kind, about),
         },
         name: row.text(const { Column::of(FAULTS, "name") })?.to_owned(),
@@ -174,7 +195,7 @@ fn span(row: &mut Row<'_>) -> Result<Event, HistoryError> {
         until: row.time(const { Column::of(FAULTS, "until_ns") })?,
         about: about.to_owned(),
         series: match row
-            .maybe(const { Column::of(FAULTS, "series_from_ns") })?
+            .optional(const { Column::of(FAULTS, "series_from_ns") })?
             .map(Duration::from_nanos)
         {
             Some(from) => Some((
@@ -186,12 +207,13 @@ fn span(row: &mut Row<'_>) -> Result<Event, HistoryError> {
     })))
 }
 
-fn upkeep(row: &mut Row<'_>) -> Result<Event, HistoryError> {
+/// Parses a row of `upkeep.csv`.
+fn maintenance_event(row: &mut Row<'_>) -> Result<Event, HistoryError> {
     Ok(Event::Upkeep(Box::new(MaintenanceEvent {
         at: row.time(const { Column::of(UPKEEP, "at_ns") })?,
         node: row.value(const { Column::of(UPKEEP, "node") })?,
         kind: row.word(const { Column::of(UPKEEP, "chore") })?,
-        peer: row.maybe(const { Column::of(UPKEEP, "peer") })?,
+        peer: row.optional(const { Column::of(UPKEEP, "peer") })?,
         operation: row.value(const { Column::of(UPKEEP, "operation") })?,
         key: row.key(const { Column::of(UPKEEP, "key") })?,
         count: row.value(const { Column::of(UPKEEP, "count") })?,
@@ -199,7 +221,8 @@ fn upkeep(row: &mut Row<'_>) -> Result<Event, HistoryError> {
     })))
 }
 
-fn other(row: &mut Row<'_>) -> Result<Event, HistoryError> {
+/// Parses a row of `events.csv`, whose `event` column decides what the other columns mean.
+fn general_event(row: &mut Row<'_>) -> Result<Event, HistoryError> {
     let at = row.time(const { Column::of(EVENTS, "at_ns") })?;
     Ok(match row.text(const { Column::of(EVENTS, "event") })? {
         "invoked" => Event::Invoked(Box::new(Invocation {
@@ -209,7 +232,7 @@ fn other(row: &mut Row<'_>) -> Result<Event, HistoryError> {
             key: row.key(const { Column::of(EVENTS, "key") })?,
             intended: row.time(const { Column::of(EVENTS, "intended_ns") })?,
             invoked: at,
-            context_from: row.maybe(const { Column::of(EVENTS, "context_from") })?,
+            context_from: row.optional(const { Column::of(EVENTS, "context_from") })?,
         })),
         "placed" => Event::Placed {
             key: row.key(const { Column::of(EVENTS, "key") })?,
@@ -273,7 +296,7 @@ fn other(row: &mut Row<'_>) -> Result<Event, HistoryError> {
 }
 
 /// The events in `events.csv` that are neither invocations nor gaps.
-const OTHERS: [&str; 7] = [
+const SKIPPED_EVENTS: [&str; 7] = [
     "placed",
     "stored",
     "sent",
@@ -283,7 +306,7 @@ const OTHERS: [&str; 7] = [
     "milestone",
 ];
 
-/// Avoids a new string for every message with one of our own methods.
+/// Converts the name of a method. Tidemark's own methods are borrowed, which avoids an allocation for every message.
 fn method_name(text: &str) -> Cow<'static, str> {
     match text.parse::<Method>() {
         Ok(method) => Cow::Borrowed(method.name()),
@@ -291,16 +314,16 @@ fn method_name(text: &str) -> Cow<'static, str> {
     }
 }
 
-/// Avoids a new string for every operation with a common status.
+/// Converts a gRPC status. Common ones are borrowed, which avoids an allocation for every operation.
 fn status(text: &str) -> Cow<'static, str> {
-    let known = STATUSES.iter().find(|status| **status == text);
+    let known = COMMON_STATUSES.iter().find(|status| **status == text);
     known.map_or_else(
         || Cow::Owned(text.to_owned()),
         |status| Cow::Borrowed(*status),
     )
 }
 
-const STATUSES: [&str; 5] = [
+const COMMON_STATUSES: [&str; 5] = [
     "OK",
     "DEADLINE_EXCEEDED",
     "UNAVAILABLE",

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tidemark_core::id::Actor;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// A file that is not a table of a run, and the line that shows it.
+/// An error in one of a run's tables, with the file and the line on which it was found.
 #[derive(Debug, thiserror::Error)]
 #[error("{file}:{line}: {what}")]
 pub struct HistoryError {
@@ -21,29 +21,32 @@ pub struct HistoryError {
 }
 
 impl HistoryError {
-    /// The line, and what is wrong there.
+    /// Takes the error apart into its line number and its message.
     #[doc(hidden)]
     pub fn place(self) -> (u64, String) {
         (self.line, self.what)
     }
 }
 
-/// The rows of one table, without an incomplete last one.
+/// Reads the rows of one CSV table. An incomplete last row, which a killed process may leave, is dropped.
 pub(super) struct RowReader<'a> {
     file: &'static str,
     columns: &'static [&'static str],
     /// The number of columns in the header. A history that was resumed after an upgrade also has rows with all columns.
     width: usize,
     reader: Reader<LastByteReader<'a>>,
+    /// The current row.
     record: ByteRecord,
-    /// The row after it, if any. Only the last row can be incomplete.
+    /// The row after the current one. Reading ahead shows whether the current row is the last, which alone can be incomplete.
     ahead: ByteRecord,
-    is_ahead: bool,
+    has_row_ahead: bool,
+    /// True if the table ended within a row, or before the end of its header.
     truncated: bool,
     keys: KeyCache,
 }
 
 impl<'a> RowReader<'a> {
+    /// Starts reading the table called `file`. Fails unless its header has these columns, or those of an earlier format.
     pub(super) fn new(
         input: Box<dyn Read + 'a>,
         file: &'static str,
@@ -64,7 +67,7 @@ impl<'a> RowReader<'a> {
                 }),
             record: ByteRecord::new(),
             ahead: ByteRecord::new(),
-            is_ahead: true,
+            has_row_ahead: true,
             truncated: false,
             keys: KeyCache::default(),
         };
@@ -77,15 +80,17 @@ impl<'a> RowReader<'a> {
         {
             rows.width = rows.record.len();
         }
-        let (header, names) = (rows.record.iter(), columns[..rows.width].iter());
-        let is_ours = match has_header {
-            true => header.eq(names.map(|name| name.as_bytes())),
-            // A run that was killed may have written only a part of it.
-            false => header
+        let header = rows.record.iter();
+        let names = columns[..rows.width].iter();
+        let has_expected_columns = if has_header {
+            header.eq(names.map(|name| name.as_bytes()))
+        } else {
+            // A run that was killed may have written only a part of the header.
+            header
                 .zip(names)
-                .all(|(part, name)| name.as_bytes().starts_with(part)),
+                .all(|(part, name)| name.as_bytes().starts_with(part))
         };
-        if !is_ours {
+        if !has_expected_columns {
             return Err(HistoryError {
                 file,
                 line: 1,
@@ -101,13 +106,14 @@ impl<'a> RowReader<'a> {
 
     /// Fails if the last row was incomplete. To be called after all rows have been read.
     pub(super) fn whole(&self) -> Result<(), HistoryError> {
-        match self.truncated {
-            false => Ok(()),
-            true => Err(HistoryError {
+        if self.truncated {
+            Err(HistoryError {
                 file: self.file,
                 line: self.reader.position().line(),
                 what: "the file ends within this row".to_owned(),
-            }),
+            })
+        } else {
+            Ok(())
         }
     }
 
@@ -125,26 +131,27 @@ impl<'a> RowReader<'a> {
         }))
     }
 
-    /// Moves on to the row that was read ahead. False if there is none.
+    /// Makes the row that was read ahead the current one. False if there is none, or if it is an incomplete last row.
     fn advance(&mut self) -> Result<bool, HistoryError> {
         std::mem::swap(&mut self.record, &mut self.ahead);
-        if !self.is_ahead {
+        if !self.has_row_ahead {
             return Ok(false);
         }
         self.read_ahead()?;
-        let is_whole = self.reader.get_ref().last == b'\n'
+        let is_complete = self.reader.get_ref().last == b'\n'
             && [self.width, self.columns.len()].contains(&self.record.len());
-        if !self.is_ahead && !is_whole {
+        if !self.has_row_ahead && !is_complete {
             self.truncated = true;
             return Ok(false);
         }
         Ok(true)
     }
 
+    /// Reads the next row of the file into `ahead`.
     fn read_ahead(&mut self) -> Result<(), HistoryError> {
         match self.reader.read_byte_record(&mut self.ahead) {
-            Ok(there_is_one) => {
-                self.is_ahead = there_is_one;
+            Ok(has_row) => {
+                self.has_row_ahead = has_row;
                 Ok(())
             }
             Err(error) => Err(HistoryError {
@@ -161,6 +168,7 @@ impl<'a> RowReader<'a> {
 pub(super) struct Column(usize);
 
 impl Column {
+    /// Finds a column by its name. In a `const` block, an unknown name is a compile error.
     pub(super) const fn of(columns: &[&str], name: &str) -> Self {
         let mut index = 0;
         while index < columns.len() {
@@ -173,17 +181,19 @@ impl Column {
     }
 }
 
-const fn is_same(one: &[u8], other: &[u8]) -> bool {
+/// Compares two byte strings, since `==` on slices cannot be used in a `const fn`.
+const fn is_same(left: &[u8], right: &[u8]) -> bool {
     let mut index = 0;
-    while index < one.len() && index < other.len() {
-        if one[index] != other[index] {
+    while index < left.len() && index < right.len() {
+        if left[index] != right[index] {
             return false;
         }
         index += 1;
     }
-    one.len() == other.len()
+    left.len() == right.len()
 }
 
+/// One row of a table, whose cells can be parsed by column.
 pub(super) struct Row<'a> {
     file: &'static str,
     columns: &'static [&'static str],
@@ -199,13 +209,18 @@ impl Row<'_> {
 
     /// Fails unless the row has a cell for every column.
     pub(super) fn whole(&self) -> Result<(), HistoryError> {
-        let (has, needs) = (self.record.len(), self.width);
-        match has == needs || has == self.columns.len() {
-            true => Ok(()),
-            false => Err(self.error(format!("it has {has} cells, the table has {needs} columns"))),
+        let cells = self.record.len();
+        let columns = self.width;
+        if cells == columns || cells == self.columns.len() {
+            Ok(())
+        } else {
+            Err(self.error(format!(
+                "it has {cells} cells, the table has {columns} columns"
+            )))
         }
     }
 
+    /// An error about this row.
     pub(super) fn error(&self, what: impl Display) -> HistoryError {
         HistoryError {
             file: self.file,
@@ -214,12 +229,14 @@ impl Row<'_> {
         }
     }
 
+    /// The text of a cell; empty if the row has no such cell.
     pub(super) fn text(&self, column: Column) -> Result<&str, HistoryError> {
         let cell = self.record.get(column.0).unwrap_or_default();
         std::str::from_utf8(cell)
             .map_err(|error| self.error(format_args!("{} is not text: {error}", self.name(column))))
     }
 
+    /// Parses a cell with [`FromStr`].
     pub(super) fn value<T: FromStr<Err: Display>>(
         &self,
         column: Column,
@@ -227,8 +244,8 @@ impl Row<'_> {
         self.parse(column, self.text(column)?)
     }
 
-    /// `None` if the cell is empty.
-    pub(super) fn maybe<T: FromStr<Err: Display>>(
+    /// Parses a cell with [`FromStr`]; `None` if the cell is empty.
+    pub(super) fn optional<T: FromStr<Err: Display>>(
         &self,
         column: Column,
     ) -> Result<Option<T>, HistoryError> {
@@ -238,6 +255,7 @@ impl Row<'_> {
         }
     }
 
+    /// Parses a cell that holds values separated by spaces.
     pub(super) fn list<T: FromStr<Err: Display>>(
         &self,
         column: Column,
@@ -246,6 +264,7 @@ impl Row<'_> {
         words.map(|text| self.parse(column, text)).collect()
     }
 
+    /// Parses a cell that holds the name of an enum's variant.
     pub(super) fn word<'b, T: Deserialize<'b>>(
         &'b self,
         column: Column,
@@ -254,6 +273,7 @@ impl Row<'_> {
             .map_err(|error| self.error(format_args!("{}: {error}", self.name(column))))
     }
 
+    /// Parses a cell that holds nanoseconds.
     pub(super) fn time(&self, column: Column) -> Result<Duration, HistoryError> {
         self.value(column).map(Duration::from_nanos)
     }
@@ -264,6 +284,7 @@ impl Row<'_> {
             .map_err(|error| self.error(format_args!("{} {text:?}: {error}", self.name(column))))
     }
 
+    /// Parses a cell that holds a key. A key that was read recently shares its memory with the earlier copy.
     pub(super) fn key(&mut self, column: Column) -> Result<Bytes, HistoryError> {
         let cell = self.record.get(column.0).unwrap_or_default();
         if let Some(key) = self.keys.get(cell) {
@@ -277,6 +298,7 @@ impl Row<'_> {
         Ok(key)
     }
 
+    /// Parses a cell that holds a vector clock, such as `n1:3 n2:1`.
     pub(super) fn clock(&self, column: Column) -> Result<Vec<(Actor, u64)>, HistoryError> {
         let words = self.text(column)?.split_ascii_whitespace();
         words
@@ -306,43 +328,47 @@ impl Row<'_> {
 
 /// The keys read last, so that a repeated key is not stored again.
 struct KeyCache {
-    /// Cells and the keys in them, placed by a hash of the cell.
+    /// Pairs of a cell's text and the key parsed from it, indexed by a hash of the text.
     slots: Vec<(Bytes, Bytes)>,
 }
 
 impl Default for KeyCache {
     fn default() -> Self {
         Self {
-            slots: vec![(Bytes::new(), Bytes::new()); KEYS_KEPT],
+            slots: vec![(Bytes::new(), Bytes::new()); CACHED_KEYS],
         }
     }
 }
 
 impl KeyCache {
+    /// The slot for a cell.
     fn place(&self, cell: &[u8]) -> usize {
         xxh3_64(cell) as usize % self.slots.len()
     }
 
+    /// The key that this cell was parsed to, if it is cached. An empty cell never matches, because it marks an unused slot.
     fn get(&self, cell: &[u8]) -> Option<Bytes> {
-        let (kept, key) = &self.slots[self.place(cell)];
-        (kept == cell && !cell.is_empty()).then(|| key.clone())
+        let (cached_cell, key) = &self.slots[self.place(cell)];
+        (cached_cell == cell && !cell.is_empty()).then(|| key.clone())
     }
 
+    /// Caches a cell and its key, in place of whatever had the same slot.
     fn keep(&mut self, cell: &[u8], key: &Bytes) {
         let index = self.place(cell);
-        let kept = if cell == key {
+        let cached_cell = if cell == key {
             key.clone()
         } else {
             Bytes::copy_from_slice(cell)
         };
-        self.slots[index] = (kept, key.clone());
+        self.slots[index] = (cached_cell, key.clone());
     }
 }
 
+/// Passes a file through and remembers its last byte, which shows whether the last line is complete. Fails if a line is too long.
 struct LastByteReader<'a> {
     input: Box<dyn Read + 'a>,
     last: u8,
-    /// How many bytes of the last line were read.
+    /// The length of the current line so far, in bytes.
     line: usize,
 }
 
@@ -352,10 +378,10 @@ impl Read for LastByteReader<'_> {
         if let Some(last) = buffer[..count].last() {
             self.last = *last;
         }
-        let after_end = buffer[..count].iter().rev().position(|byte| *byte == b'\n');
-        self.line = after_end.unwrap_or(self.line + count);
-        if self.line > LONGEST_LINE {
-            let mib = LONGEST_LINE >> 20;
+        let bytes_after_line_break = buffer[..count].iter().rev().position(|byte| *byte == b'\n');
+        self.line = bytes_after_line_break.unwrap_or(self.line + count);
+        if self.line > MAX_LINE_BYTES {
+            let mib = MAX_LINE_BYTES >> 20;
             return Err(io::Error::other(format!(
                 "the line is longer than {mib} MiB, the limit for a row"
             )));
@@ -366,5 +392,5 @@ impl Read for LastByteReader<'_> {
 
 /// How much of a file is read at a time, in bytes.
 const BUFFER: usize = 1 << 18;
-const LONGEST_LINE: usize = 64 << 20;
-const KEYS_KEPT: usize = 1 << 12;
+const MAX_LINE_BYTES: usize = 64 << 20;
+const CACHED_KEYS: usize = 1 << 12;

@@ -40,8 +40,8 @@ pub trait EventSink: Send + 'static {
     /// Takes a new correction, which applies to the times of the source's next events.
     fn correct(&mut self, correction: &Correction);
 
-    /// Puts on disk everything taken so far, and a note that this includes all events of `source` before number `next`. If it
-    /// succeeds, the source forgets those events; if it fails, the source sends them again.
+    /// Makes everything taken so far durable, with a note that it includes all events of `source` before number `next`. After a success
+    /// the source forgets those events; after a failure it sends them again.
     fn settle(&mut self, source: &str, next: u64) -> io::Result<()>;
 }
 
@@ -52,18 +52,19 @@ pub fn server<S: EventSink>(
     settled: BTreeMap<String, u64>,
 ) -> ObserverServer<ObserverService<S>> {
     ObserverServer::new(ObserverService {
-        filing: Arc::new(Mutex::new(IngestState::new(sink, settled))),
+        ingest_state: Arc::new(Mutex::new(IngestState::new(sink, settled))),
     })
-    .max_decoding_message_size(BATCH_BYTES)
+    .max_decoding_message_size(MAX_BATCH_BYTES)
 }
 
-/// Like [`server`], but compiled in this crate, and not in its callers, which are optimized less.
+/// Like [`server`], but returns routes and is not generic. So it is compiled in this crate, which is optimized more than its callers.
 #[must_use]
 #[inline(never)]
 pub fn routes(sink: Box<dyn EventSink>, settled: BTreeMap<String, u64>) -> Routes {
     Routes::default().with(server(BoxedSink(sink), settled))
 }
 
+/// Lets a boxed sink be used where a concrete type is needed.
 struct BoxedSink(Box<dyn EventSink>);
 
 impl EventSink for BoxedSink {
@@ -83,7 +84,7 @@ impl EventSink for BoxedSink {
 /// The implementation of the gRPC service.
 #[derive(Debug)]
 pub struct ObserverService<S> {
-    filing: Arc<Mutex<IngestState<S>>>,
+    ingest_state: Arc<Mutex<IngestState<S>>>,
 }
 
 #[tonic::async_trait]
@@ -94,17 +95,20 @@ impl<S: EventSink> Observer for ObserverService<S> {
         &self,
         request: Request<Streaming<Batch>>,
     ) -> Result<Response<Self::ReportStream>, Status> {
-        let filing = Arc::clone(&self.filing);
+        let ingest_state = Arc::clone(&self.ingest_state);
         let receipts = request.into_inner().then(move |batch| {
-            let filing = Arc::clone(&filing);
+            let ingest_state = Arc::clone(&ingest_state);
             async move {
                 let batch = batch?;
                 let received = now();
-                let filed = spawn_blocking(move || {
-                    let mut filing = filing.lock().unwrap_or_else(PoisonError::into_inner);
-                    filing.file(batch, received)
+
+                // The sink writes to disk, which must not block the runtime's threads.
+                let ingested = spawn_blocking(move || {
+                    let mut ingest_state =
+                        ingest_state.lock().unwrap_or_else(PoisonError::into_inner);
+                    ingest_state.ingest(batch, received)
                 });
-                let next = filed
+                let next = ingested
                     .await
                     .map_err(|error| Status::internal(format!("the sink failed: {error}")))??;
                 Ok(Receipt {
@@ -117,6 +121,7 @@ impl<S: EventSink> Observer for ObserverService<S> {
     }
 }
 
+/// The state that all connections share: the sink, and what is known of each source and each clock.
 #[derive(Debug)]
 struct IngestState<S> {
     sink: S,
@@ -124,11 +129,12 @@ struct IngestState<S> {
     clocks: ClockOffsets,
 }
 
+/// How far one source has reported.
 #[derive(Debug, Default)]
 struct SourceProgress {
-    /// The number of its next event.
+    /// The number of the next event expected from the source.
     next: u64,
-    /// The latest time of its events.
+    /// The latest time of the source's events so far.
     reached: Duration,
 }
 
@@ -145,32 +151,37 @@ impl<S: EventSink> IngestState<S> {
         }
     }
 
-    /// Files a batch that arrived at `received`. Returns the number before which all events of its source are on disk.
-    fn file(&mut self, mut batch: Batch, received: u64) -> Result<u64, Status> {
-        let unseen = std::mem::take(&mut batch.events);
-        let last = batch.first.saturating_add(unseen.len() as u64);
+    /// Hands the new events of a batch, which arrived at time `received`, to the sink. Returns the number before which all events of the
+    /// batch's source are on disk.
+    fn ingest(&mut self, mut batch: Batch, received: u64) -> Result<u64, Status> {
+        let wire_events = std::mem::take(&mut batch.events);
+        let batch_end = batch.first.saturating_add(wire_events.len() as u64);
         let source = &batch.source;
-        if !self.sources.contains_key(source) && self.sources.len() >= SOURCES {
+        if !self.sources.contains_key(source) && self.sources.len() >= MAX_SOURCES {
             return Err(Status::resource_exhausted(format!(
-                "the observer supports at most {SOURCES} sources, and {source:?} is one more"
+                "the observer supports at most {MAX_SOURCES} sources, and {source:?} is one more"
             )));
         }
-        let next = self.sources.get(source).map_or(0, |known| known.next);
-        let seen = next.saturating_sub(batch.first);
+
+        // A batch that was sent again may overlap with earlier ones. One that begins after `next` means that events were lost.
+        let next = self.sources.get(source).map_or(0, |progress| progress.next);
+        let already_seen = next.saturating_sub(batch.first);
         let missing = batch.first.saturating_sub(next);
 
-        let skip = usize::try_from(seen).unwrap_or(usize::MAX);
-        let unseen = unseen.into_iter().skip(skip);
-        let mut events: Vec<_> = unseen.map(Event::try_from).collect();
+        let skip = usize::try_from(already_seen).unwrap_or(usize::MAX);
+        let wire_events = wire_events.into_iter().skip(skip);
+        let mut events: Vec<_> = wire_events.map(Event::try_from).collect();
+
+        // Convert all times to the observer's clock before anything compares them.
         let readable = events.iter_mut().filter_map(|event| event.as_mut().ok());
         if let Some(correction) = self.clocks.correct(&batch, received, readable)? {
             self.sink.correct(&correction);
         }
         for event in events.iter_mut().flatten() {
-            self.narrow(source, event);
+            self.narrow_gap(source, event);
         }
         let SourceProgress { next, reached } = self.sources.entry(source.clone()).or_default();
-        *next = (*next).max(last);
+        *next = (*next).max(batch_end);
         let mut events = events
             .into_iter()
             .map(|event| event.unwrap_or_else(|error| unreadable(source, &error)))
@@ -194,13 +205,14 @@ impl<S: EventSink> IngestState<S> {
         Ok(*next)
     }
 
-    /// Shortens a gap that a source reports for another one that died: only the observer knows how far that one had reported.
-    fn narrow(&self, source: &str, event: &mut Event) {
+    /// If `event` is a gap that `source` reports for another source that died, lets the gap begin at that source's last event. Only the
+    /// observer knows how far the dead source had reported.
+    fn narrow_gap(&self, source: &str, event: &mut Event) {
         if let Event::Gap(gap) = event
             && gap.source != source
-            && let Some(dead) = self.sources.get(&gap.source)
+            && let Some(dead_source) = self.sources.get(&gap.source)
         {
-            gap.from = gap.from.max(dead.reached).min(gap.until);
+            gap.from = gap.from.max(dead_source.reached).min(gap.until);
         }
     }
 }
@@ -210,7 +222,8 @@ fn now() -> u64 {
     nanoseconds(Clock::since(0).elapsed())
 }
 
-/// A refusal in place of an unreadable event. If the source is not a participant, the last client stands for it.
+/// A `Refused` event that stands in for an event that could not be decoded. If the source's name is not a participant's, the event is
+/// attributed to the client with the highest number.
 fn unreadable(source: &str, error: &InvalidEvent) -> Event {
     Event::Refused {
         at: Duration::ZERO,
@@ -220,8 +233,9 @@ fn unreadable(source: &str, error: &InvalidEvent) -> Event {
     }
 }
 
-const SOURCES: usize = 1 << 15;
-const BATCH_BYTES: usize = 64 << 20;
+/// The most sources, and also the most clocks, that the observer keeps track of.
+const MAX_SOURCES: usize = 1 << 15;
+const MAX_BATCH_BYTES: usize = 64 << 20;
 
 #[cfg(test)]
 mod tests {
@@ -294,7 +308,7 @@ mod tests {
         }))
     }
 
-    fn filing() -> (IngestState<TestSink>, Taken) {
+    fn ingest_state() -> (IngestState<TestSink>, Taken) {
         let test_sink = TestSink::default();
         let taken = Arc::clone(&test_sink.taken);
         (IngestState::new(test_sink, BTreeMap::new()), taken)
@@ -302,20 +316,20 @@ mod tests {
 
     #[test]
     fn what_overlaps_is_trimmed_and_a_gap_is_noted() {
-        let (mut filing, taken) = filing();
-        assert_eq!(filing.file(batch("n1", 0, 0..5), 0).unwrap(), 5);
-        assert_eq!(filing.file(batch("n1", 3, 3..8), 0).unwrap(), 8);
+        let (mut ingest_state, taken) = ingest_state();
+        assert_eq!(ingest_state.ingest(batch("n1", 0, 0..5), 0).unwrap(), 5);
+        assert_eq!(ingest_state.ingest(batch("n1", 3, 3..8), 0).unwrap(), 8);
         assert_eq!(
-            filing.file(batch("n1", 2, 2..4), 0).unwrap(),
+            ingest_state.ingest(batch("n1", 2, 2..4), 0).unwrap(),
             8,
             "all seen before"
         );
         assert_eq!(
-            filing.file(batch("n2", 0, 0..1), 0).unwrap(),
+            ingest_state.ingest(batch("n2", 0, 0..1), 0).unwrap(),
             1,
             "each source counts alone"
         );
-        assert_eq!(filing.file(batch("n1", 10, 10..11), 0).unwrap(), 11);
+        assert_eq!(ingest_state.ingest(batch("n1", 10, 10..11), 0).unwrap(), 11);
 
         let taken = taken.lock().unwrap();
         let of_n1 = taken
@@ -333,14 +347,14 @@ mod tests {
     /// If this fails, the report says that a killed node's whole life may be missing, not just its last moments.
     #[test]
     fn what_a_dead_source_has_not_reported_begins_with_its_last_event() {
-        let (mut filing, taken) = filing();
-        filing.file(batch("n1~1", 0, 0..8), 0).unwrap();
+        let (mut ingest_state, taken) = ingest_state();
+        ingest_state.ingest(batch("n1~1", 0, 0..8), 0).unwrap();
         for (number, source) in ["n1~1", "n2~1"].into_iter().enumerate() {
             let died = Batch {
                 events: vec![SeenEvent::from(&gap(source, 3..20, 0))],
                 ..batch("runner", number as u64, 0..0)
             };
-            filing.file(died, 0).unwrap();
+            ingest_state.ingest(died, 0).unwrap();
         }
         let taken = taken.lock().unwrap();
         let gaps: Vec<_> = taken[8..].iter().map(|(_, event)| event.clone()).collect();
@@ -354,9 +368,10 @@ mod tests {
             taken: Arc::clone(&taken),
             ..TestSink::default()
         };
-        let mut filing = IngestState::new(test_sink, BTreeMap::from([("n1~1".to_owned(), 3)]));
-        assert_eq!(filing.file(batch("n1~1", 0, 0..5), 0).unwrap(), 5);
-        assert_eq!(filing.file(batch("n1~2", 0, 0..2), 0).unwrap(), 2);
+        let mut ingest_state =
+            IngestState::new(test_sink, BTreeMap::from([("n1~1".to_owned(), 3)]));
+        assert_eq!(ingest_state.ingest(batch("n1~1", 0, 0..5), 0).unwrap(), 5);
+        assert_eq!(ingest_state.ingest(batch("n1~2", 0, 0..2), 0).unwrap(), 2);
         let expected = [("n1~1", 3), ("n1~1", 4), ("n1~2", 0), ("n1~2", 1)];
         let expected = expected.map(|(source, number)| (source.to_owned(), numbered(number)));
         assert_eq!(*taken.lock().unwrap(), expected);
@@ -364,22 +379,22 @@ mod tests {
 
     #[test]
     fn no_receipt_before_it_is_settled_and_no_event_twice_after_a_failure() {
-        let (mut filing, taken) = filing();
-        filing.sink.refusals = 1;
-        let refusal = filing
-            .file(batch("n1", 0, 0..3), 0)
+        let (mut ingest_state, taken) = ingest_state();
+        ingest_state.sink.refusals = 1;
+        let refusal = ingest_state
+            .ingest(batch("n1", 0, 0..3), 0)
             .expect_err("the sink is full");
         assert_eq!(refusal.code(), tonic::Code::Unavailable);
-        assert_eq!(filing.file(batch("n1", 0, 0..3), 0).unwrap(), 3);
+        assert_eq!(ingest_state.ingest(batch("n1", 0, 0..3), 0).unwrap(), 3);
         assert_eq!(taken.lock().unwrap().len(), 3);
     }
 
     #[test]
     fn what_cannot_be_read_is_noted_and_does_not_stop_its_source() {
-        let (mut filing, taken) = filing();
+        let (mut ingest_state, taken) = ingest_state();
         let mut batch = batch("runner", 0, 0..2);
         batch.events[0].event = None;
-        assert_eq!(filing.file(batch, 0).unwrap(), 2);
+        assert_eq!(ingest_state.ingest(batch, 0).unwrap(), 2);
         let taken = taken.lock().unwrap();
         assert!(format!("{:?}", taken[0].1).contains("an event of runner is unreadable"));
         assert_eq!(taken[1].1, numbered(1));
@@ -414,7 +429,8 @@ mod tests {
     #[tokio::test(flavor = "multi_thread")]
     async fn every_event_arrives_once_and_in_order_although_the_server_is_killed() {
         let test_sink = TestSink::default();
-        let (taken, mut count) = (Arc::clone(&test_sink.taken), test_sink.count.subscribe());
+        let taken = Arc::clone(&test_sink.taken);
+        let mut count = test_sink.count.subscribe();
         let service = server(test_sink, BTreeMap::new());
         let (listener, address) = listen(LOOPBACK);
         let first_server = serve(service.clone(), listener);
@@ -483,15 +499,13 @@ mod tests {
     #[tokio::test(flavor = "multi_thread")]
     async fn times_of_another_clock_are_corrected_within_the_bound_that_is_told() {
         let test_sink = TestSink::default();
-        let (taken, corrections) = (
-            Arc::clone(&test_sink.taken),
-            Arc::clone(&test_sink.corrections),
-        );
+        let taken = Arc::clone(&test_sink.taken);
+        let corrections = Arc::clone(&test_sink.corrections);
         let (listener, address) = listen(LOOPBACK);
         let running = serve(server(test_sink, BTreeMap::new()), listener);
         // This clock shows the same time as ours, but the observer does not know that.
         let reporter =
-            Reporter::with_clock(address, "n1", Reporter::LIMIT, ("another".to_owned(), 0));
+            Reporter::with_clock(address, "n1", Reporter::LIMIT, "another".to_owned(), 0);
         let times: Vec<_> = (0..3000).map(|_| now()).collect();
         for time in &times {
             reporter.report(numbered(*time));
@@ -500,8 +514,15 @@ mod tests {
         running.shutdown_background();
 
         let corrections = corrections.lock().unwrap();
-        assert!(corrections.iter().all(|one| one.clock == "another"));
-        let bound = corrections.iter().map(|one| one.bound_ns).max();
+        assert!(
+            corrections
+                .iter()
+                .all(|correction| correction.clock == "another")
+        );
+        let bound = corrections
+            .iter()
+            .map(|correction| correction.bound_ns)
+            .max();
         let bound = bound.expect("a correction is told");
         let taken = taken.lock().unwrap();
         assert_eq!(taken.len(), times.len());

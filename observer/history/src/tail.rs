@@ -13,12 +13,14 @@ pub struct HistoryTail {
     waiting: Vec<Event>,
 }
 
+/// The unparsed part of one growing file.
 #[derive(Default)]
 struct TableBuffer {
     /// The first line; empty until it is complete.
     header: Vec<u8>,
     /// The last row, if it is still incomplete.
     rest: Vec<u8>,
+    /// The latest time of an event in the file so far.
     reached: Duration,
 }
 
@@ -31,21 +33,22 @@ impl HistoryTail {
             let end = row_ends(&table.rest).next().unwrap_or(0);
             table.header = table.rest.drain(..end).collect();
         }
+
+        // A reader expects a table with its header, so put that before the new complete rows.
         let end = row_ends(&table.rest).last().unwrap_or(0);
         let text = table.header.as_slice().chain(&table.rest[..end]);
         if let Ok(mut rows) = RowReader::new(Box::new(text), FILES[file], COLUMNS[file]) {
             while let Ok(Some(mut row)) = rows.next() {
-                let event = read::event(file, &mut row).ok();
-                table.reached = table
-                    .reached
-                    .max(event.as_ref().map_or(Duration::ZERO, Event::at));
-                self.waiting.extend(event);
+                if let Ok(event) = read::event(file, &mut row) {
+                    table.reached = table.reached.max(event.at());
+                    self.waiting.push(event);
+                }
             }
         }
         table.rest.drain(..end);
     }
 
-    /// The latest time in a file so far.
+    /// The latest time of an event so far in the file with this index in [`FILES`].
     #[must_use]
     pub fn reached(&self, file: usize) -> Duration {
         self.tables[file].reached
@@ -87,11 +90,15 @@ mod tests {
             };
             let events: Vec<_> = (0..).zip(reasons).map(refused).collect();
             let mut tables = TableWriter::new(FILES.map(|_| Vec::new())).unwrap();
-            events.iter().rev().for_each(|event| tables.write(event).unwrap());
+            for event in events.iter().rev() {
+                tables.write(event).unwrap();
+            }
             tables.flush().unwrap();
             let mut tail = HistoryTail::default();
             for (file, bytes) in tables.writers().enumerate() {
-                bytes.chunks(piece).for_each(|bytes| tail.push(file, bytes));
+                for chunk in bytes.chunks(piece) {
+                    tail.push(file, chunk);
+                }
             }
             prop_assert_eq!(tail.drain_until(Duration::ZERO), &events[..1]);
             prop_assert_eq!(tail.drain_until(Duration::MAX), &events[1..]);

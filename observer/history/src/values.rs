@@ -11,16 +11,17 @@ use tidemark_core::event::RecordedValue;
 pub struct Values<'a>(pub &'a [RecordedValue]);
 
 impl Values<'_> {
-    /// For people: each value in quotes, with escapes like `\n` and `\xff` for what is not printable.
+    /// Formats the values for people: each in quotes, with escapes like `\n` and `\xff` for what is not printable.
     #[must_use]
     pub fn quoted(&self) -> String {
         let quoted = self.0.iter().map(|value| {
             let mut text = String::new();
             for chunk in value.bytes.utf8_chunks() {
                 for letter in chunk.valid().chars() {
-                    match letter.is_control() || letter == '\\' {
-                        true => text.extend(letter.escape_default()),
-                        false => text.push(letter),
+                    if letter.is_control() || letter == '\\' {
+                        text.extend(letter.escape_default());
+                    } else {
+                        text.push(letter);
                     }
                 }
                 text += &chunk.invalid().escape_ascii().to_string();
@@ -30,6 +31,7 @@ impl Values<'_> {
         quoted.collect::<Vec<_>>().join(", ")
     }
 
+    /// The values as the text of a cell.
     fn text(&self) -> String {
         self.0.iter().map(encode).collect::<Vec<_>>().join("|")
     }
@@ -43,18 +45,20 @@ impl Cell for Values<'_> {
     }
 }
 
+/// Parses the values in a cell, as [`Values`] writes them.
 pub(super) fn parse(cell: &str) -> Vec<RecordedValue> {
     let decode = |text: &str| {
-        let start = text.strip_suffix(CUT);
-        let encoded = start.unwrap_or(if text == EMPTY { "" } else { text });
+        let truncated = text.strip_suffix(CUT);
+        let encoded = truncated.unwrap_or(if text == EMPTY { "" } else { text });
         RecordedValue {
             bytes: percent_decode_str(encoded).collect(),
-            is_cut: start.is_some(),
+            is_cut: truncated.is_some(),
         }
     };
     cell.split_terminator('|').map(decode).collect()
 }
 
+/// Encodes one value for a cell, by the rules given at [`Values`].
 fn encode(value: &RecordedValue) -> String {
     let escaped =
         |bytes: &[u8]| -> String { bytes.iter().copied().map(percent_encode_byte).collect() };
@@ -62,14 +66,18 @@ fn encode(value: &RecordedValue) -> String {
     for chunk in value.bytes.utf8_chunks() {
         for (at, letter) in chunk.valid().char_indices() {
             let end = at + letter.len_utf8();
-            let is_unsafe = letter.is_control()
-                || matches!(letter, '%' | '|')
-                || text.is_empty()
-                    && (letter.is_whitespace() || SIGNS.contains(letter) || value.bytes == EMPTY)
-                || end == chunk.valid().len() && (letter.is_whitespace() || CUT.contains(letter));
-            match is_unsafe {
-                true => text += &escaped(&chunk.valid().as_bytes()[at..end]),
-                false => text.push(letter),
+            let is_reserved = letter.is_control() || matches!(letter, '%' | '|');
+            let is_unsafe_start = text.is_empty()
+                && (letter.is_whitespace()
+                    || FORMULA_SIGNS.contains(letter)
+                    || value.bytes == EMPTY);
+            let is_unsafe_end =
+                end == chunk.valid().len() && (letter.is_whitespace() || CUT.contains(letter));
+            let is_unsafe = is_reserved || is_unsafe_start || is_unsafe_end;
+            if is_unsafe {
+                text += &escaped(&chunk.valid().as_bytes()[at..end]);
+            } else {
+                text.push(letter);
             }
         }
         text += &escaped(chunk.invalid());
@@ -84,10 +92,12 @@ fn encode(value: &RecordedValue) -> String {
     }
 }
 
+/// Ends a value that was truncated.
 const CUT: &str = "…";
+/// Stands for a value without bytes.
 const EMPTY: &str = "(empty)";
-/// The first characters of formulas, also in full width.
-const SIGNS: &str = "=+-@＝＋－＠";
+/// The characters with which a spreadsheet's formula can begin, and their full-width forms.
+const FORMULA_SIGNS: &str = "=+-@＝＋－＠";
 
 #[cfg(test)]
 mod tests {

@@ -10,11 +10,12 @@ use tidemark_core::maintenance::MaintenanceEvent;
 /// Writes every event to its table.
 pub struct TableWriter<W: Write> {
     tables: [BufWriter<W>; FILES.len()],
+    /// The buffer in which each row is formatted.
     row: Vec<u8>,
 }
 
 impl TableWriter<File> {
-    /// The same as [`TableWriter::write`].
+    /// Like [`TableWriter::write`], for tables in real files.
     pub fn append(&mut self, event: &Event) -> io::Result<()> {
         self.write(event)
     }
@@ -57,7 +58,7 @@ impl<W: Write> TableWriter<W> {
     }
 }
 
-/// In the order of [`FILES`].
+/// The tables of a run, in the order of [`FILES`].
 enum Table {
     Operations,
     Events,
@@ -88,12 +89,14 @@ fn format(event: &Event, row: &mut Vec<u8>) -> Table {
         Event::Fate(fate) => message_record(fate, row),
         Event::Fault(fault) => span(fault, row),
         Event::Upkeep(done) => upkeep(done, row),
-        Event::Invoked(it) => row!(row, Events:
-            at, "invoked", it.id, (), (), VariantName(&it.kind), (), Key(&it.key), (), (), VariantName(&it.purpose), it.intended, it.context_from),
+        Event::Invoked(write) => row!(row, Events:
+            at, "invoked", write.id, (), (), VariantName(&write.kind), (), Key(&write.key), (), (),
+            VariantName(&write.purpose), write.intended, write.context_from),
         Event::Placed { key, nodes } => row!(row, Events:
             at, "placed", (), nodes, (), (), (), Key(key), (), (), (), (), ()),
-        Event::Stored(it) => row!(row, Events:
-            at, "stored", it.operation, it.node, (), it.method, (), Key(&it.key), it.versions, Digest(it.digest), (), (), ()),
+        Event::Stored(store) => row!(row, Events:
+            at, "stored", store.operation, store.node, (), store.method, (), Key(&store.key), store.versions,
+            Digest(store.digest), (), (), ()),
         Event::Sent { operation, from, to, method, k, .. } => row!(row, Events:
             at, "sent", operation, from, to, method, k, (), (), (), (), (), ()),
         Event::Received { operation, from, to, method, .. } => row!(row, Events:
@@ -104,31 +107,40 @@ fn format(event: &Event, row: &mut Vec<u8>) -> Table {
             at, "machine", (), node, (), (), (), (), (), (), VariantName(change), (), ()),
         Event::Milestone { milestone, .. } => row!(row, Events:
             at, "milestone", (), (), (), (), (), (), (), (), VariantName(milestone), (), ()),
-        Event::Gap(it) => row!(row, Events:
-            at, "gap", (), (), (), (), it.count, (), (), (), it.source, it.from, ()),
+        Event::Gap(gap) => row!(row, Events:
+            at, "gap", (), (), (), (), gap.count, (), (), (), gap.source, gap.from, ()),
     }
 }
 
-fn operation(it: &Operation, row: &mut Vec<u8>) -> Table {
+/// Writes a row of `ops.csv`.
+fn operation(operation: &Operation, row: &mut Vec<u8>) -> Table {
     row!(row, Operations:
-        it.id, VariantName(&it.purpose), VariantName(&it.kind), Key(&it.key), it.intended, it.invoked, it.returned, VariantName(&it.outcome),
-        it.status, it.asked, it.coordinator, it.answered, it.versions, it.context_from, it.clock, it.context_bytes,
-        it.value_bytes, it.attempts, it.count, it.manual.as_ref().map(|call| VariantName(&call.timed_by)), Values(it.values()))
+        operation.id, VariantName(&operation.purpose), VariantName(&operation.kind), Key(&operation.key),
+        operation.intended, operation.invoked, operation.returned, VariantName(&operation.outcome), operation.status,
+        operation.asked, operation.coordinator, operation.answered, operation.versions, operation.context_from, operation.clock,
+        operation.context_bytes, operation.value_bytes, operation.attempts, operation.count,
+        operation.manual.as_ref().map(|call| VariantName(&call.timed_by)), Values(operation.values()))
 }
 
-fn message_record(it: &MessageRecord, row: &mut Vec<u8>) -> Table {
+/// Writes a row of `fates.csv`.
+fn message_record(record: &MessageRecord, row: &mut Vec<u8>) -> Table {
     row!(row, Fates:
-        it.at, it.from, it.to, it.method, VariantName(&it.direction), it.k, it.size, VariantName(&it.verdict), it.intended, it.achieved,
-        it.rules, it.faulty)
+        record.at, record.from, record.to, record.method, VariantName(&record.direction), record.k, record.size,
+        VariantName(&record.verdict), record.intended, record.achieved, record.rules, record.faulty)
 }
 
-fn span(it: &FaultSpan, row: &mut Vec<u8>) -> Table {
-    let (first, last) = it.series.unzip();
-    row!(row, Faults: it.name, it.kind, it.from, it.until, it.about, first, last, it.targets.nodes, it.targets.has_failed)
+/// Writes a row of `faults.csv`.
+fn span(fault: &FaultSpan, row: &mut Vec<u8>) -> Table {
+    let (series_from, series_until) = fault.series.unzip();
+    row!(row, Faults:
+        fault.name, fault.kind, fault.from, fault.until, fault.about, series_from, series_until,
+        fault.targets.nodes, fault.targets.has_failed)
 }
 
-fn upkeep(it: &MaintenanceEvent, row: &mut Vec<u8>) -> Table {
-    row!(row, Upkeep: it.at, it.node, VariantName(&it.kind), it.peer, it.operation, Key(&it.key), it.count, it.bytes)
+/// Writes a row of `upkeep.csv`.
+fn upkeep(event: &MaintenanceEvent, row: &mut Vec<u8>) -> Table {
+    row!(row, Upkeep:
+        event.at, event.node, VariantName(&event.kind), event.peer, event.operation, Key(&event.key), event.count, event.bytes)
 }
 
 /// How much of a table is written at a time, in bytes.

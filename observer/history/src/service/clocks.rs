@@ -18,7 +18,7 @@
 //! Marzullo and Owicki, Maintaining the time in a distributed system, PODC 1983, for combining several bounds; RFC 5905,
 //! §§8 and 10, for the drift.
 
-use super::SOURCES;
+use super::MAX_SOURCES;
 use crate::Correction;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -27,23 +27,25 @@ use tidemark_core::time::nanoseconds;
 use tidemark_core::wire::Batch;
 use tonic::Status;
 
+/// What the observer knows about the offset of every other clock from its own.
 #[derive(Debug)]
 pub(super) struct ClockOffsets {
     /// The name of the observer's clock.
-    own: String,
-    others: BTreeMap<String, RemoteClock>,
+    observer_clock: String,
+    remote_clocks: BTreeMap<String, RemoteClock>,
 }
 
 impl ClockOffsets {
-    pub(super) fn new(own: String) -> Self {
+    pub(super) fn new(observer_clock: String) -> Self {
         Self {
-            own,
-            others: BTreeMap::new(),
+            observer_clock,
+            remote_clocks: BTreeMap::new(),
         }
     }
 
-    /// Corrects the times in a batch that arrived at `received`. A new correction is returned, to be recorded before the
-    /// events. If the batch says too little about its clock, it must be sent again on another connection.
+    /// Converts the times of `events`, from a batch that arrived at `received`, to the observer's clock. Returns a correction if a new
+    /// one must be recorded before the events. Fails if the offset of the batch's clock cannot be bounded; the source then sends the
+    /// batch again on a new connection.
     pub(super) fn correct<'a>(
         &mut self,
         batch: &Batch,
@@ -51,17 +53,17 @@ impl ClockOffsets {
         events: impl Iterator<Item = &'a mut Event>,
     ) -> Result<Option<Correction>, Status> {
         let clock = &batch.clock;
-        if *clock == self.own {
+        if *clock == self.observer_clock {
             return Ok(None);
         }
-        if !self.others.contains_key(clock) && self.others.len() >= SOURCES {
+        if !self.remote_clocks.contains_key(clock) && self.remote_clocks.len() >= MAX_SOURCES {
             return Err(Status::resource_exhausted(format!(
-                "cannot add {:?}: the observer supports at most {SOURCES} clocks",
+                "cannot add {:?}: the observer supports at most {MAX_SOURCES} clocks",
                 batch.source
             )));
         }
-        let other = self.others.entry(clock.clone()).or_default();
-        other.compare(batch, received)?;
+        let remote = self.remote_clocks.entry(clock.clone()).or_default();
+        remote.update_bounds(batch, received)?;
         let mut events: Vec<_> = events.collect();
         if events.is_empty() {
             return Ok(None);
@@ -74,33 +76,41 @@ impl ClockOffsets {
             });
             operations |= matches!(event, Event::Invoked(_) | Event::Returned(_));
         }
-        other.choose(oldest)?;
+        remote.choose_offset(oldest)?;
         for event in events {
-            event.each_moment(|at| *at = Duration::from_nanos(other.used.apply(nanoseconds(*at))));
+            event.each_moment(|at| {
+                *at = Duration::from_nanos(remote.applied.apply(nanoseconds(*at)))
+            });
         }
-        let is_new = other.sources.insert(batch.source.clone()) | (operations && !other.operations);
-        other.operations |= operations;
+
+        // A correction is recorded once for each source, and again when it first covers client operations.
+        let is_new =
+            remote.sources.insert(batch.source.clone()) | (operations && !remote.operations);
+        remote.operations |= operations;
         Ok(is_new.then(|| Correction {
-            from_ns: other.used.apply(oldest).saturating_sub(batch.epoch_ns),
+            from_ns: remote.applied.apply(oldest).saturating_sub(batch.epoch_ns),
             source: batch.source.clone(),
             clock: clock.clone(),
-            offset_ns: other.used.offset,
-            bound_ns: other.used.bound,
-            operations: other.operations,
+            offset_ns: remote.applied.offset,
+            bound_ns: remote.applied.bound,
+            operations: remote.operations,
         }))
     }
 }
 
+/// The known bounds of one clock's offset from the observer's, and the correction in use for it.
 #[derive(Debug)]
 struct RemoteClock {
-    /// The bounds of the offset …
+    /// The lower bound of the offset, in nanoseconds; [`i64::MIN`] while there is none.
     low: i64,
+    /// The upper bound of the offset, in nanoseconds.
     high: i64,
-    /// … at this time on the observer's clock.
+    /// The time on the observer's clock at which the bounds hold.
     at: u64,
-    used: AppliedOffset,
-    /// The sources that the correction in use has been reported for, and whether they sent client operations.
+    applied: AppliedOffset,
+    /// The sources for which the correction in use has been recorded.
     sources: BTreeSet<String>,
+    /// True if any source with this clock has sent client operations.
     operations: bool,
 }
 
@@ -117,7 +127,7 @@ impl Default for RemoteClock {
             low: i64::MIN,
             high: i64::MAX,
             at: 0,
-            used: AppliedOffset {
+            applied: AppliedOffset {
                 offset: 0,
                 bound: 0,
             },
@@ -128,50 +138,60 @@ impl Default for RemoteClock {
 }
 
 impl RemoteClock {
-    fn compare(&mut self, batch: &Batch, received: u64) -> Result<(), Status> {
+    /// Narrows the bounds of the offset by the send and receive times of a batch, and of the last receipt that its source got. Fails if
+    /// these times contradict each other.
+    fn update_bounds(&mut self, batch: &Batch, received: u64) -> Result<(), Status> {
         let high = difference(received, batch.sent_ns);
         let low = batch.heard.map_or(i64::MIN, |heard| {
-            let since = drift(received.saturating_sub(heard.answered_ns));
-            difference(heard.answered_ns, heard.heard_ns).saturating_sub_unsigned(since)
+            let possible_drift = drift(received.saturating_sub(heard.answered_ns));
+            difference(heard.answered_ns, heard.heard_ns).saturating_sub_unsigned(possible_drift)
         });
         if low > high {
             // More time has passed on one clock than on the other, so a machine slept. A new offset holds from now on.
-            (self.low, self.high) = (i64::MIN, i64::MAX);
-            let (source, sent) = (&batch.source, batch.sent_ns);
+            self.low = i64::MIN;
+            self.high = i64::MAX;
+            let source = &batch.source;
+            let sent = batch.sent_ns;
             return Err(Status::unavailable(format!(
                 "events from {source} arrived before their send time ({sent} ns): its clock and the observer's run at different rates"
             )));
         }
         // Batches of several sources need not be filed in the order in which they arrived.
-        let since = drift(received.abs_diff(self.at));
-        self.low = self.low.saturating_sub_unsigned(since).max(low);
-        self.high = self.high.saturating_add_unsigned(since).min(high);
+        let possible_drift = drift(received.abs_diff(self.at));
+        self.low = self.low.saturating_sub_unsigned(possible_drift).max(low);
+        self.high = self.high.saturating_add_unsigned(possible_drift).min(high);
         if self.low > self.high {
             // The clocks have drifted further than clocks do, or a machine has slept, so the old bounds are void.
-            (self.low, self.high) = (low, high);
+            self.low = low;
+            self.high = high;
         }
         self.at = received;
         Ok(())
     }
 
-    /// Makes sure that the correction in use is right for times of the other clock from `oldest` on.
-    fn choose(&mut self, oldest: u64) -> Result<(), Status> {
+    /// Makes sure that the applied offset is within its stated bound for all times of the remote clock from `oldest` on. Picks a new
+    /// offset if it is not, or if a new one would be more than twice as accurate.
+    fn choose_offset(&mut self, oldest: u64) -> Result<(), Status> {
         if self.low == i64::MIN {
             return Err(Status::failed_precondition(
                 "clocks are not synchronized yet; wait for the observer's first acknowledgement before sending events",
             ));
         }
-        let past = drift(
+
+        // The bounds hold for the present. At the time of the oldest event, the offset may have differed by the drift since then.
+        let drift_since_oldest = drift(
             self.at
                 .saturating_sub(oldest.saturating_add_signed(self.low)),
         );
-        let low = self.low.saturating_sub_unsigned(past);
-        let high = self.high.saturating_add_unsigned(past);
+        let low = self.low.saturating_sub_unsigned(drift_since_oldest);
+        let high = self.high.saturating_add_unsigned(drift_since_oldest);
         let width = self.high.abs_diff(self.low);
-        let bound = width.div_ceil(2).saturating_add(past.max(drift(HOLD)));
-        if !self.used.covers(low, high) || self.used.bound / 2 > bound {
+        let bound = width
+            .div_ceil(2)
+            .saturating_add(drift_since_oldest.max(drift(MIN_VALIDITY_NS)));
+        if !self.applied.covers(low, high) || self.applied.bound / 2 > bound {
             let offset = self.low.saturating_add_unsigned(width / 2);
-            self.used = AppliedOffset { offset, bound };
+            self.applied = AppliedOffset { offset, bound };
             self.sources.clear();
         }
         Ok(())
@@ -183,13 +203,14 @@ impl AppliedOffset {
         time.saturating_add_signed(self.offset)
     }
 
+    /// True if every offset from `low` to `high` is within the stated bound of this one.
     fn covers(self, low: i64, high: i64) -> bool {
         self.offset.saturating_sub_unsigned(self.bound) <= low
             && high <= self.offset.saturating_add_unsigned(self.bound)
     }
 }
 
-/// `a` − `b`, for times in the first 292 years after a start.
+/// Computes `a` − `b` as a signed number. It is exact for times within 292 years of a clock's start.
 fn difference(a: u64, b: u64) -> i64 {
     0_i64.saturating_add_unsigned(a).saturating_sub_unsigned(b)
 }
@@ -199,11 +220,11 @@ fn drift(nanoseconds: u64) -> u64 {
     nanoseconds.div_ceil(DRIFT)
 }
 
-/// A clock gains at most one nanosecond in this many on another: 1,000 ppm, as NTP may slew each by 500 ppm, in opposite
-/// directions.
+/// The number of nanoseconds in which one clock gains at most one nanosecond on another. That is 1,000 ppm, as NTP may slew each clock by
+/// 500 ppm, in opposite directions.
 const DRIFT: u64 = 1_000;
 /// A correction stays right for at least this long: 0.2 s, in nanoseconds.
-const HOLD: u64 = 200_000_000;
+const MIN_VALIDITY_NS: u64 = 200_000_000;
 
 #[cfg(test)]
 mod tests;

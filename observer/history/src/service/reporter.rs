@@ -21,11 +21,13 @@ use tonic::transport::Endpoint;
 pub struct Reporter {
     queue: mpsc::Sender<QueuedEvent>,
     overflow: Arc<DroppedEvents>,
-    /// Wakes the courier before its next period. Waking it for every event would cost more than sending the event.
-    bell: Arc<Notify>,
+    /// Wakes the sending task before its next period. Waking it for every event would cost more than sending the event.
+    wake_sender: Arc<Notify>,
+    /// Tells the sending task to accept no more events, and to end once all have receipts.
     closing: Arc<Notify>,
-    left: watch::Receiver<u64>,
-    courier: AbortHandle,
+    /// How many events the sending task has taken from the queue that have no receipt yet.
+    unacknowledged_count: watch::Receiver<u64>,
+    sender_task: AbortHandle,
 }
 
 impl Reporter {
@@ -39,56 +41,60 @@ impl Reporter {
         Self::with_limit(address, source, Self::LIMIT)
     }
 
-    /// Like [`Reporter::connect`], with another limit. Too small a limit loses events in a burst; too large a one costs
-    /// memory while the observer is away. Panics if it is 0.
+    /// Like [`Reporter::connect`], with another limit on waiting events. Too small a limit loses events in a burst; too large a one costs
+    /// memory while the observer is away. Panics if `limit` is 0.
     #[must_use]
     pub fn with_limit(address: SocketAddr, source: &str, limit: usize) -> Self {
-        Self::with_clock(address, source, limit, (Clock::name(), 0))
+        Self::with_clock(address, source, limit, Clock::name(), 0)
     }
 
-    /// Like [`Reporter::connect`], but the source may be on another machine. Its times count from the epoch of `clock`.
+    /// Like [`Reporter::connect`], for a source that may be on another machine. The times of its events count from the epoch of `clock`.
     #[must_use]
     pub fn since(address: SocketAddr, source: &str, clock: Clock) -> Self {
         Self::with_clock(
             address,
             source,
             Self::LIMIT,
-            (Clock::name(), clock.epoch_ns()),
+            Clock::name(),
+            clock.epoch_ns(),
         )
     }
 
+    /// Starts the task that sends the events. `clock` names the source's clock, on which its times count from `epoch_ns`.
     pub(super) fn with_clock(
         address: SocketAddr,
         source: &str,
         limit: usize,
-        (clock, epoch_ns): (String, u64),
+        clock: String,
+        epoch_ns: u64,
     ) -> Self {
         let (queue, waiting) = mpsc::channel(limit);
-        let (left, watch_left) = watch::channel(0);
+        let (unacknowledged_count, count_receiver) = watch::channel(0);
         let overflow = Arc::new(DroppedEvents::default());
-        let [bell, closing] = [(); 2].map(|()| Arc::new(Notify::new()));
-        let courier = EventSender {
+        let wake_sender = Arc::new(Notify::new());
+        let closing = Arc::new(Notify::new());
+        let sender = EventSender {
             source: source.to_owned(),
             clock,
             epoch_ns,
             waiting,
             overflow: Arc::clone(&overflow),
-            bell: Arc::clone(&bell),
+            wake_sender: Arc::clone(&wake_sender),
             closing: Arc::clone(&closing),
-            left,
+            unacknowledged_count,
             limit,
-            kept: VecDeque::new(),
+            unacknowledged: VecDeque::new(),
             first: 0,
             urgent: VecDeque::new(),
         };
-        let task = tokio::spawn(courier.run(address));
+        let task = tokio::spawn(sender.run(address));
         Self {
             queue,
             overflow,
-            bell,
+            wake_sender,
             closing,
-            left: watch_left,
-            courier: task.abort_handle(),
+            unacknowledged_count: count_receiver,
+            sender_task: task.abort_handle(),
         }
     }
 
@@ -100,7 +106,9 @@ impl Reporter {
 
     /// Like [`Reporter::report`], but sends the event at once.
     pub fn report_now(&self, event: Event) {
-        self.send(event, Some(oneshot::channel().0));
+        // Asking for a receipt makes the event urgent, even if nobody waits for it.
+        let (receipt, _) = oneshot::channel();
+        self.send(event, Some(receipt));
     }
 
     /// Sends an event at once and waits until it is on disk, where it outlives this process. Returns false if it was dropped.
@@ -110,27 +118,33 @@ impl Reporter {
         settled.await.is_ok()
     }
 
+    /// Queues an event, or counts it as dropped if the queue is full. An event with a `receipt` channel is urgent.
     fn send(&self, event: Event, receipt: Option<oneshot::Sender<()>>) {
         let is_urgent = receipt.is_some();
-        let reported = QueuedEvent { event, receipt };
-        if let Err(mpsc::error::TrySendError::Full(reported)) = self.queue.try_send(reported) {
-            self.overflow.add(reported.event.at());
+        let queued_event = QueuedEvent { event, receipt };
+        if let Err(mpsc::error::TrySendError::Full(queued_event)) =
+            self.queue.try_send(queued_event)
+        {
+            self.overflow.add(queued_event.event.at());
         }
         let limit = self.queue.max_capacity();
-        if is_urgent || limit - self.queue.capacity() >= BATCH.min(limit / 2) {
-            self.bell.notify_one();
+        let queued = limit - self.queue.capacity();
+        if is_urgent || queued >= MAX_BATCH_EVENTS.min(limit / 2) {
+            self.wake_sender.notify_one();
         }
     }
 
     /// Waits up to `within` until every event has its receipt, then disconnects. Returns the number of events without one.
     pub async fn close(mut self, within: Duration) -> u64 {
         self.closing.notify_one();
-        let ended = async { while self.left.changed().await.is_ok() {} };
+
+        // The channel closes when the sending task ends, which it does once every event has its receipt.
+        let ended = async { while self.unacknowledged_count.changed().await.is_ok() {} };
         // If this times out, the count below shows what is left.
         let _ = timeout(within, ended).await;
         let queued = self.queue.max_capacity() - self.queue.capacity();
-        self.courier.abort();
-        *self.left.borrow() + queued as u64 + self.overflow.count()
+        self.sender_task.abort();
+        *self.unacknowledged_count.borrow() + queued as u64 + self.overflow.count()
     }
 }
 
@@ -139,6 +153,7 @@ impl Reporter {
 struct DroppedEvents(Mutex<Option<EventGap>>);
 
 impl DroppedEvents {
+    /// Counts a dropped event with the time `at`.
     fn add(&self, at: Duration) {
         let mut overflow = self.lock();
         let gap = overflow.get_or_insert_with(|| EventGap {
@@ -156,6 +171,7 @@ impl DroppedEvents {
         self.lock().as_ref().map_or(0, |gap| gap.count)
     }
 
+    /// The gap event for everything dropped since the last call; `None` if nothing was dropped.
     fn take(&self, source: &str) -> Option<Event> {
         let mut gap = self.lock().take()?;
         gap.source = source.to_owned();
@@ -174,12 +190,13 @@ struct EventSender {
     epoch_ns: u64,
     waiting: mpsc::Receiver<QueuedEvent>,
     overflow: Arc<DroppedEvents>,
-    bell: Arc<Notify>,
+    wake_sender: Arc<Notify>,
     closing: Arc<Notify>,
-    left: watch::Sender<u64>,
+    unacknowledged_count: watch::Sender<u64>,
     limit: usize,
-    /// The events without a receipt, from number `first` on.
-    kept: VecDeque<Event>,
+    /// The events that were taken from the queue and have no receipt yet.
+    unacknowledged: VecDeque<Event>,
+    /// The number of the first event in `unacknowledged`.
     first: u64,
     /// Callers that wait for a receipt, each with the number of its event.
     urgent: VecDeque<(u64, oneshot::Sender<()>)>,
@@ -192,21 +209,24 @@ struct QueuedEvent {
 }
 
 impl EventSender {
+    /// Connects to the observer again and again, until the reporter is closed and every event has its receipt.
     async fn run(mut self, address: SocketAddr) {
-        let dial = Endpoint::from_shared(format!("http://{address}"))
+        let endpoint = Endpoint::from_shared(format!("http://{address}"))
             .expect("a socket address makes an address")
-            .connect_timeout(PATIENCE);
+            .connect_timeout(CONNECT_TIMEOUT);
         let mut pause = FIRST_PAUSE;
         while !self.is_done() {
             let before = self.first;
-            if let Ok(channel) = dial.connect().await {
+            if let Ok(channel) = endpoint.connect().await {
                 // Whatever ended the connection, events without a receipt are sent again on the next one.
                 let _ = self.stream(ObserverClient::new(channel)).await;
             }
+
+            // Back off while connections make no progress.
             pause = if self.first > before {
                 FIRST_PAUSE
             } else {
-                (pause * 2).min(LAST_PAUSE)
+                (pause * 2).min(MAX_PAUSE)
             };
             tokio::select! {
                 () = sleep(pause) => {}
@@ -220,53 +240,56 @@ impl EventSender {
         &mut self,
         mut client: ObserverClient<tonic::transport::Channel>,
     ) -> Result<(), Status> {
-        let (line, batches) = mpsc::channel(BATCHES);
+        let (batch_sender, batches) = mpsc::channel(MAX_QUEUED_BATCHES);
         let mut receipts = client
             .report(ReceiverStream::new(batches))
             .await?
             .into_inner();
         let mut tick = interval(PERIOD);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        // The last receipt, and whether an empty batch is waiting for one, which only serves to compare the clocks.
-        let mut heard = None::<HeardReceipt>;
-        let mut asked = false;
-        // How many of the kept events were sent on this connection, and whether the others are due.
+        // The observer needs the times of a recent receipt to correct this source's clock. Without one, an empty batch is sent first,
+        // as a probe whose only purpose is to get a receipt.
+        let mut last_receipt = None::<HeardReceipt>;
+        let mut is_probing = false;
+        // How many unacknowledged events were sent on this connection, and whether the period for sending the others has come.
         let mut sent = 0;
-        let mut due = true;
+        let mut is_due = true;
         while !self.is_done() {
-            self.keep();
-            let unsent = self.kept.len() - sent;
-            let closed = self.waiting.is_closed();
-            let room = self.kept.len() < self.limit;
+            self.take_queued();
+            let unsent = self.unacknowledged.len() - sent;
+            let is_closed = self.waiting.is_closed();
+            let has_room = self.unacknowledged.len() < self.limit;
             // Urgent events share a batch with everything that arrived while the last one was on its way.
             let urgent = sent == 0 && !self.urgent.is_empty();
-            let ready = unsent >= BATCH || unsent > 0 && (due || closed || urgent || !room);
-            let compared = heard.is_some_and(|heard| now() - heard.heard_ns < COMPARED_FOR);
+            let is_batch_ready = unsent >= MAX_BATCH_EVENTS
+                || unsent > 0 && (is_due || is_closed || urgent || !has_room);
+            let has_recent_receipt = last_receipt
+                .is_some_and(|last_receipt| now() - last_receipt.heard_ns < RECEIPT_VALIDITY_NS);
             tokio::select! {
                 receipt = receipts.message() => {
                     let Some(Receipt { next, answered_ns }) = receipt? else { return Ok(()) };
-                    heard = Some(HeardReceipt { answered_ns, heard_ns: now() });
-                    asked = false;
+                    last_receipt = Some(HeardReceipt { answered_ns, heard_ns: now() });
+                    is_probing = false;
                     sent -= self.forget(next, sent);
                 }
-                permit = line.reserve(), if ready && (compared || !asked) => {
+                permit = batch_sender.reserve(), if is_batch_ready && (has_recent_receipt || !is_probing) => {
                     let Ok(permit) = permit else { return Ok(()) };
-                    if !compared {
-                        asked = true;
-                        permit.send(self.batch(0, Vec::new(), heard));
+                    if !has_recent_receipt {
+                        is_probing = true;
+                        permit.send(self.batch(0, Vec::new(), last_receipt));
                         continue;
                     }
-                    let events = self.kept.iter().skip(sent).take(BATCH).map(SeenEvent::from).collect::<Vec<_>>();
+                    let events = self.unacknowledged.iter().skip(sent).take(MAX_BATCH_EVENTS).map(SeenEvent::from).collect::<Vec<_>>();
                     let first = self.first + sent as u64;
                     sent += events.len();
-                    due = false;
-                    permit.send(self.batch(first, events, heard));
+                    is_due = false;
+                    permit.send(self.batch(first, events, last_receipt));
                 }
-                () = self.bell.notified(), if room => {}
+                () = self.wake_sender.notified(), if has_room => {}
                 _ = tick.tick() => {
-                    due = true;
-                    self.keep();
-                    self.kept.extend(self.overflow.take(&self.source));
+                    is_due = true;
+                    self.take_queued();
+                    self.unacknowledged.extend(self.overflow.take(&self.source));
                 }
                 () = self.closing.notified() => self.waiting.close(),
             }
@@ -274,7 +297,12 @@ impl EventSender {
         Ok(())
     }
 
-    fn batch(&self, first: u64, events: Vec<SeenEvent>, heard: Option<HeardReceipt>) -> Batch {
+    fn batch(
+        &self,
+        first: u64,
+        events: Vec<SeenEvent>,
+        last_receipt: Option<HeardReceipt>,
+    ) -> Batch {
         Batch {
             source: self.source.clone(),
             first,
@@ -282,56 +310,65 @@ impl EventSender {
             clock: self.clock.clone(),
             epoch_ns: self.epoch_ns,
             sent_ns: now(),
-            heard,
+            heard: last_receipt,
         }
     }
 
+    /// True if the reporter is closed, and every event has its receipt.
     fn is_done(&self) -> bool {
-        self.kept.is_empty()
+        self.unacknowledged.is_empty()
             && self.waiting.is_closed()
             && self.waiting.is_empty()
             && self.overflow.count() == 0
     }
 
-    /// Takes queued events while there is room for them, and then the gap of those that were dropped.
-    fn keep(&mut self) {
-        while self.kept.len() < self.limit {
+    /// Moves events from the queue to `unacknowledged` while there is room. Once the queue is empty, adds a gap for any dropped events.
+    fn take_queued(&mut self) {
+        while self.unacknowledged.len() < self.limit {
             let Ok(QueuedEvent { event, receipt }) = self.waiting.try_recv() else {
-                self.kept.extend(self.overflow.take(&self.source));
+                self.unacknowledged.extend(self.overflow.take(&self.source));
                 break;
             };
-            let number = self.first + self.kept.len() as u64;
-            self.urgent.extend(receipt.map(|receipt| (number, receipt)));
-            self.kept.push_back(event);
+            let number = self.first + self.unacknowledged.len() as u64;
+            if let Some(receipt) = receipt {
+                self.urgent.push_back((number, receipt));
+            }
+            self.unacknowledged.push_back(event);
         }
-        self.left.send_replace(self.kept.len() as u64);
+        self.unacknowledged_count
+            .send_replace(self.unacknowledged.len() as u64);
     }
 
-    /// Forgets events before number `next`, if they are among the `sent` ones, and returns how many.
+    /// Handles a receipt for all events before number `next`: forgets them, but no more than the `sent` events of this connection, and
+    /// wakes the callers that wait for them. Returns how many events were forgotten.
     fn forget(&mut self, next: u64, sent: usize) -> usize {
         let count = usize::try_from(next.saturating_sub(self.first))
             .unwrap_or(usize::MAX)
             .min(sent);
-        self.kept.drain(..count);
+        self.unacknowledged.drain(..count);
         self.first += count as u64;
         while let Some((_, receipt)) = self.urgent.pop_front_if(|(number, _)| *number < self.first)
         {
             // A caller may have stopped waiting.
             let _ = receipt.send(());
         }
-        self.left.send_replace(self.kept.len() as u64);
+        self.unacknowledged_count
+            .send_replace(self.unacknowledged.len() as u64);
         count
     }
 }
 
-const BATCH: usize = 1000;
-const BATCHES: usize = 4;
+const MAX_BATCH_EVENTS: usize = 1000;
+/// The most batches that wait to be written to a connection.
+const MAX_QUEUED_BATCHES: usize = 4;
+/// How often events are sent that neither fill a batch nor are urgent.
 const PERIOD: Duration = Duration::from_millis(100);
 /// How long a receipt can be used to compare the clocks: 1 s, in nanoseconds.
-const COMPARED_FOR: u64 = 1_000_000_000;
-const PATIENCE: Duration = Duration::from_secs(1);
+const RECEIPT_VALIDITY_NS: u64 = 1_000_000_000;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The pause before connecting again. It doubles after each connection that makes no progress, up to [`MAX_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
-const LAST_PAUSE: Duration = Duration::from_secs(1);
+const MAX_PAUSE: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {
@@ -343,18 +380,20 @@ mod tests {
     #[tokio::test]
     async fn only_a_whole_batch_or_an_urgent_event_wakes_the_courier() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        // Nothing is awaited, so the courier never runs.
+        // Nothing is awaited, so the sending task never runs.
         let reporter = Reporter::connect(listener.local_addr().unwrap(), "n1");
-        let has_rung = || pin!(reporter.bell.notified()).enable();
+        let was_woken = || pin!(reporter.wake_sender.notified()).enable();
         let event = || Event::Milestone {
             at: Duration::ZERO,
             milestone: Milestone::Started,
         };
         reporter.send(event(), Some(oneshot::channel().0));
-        assert!(has_rung());
-        (2..BATCH).for_each(|_| reporter.report(event()));
-        assert!(!has_rung());
+        assert!(was_woken());
+        for _ in 2..MAX_BATCH_EVENTS {
+            reporter.report(event());
+        }
+        assert!(!was_woken());
         reporter.report(event());
-        assert!(has_rung());
+        assert!(was_woken());
     }
 }

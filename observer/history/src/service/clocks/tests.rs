@@ -18,6 +18,7 @@ struct Machine {
 }
 
 impl Machine {
+    /// What this machine's clock shows when the observer's shows `time`.
     fn shows(self, time: u64) -> u64 {
         let gained = i128::from(time) * i128::from(self.ppm) / 1_000_000;
         u64::try_from(i128::from(time) + i128::from(self.ahead) + gained).unwrap()
@@ -45,6 +46,7 @@ fn machine(at: u64) -> Event {
     }
 }
 
+/// Corrects one event with the time `at`. Returns its corrected time, and the correction if that is new.
 fn corrected(
     clocks: &mut ClockOffsets,
     batch: &Batch,
@@ -78,7 +80,8 @@ fn the_middle_is_taken_and_half_a_round_trip_is_the_bound() {
     let (at, correction) = corrected(&mut clocks, &batch, S + 13 * MS, event);
     let correction = correction.expect("it is new");
     // The hello took 5 ms, so it says more than the batch. It and the receipt are 8 ms old, which allows for 8 µs of drift.
-    let (low, high) = (-2 * MS as i64 - 8_000, 5 * MS as i64 + 8_000);
+    let low = -2 * MS as i64 - 8_000;
+    let high = 5 * MS as i64 + 8_000;
     let offset = low + (high - low) / 2;
     assert_eq!(correction.offset_ns, offset - ahead as i64);
     assert_eq!(correction.bound_ns, (high - low) as u64 / 2 + 200_000);
@@ -148,14 +151,17 @@ fn a_machine_that_slept_is_believed_anew() {
     let (at, correction) = corrected(&mut clocks, &late, 13 * S, 3 * S);
     // The batch may just have been slow. What was known 12 s ago is now right to 12 ms, and the receipt of 11 s ago sets a lower
     // bound of −11 ms. The middle is 0.5 ms. The error is 11.5 ms plus the drift since the event, which is at most 10.011 s old.
-    let told = correction.expect("it is new");
-    assert_eq!((told.offset_ns, told.bound_ns), (500_000, 21_511_000));
+    let correction = correction.expect("it is new");
+    assert_eq!(
+        (correction.offset_ns, correction.bound_ns),
+        (500_000, 21_511_000)
+    );
     assert_eq!(at, 3 * S + 500_000);
     // The next receipt comes after the sleep. The new bounds contradict the old ones.
     let next = batch("theirs", 4 * S, Some((14 * S, 4 * S)));
-    let (at, told) = corrected(&mut clocks, &next, 14 * S, 4 * S);
+    let (at, correction) = corrected(&mut clocks, &next, 14 * S, 4 * S);
     assert_eq!(at, 14 * S);
-    assert_eq!(told.expect("it is new").bound_ns, 200_000);
+    assert_eq!(correction.expect("it is new").bound_ns, 200_000);
     // The observer's machine sleeps, and its clock stops, while a batch sent after its receipt waits for it.
     let mut event = machine(5 * S);
     let contrary = batch("theirs", 9 * S, Some((15 * S, 5 * S)));
@@ -181,7 +187,7 @@ fn nonsense_neither_panics_nor_is_taken_without_limit() {
             }
         }
     }
-    for number in 0..SOURCES - 1 {
+    for number in 0..MAX_SOURCES - 1 {
         let hello = batch(&number.to_string(), 0, None);
         clocks.correct(&hello, 0, std::iter::empty()).unwrap();
     }
@@ -202,16 +208,16 @@ type Sent = (Batch, u64, u64, u64);
 
 /// The batches of a source that connects at `now`.
 fn sent(source: &str, other: Machine, rounds: &[Round], mut now: u64) -> Vec<Sent> {
-    let mut all = Vec::new();
+    let mut batches = Vec::new();
     for (receipt, pause, way, filing, age) in rounds {
         let heard = (now, other.shows(now + receipt));
         let at = now + receipt + pause;
         let mut batch = batch("theirs", other.shows(at), Some(heard));
         batch.source = source.to_owned();
-        all.push((batch, at + way, at - age, receipt + way));
+        batches.push((batch, at + way, at - age, receipt + way));
         now = at + way + filing;
     }
-    all
+    batches
 }
 
 proptest! {
@@ -226,18 +232,18 @@ proptest! {
         let mut clocks = ClockOffsets::new("ours".to_owned());
         // The other machine started at most 1,000,000 s later, and its clock loses less than 1,200 s in that time.
         let now = 1_100_000 * S;
-        let mut all = sent("n1~1", other, &n1, now);
-        all.extend(sent("n2~1", other, &n2, now + 7 * MS));
-        all.sort_by_key(|(_, received, ..)| *received);
+        let mut batches = sent("n1~1", other, &n1, now);
+        batches.extend(sent("n2~1", other, &n2, now + 7 * MS));
+        batches.sort_by_key(|(_, received, ..)| *received);
         let mut stated = None;
-        for (batch, received, happened, under_way) in all {
+        for (batch, received, happened, under_way) in batches {
             let (at, correction) = corrected(&mut clocks, &batch, received, other.shows(happened));
             stated = correction.or(stated);
             let bound = stated.as_ref().expect("the first is told").bound_ns;
             prop_assert!(at.abs_diff(happened) <= bound, "{at} is not {happened} ± {bound}");
             // At most twice the best bound: half the round trip, and the drift in it, in the second before it and since the event.
             let age = received - happened + under_way;
-            prop_assert!(bound <= under_way + 3 * drift(under_way + S + age) + 2 * drift(HOLD), "{bound}");
+            prop_assert!(bound <= under_way + 3 * drift(under_way + S + age) + 2 * drift(MIN_VALIDITY_NS), "{bound}");
         }
     }
 }
