@@ -14,19 +14,19 @@ pub enum Goal {
     Fresh {
         /// The age in milliseconds.
         age_ms: f64,
-        /// The least P(fresh | age).
+        /// The lowest acceptable probability that a read at that age is fresh.
         least: f64,
     },
     /// A share `p` of all reads takes at most `most_ms`.
     Read {
-        /// The share.
+        /// The share of reads that must be within the limit, from 0 to 1.
         p: f64,
         /// The limit in milliseconds.
         most_ms: f64,
     },
     /// A share `p` of all writes takes at most `most_ms`.
     Write {
-        /// The share.
+        /// The share of writes that must be within the limit, from 0 to 1.
         p: f64,
         /// The limit in milliseconds.
         most_ms: f64,
@@ -60,13 +60,14 @@ impl Goal {
                 };
                 (fresh, missed)
             }
-            Self::Read { p, most_ms } => within(prediction.reads.quantile(p), most_ms),
-            Self::Write { p, most_ms } => within(prediction.writes.quantile(p), most_ms),
+            Self::Read { p, most_ms } => judge_latency(prediction.reads.quantile(p), most_ms),
+            Self::Write { p, most_ms } => judge_latency(prediction.writes.quantile(p), most_ms),
         }
     }
 }
 
-fn within(ms: f64, most_ms: f64) -> (f64, f64) {
+/// Returns the latency `ms` itself, and the factor by which it exceeds the limit; the factor is 1 if it does not.
+fn judge_latency(ms: f64, most_ms: f64) -> (f64, f64) {
     let missed = if ms <= most_ms { 1.0 } else { ms / most_ms };
     (ms, missed)
 }
@@ -81,7 +82,7 @@ impl QuorumChoice {
             reached,
             missed,
             latency_ms: [&prediction.reads, &prediction.writes]
-                .map(|times| times.quantile(DEAR))
+                .map(|times| times.quantile(COST_QUANTILE))
                 .iter()
                 .sum(),
         }
@@ -90,15 +91,16 @@ impl QuorumChoice {
     /// Whether all goals are met.
     #[must_use]
     pub fn meets_all(&self) -> bool {
-        self.worst() <= 1.0
+        self.worst_miss() <= 1.0
     }
 
     /// The factor by which the worst goal is missed.
-    fn worst(&self) -> f64 {
+    fn worst_miss(&self) -> f64 {
         self.missed.iter().copied().fold(1.0, f64::max)
     }
 
-    fn by_cost(&self, other: &Self) -> Ordering {
+    /// Compares two choices by R + W, and then by latency.
+    fn compare_cost(&self, other: &Self) -> Ordering {
         let answers = |choice: &Self| choice.quorums.r + choice.quorums.w;
         answers(self)
             .cmp(&answers(other))
@@ -111,10 +113,13 @@ impl QuorumChoice {
 pub fn cheapest<'a>(
     choices: impl IntoIterator<Item = &'a QuorumChoice>,
 ) -> Option<&'a QuorumChoice> {
-    let first =
-        |a: &&QuorumChoice, b: &&QuorumChoice| a.worst().total_cmp(&b.worst()).then(a.by_cost(b));
-    choices.into_iter().min_by(first)
+    let closer_then_cheaper = |left: &&QuorumChoice, right: &&QuorumChoice| {
+        left.worst_miss()
+            .total_cmp(&right.worst_miss())
+            .then(left.compare_cost(right))
+    };
+    choices.into_iter().min_by(closer_then_cheaper)
 }
 
 /// The quantile of latency that counts as cost.
-const DEAR: f64 = 0.999;
+const COST_QUANTILE: f64 = 0.999;

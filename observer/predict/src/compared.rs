@@ -16,13 +16,13 @@ pub struct CurveSegment {
 }
 
 impl Prediction {
-    /// Compares a measured curve with the prediction, joining neighbouring bins until each has at least `least` reads.
+    /// Pairs a measured freshness curve with this prediction. Neighbouring bins are joined until each segment has at least `least` reads.
     #[must_use]
     pub fn beside(&self, curve: &[AgeBin], least: u64) -> Vec<CurveSegment> {
         let mut joined: Vec<CurveSegment> = Vec::new();
         for bin in curve {
             let reads = bin.fresh.of;
-            let new = CurveSegment {
+            let segment = CurveSegment {
                 from_ms: bin.from_ms,
                 until_ms: bin.until_ms,
                 reads,
@@ -30,10 +30,12 @@ impl Prediction {
                 predicted: self.fresh_at(bin.mean_ms),
             };
             match joined.last_mut() {
-                Some(last) if last.reads < least => last.join(&new),
-                _ => joined.push(new),
+                Some(last) if last.reads < least => last.join(&segment),
+                _ => joined.push(segment),
             }
         }
+
+        // The last segment has no successor to fill it up, so join it with its predecessor if it is too small.
         if joined.len() > 1
             && joined.last().is_some_and(|last| last.reads < least)
             && let Some(rest) = joined.pop()
@@ -52,6 +54,7 @@ impl CurveSegment {
         (self.measured - self.predicted).abs()
     }
 
+    /// Extends this segment by the next one. The shares are averaged, weighted by reads.
     fn join(&mut self, next: &Self) {
         let reads = self.reads + next.reads;
         let mean =

@@ -10,20 +10,23 @@
 
 use std::sync::Arc;
 
-/// The latencies of one leg, in milliseconds.
+/// The distribution of the latency of one leg (one direction of a request), in milliseconds.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Latencies(BinSpacing);
 
+/// The linear pieces of an inverse distribution function, and how they divide the range of a random draw.
 #[derive(Clone, Debug, PartialEq)]
 enum BinSpacing {
-    /// Pieces by octaves of the share of longer latencies.
+    /// 1024 pieces for each halving of the share of longer latencies, so that the tail is as exact as the rest.
     Octaves(Arc<[LinearSegment]>),
     /// Equally likely pieces.
     Even(Arc<[LinearSegment]>),
 }
 
+/// One linear piece of an inverse distribution function.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct LinearSegment {
+    /// The shortest latency of the piece, in milliseconds.
     low: f32,
     /// How much the latency grows per unit of the draw.
     slope: f32,
@@ -36,40 +39,42 @@ impl Latencies {
         Self(BinSpacing::Even([LinearSegment::flat(ms)].into()))
     }
 
-    /// Latencies by their inverse distribution function: `exceeded_by` returns the latency in milliseconds that a share of all,
-    /// above 0 and at most 1, exceeds.
+    /// Builds a distribution from its inverse. For a share above 0 and at most 1, `exceeded_by` returns the latency in milliseconds that
+    /// this share of all latencies exceeds.
     #[must_use]
     pub fn of(exceeded_by: impl Fn(f64) -> f64) -> Self {
-        let at = |index: u32| {
-            let longer = f64::from(longer(index));
-            (longer, exceeded_by(longer / ALL))
-        };
         let mut pieces = Vec::with_capacity(PIECES as usize);
-        let mut here = at(0);
+
+        // Walk from the longest latency to the shortest. At each boundary, `draws` draws have a longer latency than `ms`.
+        let mut draws = f64::from(longer_draws(0));
+        let mut ms = exceeded_by(draws / DISTINCT_DRAWS);
         for index in 0..PIECES {
-            let next = at(index + 1);
+            let next_draws = f64::from(longer_draws(index + 1));
+            let next_ms = exceeded_by(next_draws / DISTINCT_DRAWS);
             pieces.push(LinearSegment {
-                low: next.1 as f32,
-                slope: ((here.1 - next.1) / (next.0 - here.0)) as f32,
+                low: next_ms as f32,
+                slope: ((ms - next_ms) / (next_draws - draws)) as f32,
             });
-            here = next;
+            draws = next_draws;
+            ms = next_ms;
         }
-        pieces.push(LinearSegment::flat(here.1));
+        pieces.push(LinearSegment::flat(ms));
         Self(BinSpacing::Octaves(pieces.into()))
     }
 
     /// Latencies of a sample, all equally likely; `None` if the sample is empty.
     #[must_use]
-    pub fn samples(seen: &[f64]) -> Option<Self> {
-        let pieces: Arc<[LinearSegment]> = seen.iter().map(|ms| LinearSegment::flat(*ms)).collect();
+    pub fn samples(sample: &[f64]) -> Option<Self> {
+        let pieces: Arc<[LinearSegment]> =
+            sample.iter().map(|ms| LinearSegment::flat(*ms)).collect();
         (!pieces.is_empty()).then_some(Self(BinSpacing::Even(pieces)))
     }
 
     /// Latencies between evenly spaced quantiles, from the least to the greatest; `None` if there are none.
     #[must_use]
     pub fn quantiles(known: &[f64]) -> Option<Self> {
-        if let [one] = known {
-            return Some(Self::constant(*one));
+        if let [only] = known {
+            return Some(Self::constant(*only));
         }
         let pieces: Arc<[LinearSegment]> = known
             .windows(2)
@@ -88,47 +93,56 @@ impl Latencies {
     /// sent follows a Poisson distribution with the mean λ ∫ₜ^∞ (1 − F). So P(latency ≤ t) = F(t) · exp(−λ ∫ₜ^∞ (1 − F)).
     #[must_use]
     pub fn in_order(&self, per_ms: f64) -> Self {
+        // Take evenly spaced quantiles of the latency without waiting: one draw from the middle of each equal part of the range.
         let draws: [u32; QUANTILES] =
             std::array::from_fn(|index| ((index as u32) << 20) | (1 << 19));
-        let mut alone = [0.0; QUANTILES];
-        self.fill(&draws, &mut alone);
-        let mut alone = alone.map(f64::from);
-        alone.sort_unstable_by(f64::total_cmp);
-        let all = QUANTILES as f64;
-        let (mut beyond, mut shares) = (0.0, [0.0; QUANTILES]);
-        for (index, ms) in alone.iter().enumerate().rev() {
+        let mut unordered = [0.0; QUANTILES];
+        self.fill(&draws, &mut unordered);
+        let mut unordered = unordered.map(f64::from);
+        unordered.sort_unstable_by(f64::total_cmp);
+
+        // Compute P(latency ≤ t) at each of these quantiles by the formula above, summing the integral from the longest one down.
+        let total = QUANTILES as f64;
+        let mut sum_of_longer = 0.0;
+        let mut shares = [0.0; QUANTILES];
+        for (index, ms) in unordered.iter().enumerate().rev() {
             let longer = (QUANTILES - index) as f64;
-            beyond += ms;
-            let late = per_ms * (beyond - longer * ms) / all;
-            shares[index] = (index as f64 + 0.5) / all * libm::exp(-late);
+            sum_of_longer += ms;
+            let expected_under_way = per_ms * (sum_of_longer - longer * ms) / total;
+            shares[index] = (index as f64 + 0.5) / total * libm::exp(-expected_under_way);
         }
+
+        // Invert that distribution function by linear interpolation.
         let quantile = |share: f64| {
             let after = shares.partition_point(|other| *other < share);
             let (Some(before), Some(next)) = (after.checked_sub(1), shares.get(after)) else {
-                return alone[after.min(QUANTILES - 1)];
+                return unordered[after.min(QUANTILES - 1)];
             };
-            let way = (share - shares[before]) / (next - shares[before]);
-            alone[before] + way * (alone[after] - alone[before])
+            let fraction = (share - shares[before]) / (next - shares[before]);
+            unordered[before] + fraction * (unordered[after] - unordered[before])
         };
         let known: Vec<_> = (0..=QUANTILES)
-            .map(|index| quantile(index as f64 / all))
+            .map(|index| quantile(index as f64 / total))
             .collect();
         Self::quantiles(&known).expect("there are quantiles")
     }
 
+    /// Converts uniformly random `draws` to latencies in milliseconds.
     pub(super) fn fill<const COUNT: usize>(&self, draws: &[u32; COUNT], out: &mut [f32; COUNT]) {
         match &self.0 {
             BinSpacing::Octaves(pieces) => {
                 for (ms, draw) in out.iter_mut().zip(draws) {
+                    // As a float, the number's exponent is its octave, and the top of its mantissa the piece within that octave.
                     let longer = (draw >> 1) as f32 + 0.5;
                     let bits = longer.to_bits();
-                    let piece = pieces[(bits >> WITHIN) as usize - FIRST as usize];
-                    let end = f32::from_bits((bits | ((1 << WITHIN) - 1)) + 1);
+                    let piece = pieces[(bits >> OFFSET_BITS) as usize - FIRST_PIECE as usize];
+                    let end = f32::from_bits((bits | ((1 << OFFSET_BITS) - 1)) + 1);
                     *ms = piece.low + piece.slope * (end - longer);
                 }
             }
             BinSpacing::Even(pieces) => {
                 for (ms, draw) in out.iter_mut().zip(draws) {
+                    // The upper half of the product selects the piece, and the lower half is the position within it.
                     let place = u64::from(*draw) * pieces.len() as u64;
                     let piece = pieces[(place >> 32) as usize];
                     *ms = piece.low + piece.slope * (place as u32 as f32 / ALL_DRAWS);
@@ -139,26 +153,29 @@ impl Latencies {
 }
 
 impl LinearSegment {
+    /// A piece with a constant latency.
     fn flat(ms: f64) -> Self {
         let low = ms as f32;
         Self { low, slope: 0.0 }
     }
 }
 
-/// The end of a piece, as the number of draws out of [`ALL`] that have longer latencies.
-fn longer(index: u32) -> f32 {
-    f32::from_bits((FIRST + index) << WITHIN)
+/// The boundary at which piece `index` begins, as the number of draws out of [`DISTINCT_DRAWS`] that have longer latencies.
+fn longer_draws(index: u32) -> f32 {
+    f32::from_bits((FIRST_PIECE + index) << OFFSET_BITS)
 }
 
-/// The number of different draws: one of the 32 bits is left for the sign.
-const ALL: f64 = (1_u64 << 31) as f64;
+/// The number of distinct draws for pieces by octaves, which use 31 of a draw's 32 bits.
+const DISTINCT_DRAWS: f64 = (1_u64 << 31) as f64;
+/// The number of distinct draws for equally likely pieces, which use all 32 bits.
 const ALL_DRAWS: f32 = (1_u64 << 32) as f32;
-/// Each octave has 2¹⁰ pieces: the upper bits of a float select the piece, and these lower bits the place within it.
-const WITHIN: u32 = 23 - 10;
-const FIRST: u32 = 0.5_f32.to_bits() >> WITHIN;
+/// The low bits of an `f32` that give the position within a piece. The exponent and the top 10 bits of the mantissa select the piece.
+const OFFSET_BITS: u32 = 23 - 10;
+/// The upper bits of the smallest draw, 0.5, which select the first piece.
+const FIRST_PIECE: u32 = 0.5_f32.to_bits() >> OFFSET_BITS;
 /// The number of quantiles from which latencies in order are computed.
 const QUANTILES: usize = 1 << 12;
-/// The number of pieces up to [`ALL`], which has a piece of its own.
+/// The number of pieces: 1024 for each of 32 octaves. One more, flat piece follows for a draw that rounds up to [`DISTINCT_DRAWS`].
 const PIECES: u32 = 32 << 10;
 
 #[cfg(test)]
@@ -184,7 +201,7 @@ mod tests {
             .enumerate()
         {
             for (draw, ms) in draws.into_iter().zip(drawn(&Latencies::of(law), draws)) {
-                let exact = law((f64::from(draw >> 1) + 0.5) / ALL);
+                let exact = law((f64::from(draw >> 1) + 0.5) / DISTINCT_DRAWS);
                 let off = (f64::from(ms) - exact).abs() / exact.max(unit);
                 assert!(off < 1e-6, "law {place} at {draw}: {ms}, not {exact}");
             }
@@ -201,7 +218,9 @@ mod tests {
                 .wrapping_add(1);
             ((state >> 33) as f64 + 0.5) / (1_u64 << 31) as f64
         };
-        let (mut sent, mut last, mut waits) = (0.0, 0.0_f64, Vec::new());
+        let mut sent = 0.0;
+        let mut last = 0.0_f64;
+        let mut waits = Vec::new();
         for _ in 0..200_000 {
             sent -= libm::log(unit()) / 0.25;
             last = last.max(sent - 20.0 * libm::log(unit()));

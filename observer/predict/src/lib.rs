@@ -4,7 +4,7 @@
 //!
 //! Begin with [`predict`].
 //!
-//! Predicts freshness and latency by the WARS model, from N, R, W and the delays between coordinator and replica.
+//! Its inputs are N, R, W and the delays between coordinator and replica.
 //!
 //! A write has the legs W (coordinator to replica) and A (acknowledgement), a read R and S. The write completes with the
 //! W-th smallest W + A, which is its latency. The R replicas with the smallest R + S are the read set, and the R-th of
@@ -99,14 +99,19 @@ pub enum ReadSet {
     Quorum,
 }
 
-/// Trials of one model, each a write with a read after it.
+/// The results of many random trials of one model. Each trial is a write followed by a read.
 pub struct Trials {
     n: usize,
-    /// The least R and W that the trials are kept for.
-    least: (usize, usize),
-    written: Vec<Vec<f32>>,
-    read: Vec<Vec<f32>>,
-    reached: Vec<Vec<f32>>,
+    /// The smallest R that results are kept for.
+    min_r: usize,
+    /// The smallest W that results are kept for.
+    min_w: usize,
+    /// For each W from `min_w` on, the write latency of every trial, in milliseconds.
+    write_latencies: Vec<Vec<f32>>,
+    /// For each R from `min_r` on, the read latency of every trial, in milliseconds.
+    read_latencies: Vec<Vec<f32>>,
+    /// For each R from `min_r` on, and every trial: how long after the write's start a read must start to be fresh, in milliseconds.
+    fresh_from: Vec<Vec<f32>>,
 }
 
 /// The prediction for one choice of N, R and W.
@@ -114,7 +119,8 @@ pub struct Trials {
 pub struct Prediction {
     /// N, R and W.
     pub quorums: Quorums,
-    /// t* of all trials. P(fresh | age) is the share up to that age, and t-visibility a quantile.
+    /// For every trial, how long after the write's completion a read must start to be fresh (t*). P(fresh | age) is the share of these
+    /// times up to that age, and t-visibility is a quantile of them.
     pub visible: SortedTimes,
     /// Read latencies, which do not depend on W.
     pub reads: Arc<SortedTimes>,
@@ -123,7 +129,7 @@ pub struct Prediction {
 }
 
 impl WarsDelays {
-    /// Legs within one site: one distribution for W, and another for A, R and S.
+    /// Delays within one site: `w` for a write on its way to a replica, and `ars` for acknowledgements, reads and responses.
     #[must_use]
     pub fn alike(w: Latencies, ars: Latencies) -> Self {
         Self {
@@ -140,7 +146,7 @@ impl WarsDelays {
         Self::alike(w, ars)
     }
 
-    /// The legs that a run measured; `None` if one of them was never travelled.
+    /// The delays that a run measured for the legs W, A, R and S; `None` if one of them had no messages.
     #[must_use]
     pub fn measured(legs: &[OneWayDelay]) -> Option<Self> {
         let leg = |name: &str| {
@@ -167,6 +173,7 @@ impl Model {
         }
     }
 
+    /// True if the coordinator is closer to one replica than to the others, because it is that replica or shares its site.
     fn tells_replicas_apart(&self) -> bool {
         self.coordinator == Coordinator::Replica || self.legs.abroad_ms > 0.0
     }
@@ -181,37 +188,42 @@ impl Trials {
     pub fn new(
         model: &Model,
         n: usize,
-        (rs, ws): (RangeInclusive<usize>, RangeInclusive<usize>),
+        (r_range, w_range): (RangeInclusive<usize>, RangeInclusive<usize>),
         count: usize,
         seed: u64,
     ) -> Self {
         let up = n - model.down;
-        let is_within = |asked: &RangeInclusive<usize>| *asked.start() >= 1 && *asked.end() <= up;
+        let is_within = |range: &RangeInclusive<usize>| *range.start() >= 1 && *range.end() <= up;
         assert!(
-            is_within(&rs) && is_within(&ws),
+            is_within(&r_range) && is_within(&w_range),
             "R and W must be from 1 to the number of replicas that are up"
         );
         assert!(count > 0, "there are trials");
         let rows =
-            |asked: &RangeInclusive<usize>| vec![Vec::with_capacity(count); asked.clone().count()];
+            |range: &RangeInclusive<usize>| vec![Vec::with_capacity(count); range.clone().count()];
         let mut trials = Self {
             n,
-            least: (*rs.start(), *ws.start()),
-            written: rows(&ws),
-            read: rows(&rs),
-            reached: rows(&rs),
+            min_r: *r_range.start(),
+            min_w: *w_range.start(),
+            write_latencies: rows(&w_range),
+            read_latencies: rows(&r_range),
+            fresh_from: rows(&r_range),
         };
         let mut batch = Batch::new(up, seed);
         for done in (0..count).step_by(BATCH) {
             batch.draw(model);
-            let new = BATCH.min(count - done);
-            for (kept, drawn, asked) in [
-                (&mut trials.written, &batch.written, &ws),
-                (&mut trials.read, &batch.read, &rs),
-                (&mut trials.reached, &batch.reached, &rs),
+            let wanted = BATCH.min(count - done);
+            for (kept, drawn, range) in [
+                (
+                    &mut trials.write_latencies,
+                    &batch.write_latencies,
+                    &w_range,
+                ),
+                (&mut trials.read_latencies, &batch.read_latencies, &r_range),
+                (&mut trials.fresh_from, &batch.fresh_from, &r_range),
             ] {
-                for (kept, quorum) in kept.iter_mut().zip(asked.clone()) {
-                    kept.extend_from_slice(&drawn[quorum - 1][..new]);
+                for (kept, quorum) in kept.iter_mut().zip(range.clone()) {
+                    kept.extend_from_slice(&drawn[quorum - 1][..wanted]);
                 }
             }
         }
@@ -224,36 +236,50 @@ impl Trials {
     /// Panics if the trials were not kept for this R or W.
     #[must_use]
     pub fn cell(&self, r: usize, w: usize) -> Prediction {
-        let (of_r, of_w) = (r - self.least.0, w - self.least.1);
-        let times = (sorted(&self.read[of_r]), sorted(&self.written[of_w]));
-        self.with_times((of_r, of_w), times)
+        let r_index = r - self.min_r;
+        let w_index = w - self.min_w;
+        let reads = sorted(&self.read_latencies[r_index]);
+        let writes = sorted(&self.write_latencies[w_index]);
+        self.prediction(r_index, w_index, reads, writes)
     }
 
     /// Returns the predictions for all R and W that the trials were kept for, in ascending order, W changing fastest.
     pub fn cells(&self) -> impl Iterator<Item = Prediction> {
-        let writes: Vec<_> = self.written.iter().map(|times| sorted(times)).collect();
-        let reads = self.read.iter().map(|times| sorted(times));
-        reads.enumerate().flat_map(move |(of_r, reads)| {
-            let cell = |(of_w, writes): (usize, &Arc<SortedTimes>)| {
-                self.with_times((of_r, of_w), (Arc::clone(&reads), Arc::clone(writes)))
+        let writes: Vec<_> = self
+            .write_latencies
+            .iter()
+            .map(|times| sorted(times))
+            .collect();
+        let reads = self.read_latencies.iter().map(|times| sorted(times));
+        reads.enumerate().flat_map(move |(r_index, reads)| {
+            let cell = |(w_index, writes): (usize, &Arc<SortedTimes>)| {
+                self.prediction(r_index, w_index, Arc::clone(&reads), Arc::clone(writes))
             };
             writes.iter().enumerate().map(cell).collect::<Vec<_>>()
         })
     }
 
-    fn with_times(
+    /// Builds the prediction for the R and W with these indices, given their sorted read and write latencies.
+    fn prediction(
         &self,
-        (of_r, of_w): (usize, usize),
-        (reads, writes): (Arc<SortedTimes>, Arc<SortedTimes>),
+        r_index: usize,
+        w_index: usize,
+        reads: Arc<SortedTimes>,
+        writes: Arc<SortedTimes>,
     ) -> Prediction {
-        let ages = self.reached[of_r].iter().zip(&self.written[of_w]);
+        let ages = self.fresh_from[r_index]
+            .iter()
+            .zip(&self.write_latencies[w_index]);
         Prediction {
             quorums: Quorums {
                 n: self.n,
-                r: self.least.0 + of_r,
-                w: self.least.1 + of_w,
+                r: self.min_r + r_index,
+                w: self.min_w + w_index,
             },
-            visible: SortedTimes::new(ages.map(|(reached, written)| reached - written).collect()),
+            visible: SortedTimes::new(
+                ages.map(|(fresh_from, latency)| fresh_from - latency)
+                    .collect(),
+            ),
             reads,
             writes,
         }
@@ -273,20 +299,32 @@ pub fn predict(model: &Model, quorums: Quorums, trials: usize, seed: u64) -> Pre
     let Quorums { n, r, w } = quorums;
     let trials = Trials::new(model, n, (r..=r, w..=w), trials, seed);
     let only = |mut rows: Vec<Vec<f32>>| rows.pop().expect("one R and one W were asked for");
-    let [written, read, reached] = [trials.written, trials.read, trials.reached].map(only);
-    Prediction::new(quorums, written, read, reached)
+    let [write_latencies, read_latencies, fresh_from] = [
+        trials.write_latencies,
+        trials.read_latencies,
+        trials.fresh_from,
+    ]
+    .map(only);
+    Prediction::new(quorums, write_latencies, read_latencies, fresh_from)
 }
 
 impl Prediction {
-    fn new(quorums: Quorums, written: Vec<f32>, read: Vec<f32>, mut reached: Vec<f32>) -> Self {
-        for (reached, written) in reached.iter_mut().zip(&written) {
-            *reached -= written;
+    /// Builds a prediction from the results of all trials for one R and W.
+    fn new(
+        quorums: Quorums,
+        write_latencies: Vec<f32>,
+        read_latencies: Vec<f32>,
+        mut fresh_from: Vec<f32>,
+    ) -> Self {
+        // Count the time until a read is fresh from the write's completion instead of its start.
+        for (fresh_from, latency) in fresh_from.iter_mut().zip(&write_latencies) {
+            *fresh_from -= latency;
         }
         Self {
             quorums,
-            visible: SortedTimes::new(reached),
-            reads: Arc::new(SortedTimes::new(read)),
-            writes: Arc::new(SortedTimes::new(written)),
+            visible: SortedTimes::new(fresh_from),
+            reads: Arc::new(SortedTimes::new(read_latencies)),
+            writes: Arc::new(SortedTimes::new(write_latencies)),
         }
     }
 

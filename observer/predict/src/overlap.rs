@@ -6,23 +6,24 @@
 use super::Quorums;
 
 impl Quorums {
-    /// p_s = C(N − W, R) / C(N, R): the probability that R replicas miss all W that have a write.
+    /// The probability that R random replicas include none of the W that have a write: p_s = C(N − W, R) / C(N, R).
     #[must_use]
     pub fn miss(self) -> f64 {
         let Self { n, r, w } = self;
-        // Each of the R is in turn one of the replicas that are left, and not among the W.
+        // Draw the R replicas one by one. Each must be one of the remaining replicas that lack the write.
         (0..r).fold(1.0, |missed, taken| {
             missed * n.saturating_sub(w + taken) as f64 / (n - taken) as f64
         })
     }
 
-    /// P(lag ≥ k) ≤ p_s^k: the probability that a read misses all of the k newest writes.
+    /// The probability that a read misses all of the `k` newest writes: at most p_s^k, where p_s is [`Self::miss`].
     #[must_use]
     pub fn lag_of(self, k: u32) -> f64 {
         libm::pow(self.miss(), f64::from(k))
     }
 
-    /// p_s^(1 + γgw/γcr): how likely a client's read is older than its last one, with `writes` writes between the two on average.
+    /// The probability that a client's read is older than its previous one, if on average `writes` writes happen between the two. It is
+    /// p_s^(1 + γgw/γcr) in the paper, where p_s is [`Self::miss`].
     #[must_use]
     pub fn not_monotonic(self, writes: f64) -> f64 {
         libm::pow(self.miss(), 1.0 + writes)

@@ -31,11 +31,14 @@ impl SortedTimes {
         self.zeros + self.rest.len()
     }
 
+    /// Calls `visit` with every time, in ascending order.
     #[doc(hidden)]
-    pub fn each(&self, mut seen: impl FnMut(f64)) {
+    pub fn each(&self, mut visit: impl FnMut(f64)) {
         let zeros = std::iter::repeat_n(0.0, self.zeros);
         let rest = self.rest.iter().map(|ms| f64::from(*ms));
-        zeros.chain(rest).for_each(&mut seen);
+        for ms in zeros.chain(rest) {
+            visit(ms);
+        }
     }
 
     /// Returns how many times are at most `ms`.
@@ -61,7 +64,7 @@ impl SortedTimes {
         }
     }
 
-    /// Whether there are enough times to know the quantile at `p`.
+    /// True if the sample is large enough to estimate the quantile at `p`: at least one time lies beyond it.
     #[must_use]
     pub fn tells(&self, p: f64) -> bool {
         p <= 1.0 - 1.0 / self.count().max(1) as f64
@@ -77,7 +80,7 @@ impl SortedTimes {
         (self.quantile(low), self.quantile(high))
     }
 
-    /// Returns the least time that is not exceeded by a share `p`, to seven digits.
+    /// Returns the `p`-quantile, to seven digits: the smallest time such that a share `p` of all times is no greater.
     #[must_use]
     pub fn quantile(&self, p: f64) -> f64 {
         let index = (p * self.count() as f64).ceil() as usize;

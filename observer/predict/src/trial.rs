@@ -9,30 +9,35 @@ use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 /// A batch of trials, and their results for each R and W.
 pub(super) struct Batch {
-    chance: Xoshiro256PlusPlus,
-    /// When the write is complete, for each W from 1.
-    pub(super) written: Vec<BatchValues>,
-    /// How long the read takes, for each R from 1.
-    pub(super) read: Vec<BatchValues>,
-    /// The least W_i − R_i of the read set, for each R from 1: the age from which a read is fresh, counted from the start of the write.
-    pub(super) reached: Vec<BatchValues>,
+    rng: Xoshiro256PlusPlus,
+    /// For each W from 1, how long the write takes.
+    pub(super) write_latencies: Vec<BatchValues>,
+    /// For each R from 1, how long the read takes.
+    pub(super) read_latencies: Vec<BatchValues>,
+    /// For each R from 1, how long after the write's start a read must start to be fresh. It is the least W_i − R_i of the read set.
+    pub(super) fresh_from: Vec<BatchValues>,
 }
 
+/// One time for each trial of a batch, in milliseconds.
 pub(super) type BatchValues = [f32; BATCH];
 
 impl Batch {
+    /// An empty batch for `n` replicas that are up.
     pub(super) fn new(n: usize, seed: u64) -> Self {
         let rows = || vec![[0.0; BATCH]; n];
         Self {
-            chance: Xoshiro256PlusPlus::seed_from_u64(seed),
-            written: rows(),
-            read: rows(),
-            reached: rows(),
+            rng: Xoshiro256PlusPlus::seed_from_u64(seed),
+            write_latencies: rows(),
+            read_latencies: rows(),
+            fresh_from: rows(),
         }
     }
 
+    /// Replaces the batch with new trials.
     pub(super) fn draw(&mut self, model: &Model) {
-        let n = self.written.len();
+        let n = self.write_latencies.len();
+
+        // The four legs of the WARS model for one replica: write, acknowledgement, read and response.
         let [mut w, mut a, mut r, mut s] = [[0.0; BATCH]; 4];
         // The coordinator matters only if it is not equally far from all replicas. A gateway may be in a site whose replica is down.
         let coordinators = model.tells_replicas_apart().then(|| {
@@ -40,90 +45,114 @@ impl Batch {
                 Coordinator::Gateway | Coordinator::Primary => n + model.down,
                 Coordinator::Replica => n,
             };
-            let [write, read] = [self.bits(), self.bits()];
+            let [write, read] = [self.random_bits(), self.random_bits()];
             [write, read].map(|draws| draws.map(|draw| below(sites, draw)))
         });
         for replica in 0..n {
-            self.travel(&model.legs.write, &mut w, &mut a);
-            self.travel(&model.legs.read, &mut r, &mut s);
+            self.draw_round_trip(&model.legs.write, &mut w, &mut a);
+            self.draw_round_trip(&model.legs.read, &mut r, &mut s);
             if let Some([write, read]) = &coordinators {
-                for (leg, near) in [
+                for (leg, coordinator_site) in [
                     (&mut w, write),
                     (&mut a, write),
                     (&mut r, read),
                     (&mut s, read),
                 ] {
-                    place(leg, near, replica as u32, model);
+                    adjust_for_site(leg, coordinator_site, replica as u32, model);
                 }
             }
+
+            // A primary acknowledges at once and clients read without delay, so only the write's way to the replica matters.
             if model.coordinator == Coordinator::Primary {
-                self.written[replica] = [0.0; BATCH];
-                self.read[replica] = [0.0; BATCH];
-                self.reached[replica] = w;
+                self.write_latencies[replica] = [0.0; BATCH];
+                self.read_latencies[replica] = [0.0; BATCH];
+                self.fresh_from[replica] = w;
                 continue;
             }
-            sum(&w, &a, &mut self.written[replica]);
-            sum(&r, &s, &mut self.read[replica]);
-            for ((reached, w), r) in self.reached[replica].iter_mut().zip(&w).zip(&r) {
-                *reached = w - r;
+            sum(&w, &a, &mut self.write_latencies[replica]);
+            sum(&r, &s, &mut self.read_latencies[replica]);
+            for ((fresh_from, w), r) in self.fresh_from[replica].iter_mut().zip(&w).zip(&r) {
+                *fresh_from = w - r;
             }
         }
         self.order(model.read_set);
     }
 
-    /// Turns values for each replica into values for each quorum size.
+    /// Turns the rows from one for each replica into one for each quorum size.
     fn order(&mut self, read_set: ReadSet) {
-        let n = self.written.len();
+        let n = self.write_latencies.len();
+
+        // Insertion sort: a write with quorum W takes as long as the W-th fastest replica.
         for last in 1..n {
             for index in (0..last).rev() {
-                exchange(neighbours(&mut self.written, index));
+                sort_pairs(neighbours(&mut self.write_latencies, index));
             }
         }
         match read_set {
+            // The fastest R replicas answer the read, so sort them by read latency.
             ReadSet::All => {
                 for last in 1..n {
                     for index in (0..last).rev() {
-                        let reached = neighbours(&mut self.reached, index);
-                        exchange_with(neighbours(&mut self.read, index), reached);
+                        let fresh_from = neighbours(&mut self.fresh_from, index);
+                        sort_pairs_with(neighbours(&mut self.read_latencies, index), fresh_from);
                     }
                 }
             }
             // The first R replicas are a random choice, because the differences between replicas were drawn for each trial.
             ReadSet::Quorum => {
                 for index in 1..n {
-                    let (before, here) = neighbours(&mut self.read, index - 1);
-                    for (before, here) in before.iter().zip(here) {
-                        *here = if *before > *here { *before } else { *here };
+                    let (previous, current) = neighbours(&mut self.read_latencies, index - 1);
+                    for (previous, current) in previous.iter().zip(current) {
+                        *current = if *previous > *current {
+                            *previous
+                        } else {
+                            *current
+                        };
                     }
                 }
             }
         }
+
+        // A read is fresh if any replica of its read set has the write, so take the running minimum.
         for index in 1..n {
-            let (before, here) = neighbours(&mut self.reached, index - 1);
-            for (before, here) in before.iter().zip(here) {
-                *here = if *before < *here { *before } else { *here };
+            let (previous, current) = neighbours(&mut self.fresh_from, index - 1);
+            for (previous, current) in previous.iter().zip(current) {
+                *current = if *previous < *current {
+                    *previous
+                } else {
+                    *current
+                };
             }
         }
     }
 
-    fn travel(&mut self, trip: &RoundTrip, there: &mut BatchValues, back: &mut BatchValues) {
+    /// Draws the delays of a request and of its reply, for every trial.
+    fn draw_round_trip(
+        &mut self,
+        trip: &RoundTrip,
+        there: &mut BatchValues,
+        back: &mut BatchValues,
+    ) {
         match trip {
-            RoundTrip::Legs(one, other) => {
-                one.fill(&self.bits(), there);
-                other.fill(&self.bits(), back);
+            RoundTrip::Legs(request, reply) => {
+                request.fill(&self.random_bits(), there);
+                reply.fill(&self.random_bits(), back);
             }
             RoundTrip::Round(both) => {
-                both.fill(&self.bits(), there);
-                there.iter_mut().for_each(|ms| *ms *= 0.5);
+                both.fill(&self.random_bits(), there);
+                for ms in there.iter_mut() {
+                    *ms *= 0.5;
+                }
                 *back = *there;
             }
         }
     }
 
-    fn bits(&mut self) -> [u32; BATCH] {
+    /// Draws 32 random bits for every trial.
+    fn random_bits(&mut self) -> [u32; BATCH] {
         let mut bits = [0; BATCH];
         for pair in bits.chunks_exact_mut(2) {
-            let drawn = self.chance.next_u64();
+            let drawn = self.rng.next_u64();
             pair[0] = drawn as u32;
             pair[1] = (drawn >> 32) as u32;
         }
@@ -131,39 +160,46 @@ impl Batch {
     }
 }
 
-/// Adjusts a replica's leg to where each trial's coordinator is.
-fn place(leg: &mut BatchValues, near: &[u32; BATCH], replica: u32, model: &Model) {
+/// Adjusts one leg of a replica for where each trial's coordinator is. The leg takes no time if the replica is the coordinator, and takes
+/// longer if the coordinator is in another site.
+fn adjust_for_site(
+    leg: &mut BatchValues,
+    coordinator_site: &[u32; BATCH],
+    replica: u32,
+    model: &Model,
+) {
     let abroad = model.legs.abroad_ms as f32;
-    let own = match model.coordinator {
+    let local_factor = match model.coordinator {
         Coordinator::Gateway | Coordinator::Primary => 1.0,
         Coordinator::Replica => 0.0,
     };
-    for (ms, near) in leg.iter_mut().zip(near) {
-        *ms = if *near == replica {
-            *ms * own
+    for (ms, coordinator_site) in leg.iter_mut().zip(coordinator_site) {
+        *ms = if *coordinator_site == replica {
+            *ms * local_factor
         } else {
             *ms + abroad
         };
     }
 }
 
-fn sum(one: &BatchValues, other: &BatchValues, out: &mut BatchValues) {
-    for ((out, one), other) in out.iter_mut().zip(one).zip(other) {
-        *out = one + other;
+fn sum(first: &BatchValues, second: &BatchValues, out: &mut BatchValues) {
+    for ((out, first), second) in out.iter_mut().zip(first).zip(second) {
+        *out = first + second;
     }
 }
 
-/// Sorts each pair of values.
-fn exchange((lower, upper): (&mut BatchValues, &mut BatchValues)) {
+/// For every trial, puts the smaller of two rows' values into `lower` and the greater into `upper`.
+fn sort_pairs((lower, upper): (&mut BatchValues, &mut BatchValues)) {
     for (lower, upper) in lower.iter_mut().zip(upper) {
-        let (a, b) = (*lower, *upper);
+        let a = *lower;
+        let b = *upper;
         *lower = if b < a { b } else { a };
         *upper = if b < a { a } else { b };
     }
 }
 
-/// Sorts each pair of values, and moves along what belongs to them.
-fn exchange_with(
+/// Like [`sort_pairs`], but wherever it swaps two values, it also swaps those in the second pair of rows.
+fn sort_pairs_with(
     (lower, upper): (&mut BatchValues, &mut BatchValues),
     (with_lower, with_upper): (&mut BatchValues, &mut BatchValues),
 ) {
@@ -171,7 +207,10 @@ fn exchange_with(
     for ((lower, upper), (with_lower, with_upper)) in
         values.zip(with_lower.iter_mut().zip(with_upper))
     {
-        let (a, b, with_a, with_b) = (*lower, *upper, *with_lower, *with_upper);
+        let a = *lower;
+        let b = *upper;
+        let with_a = *with_lower;
+        let with_b = *with_upper;
         let is_out_of_order = b < a;
         *lower = if is_out_of_order { b } else { a };
         *upper = if is_out_of_order { a } else { b };
@@ -180,14 +219,16 @@ fn exchange_with(
     }
 }
 
+/// The rows at `index` and `index + 1`.
 fn neighbours(rows: &mut [BatchValues], index: usize) -> (&mut BatchValues, &mut BatchValues) {
     let (before, after) = rows.split_at_mut(index + 1);
     (&mut before[index], &mut after[0])
 }
 
+/// Scales 32 random bits to a number in `0..bound`.
 fn below(bound: usize, draw: u32) -> u32 {
     ((u64::from(draw) * bound as u64) >> 32) as u32
 }
 
-/// Small enough for the rows of three replicas to stay in the fastest cache.
+/// The number of trials in a batch. It is small enough for the rows of three replicas to stay in the fastest cache.
 pub(super) const BATCH: usize = 512;
