@@ -38,21 +38,22 @@ pub enum TimeBase {
 /// One operation of a client.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RecordedOperation {
-    /// The line of the file where it begins, from 1.
+    /// The line of the file on which the operation begins, counted from 1.
     pub line: u64,
-    /// Its name, if it has one: `c3.17`.
+    /// The operation's name, such as `c3.17`, if it has one.
     pub name: Option<Arc<str>>,
-    /// The process that issued it. A process has one operation in flight at a time.
+    /// The process that issued the operation. A process has one operation in flight at a time.
     pub process: u64,
-    /// The object that it is about.
+    /// The key of the object that the operation reads or changes.
     pub key: Arc<str>,
     /// The call and, for a read, its result.
     pub call: Call,
-    /// When it was invoked.
+    /// When the operation was invoked.
     pub start: u64,
-    /// When it returned. [`u64::MAX`] if its outcome is unknown: it may have taken effect at any time after its start, or never.
+    /// When the operation returned. [`u64::MAX`] if its outcome is unknown: it may have taken effect at any time after its start, or
+    /// never.
     pub end: u64,
-    /// Whether it took effect.
+    /// Whether the operation took effect.
     pub outcome: Outcome,
 }
 
@@ -106,7 +107,8 @@ impl Call {
     /// The names of the functions, as recordings use them.
     pub const FUNCTIONS: [&str; 5] = ["read", "write", "cas", "append", "add"];
 
-    /// A compare-and-set that was refused because the register did not hold `expected`. It is a read of any other value.
+    /// Builds the call for a compare-and-set that was refused because the register did not hold `expected`. It is represented as a read
+    /// that returned "any value other than `expected`".
     #[doc(hidden)]
     #[must_use]
     pub fn refused_cas(expected: Value) -> Self {
@@ -116,7 +118,7 @@ impl Call {
         ])))
     }
 
-    /// What a [refused compare-and-set](Self::refused_cas) had expected.
+    /// The value that a [refused compare-and-set](Self::refused_cas) expected; `None` for any other call.
     pub(crate) fn refused_value(&self) -> Option<&Value> {
         match self {
             Self::Read(Some(Value::List(parts)))
@@ -128,7 +130,7 @@ impl Call {
         }
     }
 
-    /// The name of its function.
+    /// The name of the call's function: one of [`Self::FUNCTIONS`].
     #[must_use]
     pub fn function(&self) -> &'static str {
         let index = match self {
@@ -143,7 +145,7 @@ impl Call {
 }
 
 impl Value {
-    /// Whether it stands for several written values that one read of a register returned.
+    /// True if this result of a register's read is a list of siblings: two or more values, each of which `is_written` accepts.
     pub(crate) fn is_siblings(&self, is_written: impl Fn(&Self) -> bool) -> bool {
         match self {
             Self::List(values) => values.len() > 1 && values.iter().all(is_written),

@@ -31,16 +31,27 @@ impl Recording {
     }
 }
 
+/// Converts the operations of a recording to events, one by one in order of their starts.
 struct Replay<'a> {
     initial: &'a Value,
+    /// The id given to each operation of the recording.
     ids: Vec<OperationId>,
+    /// The write that wrote each value to each key.
     writers: BTreeMap<(&'a str, &'a Value), OperationId>,
-    /// For each key, the writes that no complete write has replaced, with their starts and ends.
-    latest: BTreeMap<&'a str, Vec<(OperationId, u64, u64)>>,
+    /// For each key, the writes that no complete write has replaced.
+    latest: BTreeMap<&'a str, Vec<WriteSpan>>,
     events: Vec<Event>,
 }
 
+/// A write, and the times of its start and its end.
+struct WriteSpan {
+    id: OperationId,
+    start: u64,
+    end: u64,
+}
+
 impl<'a> Replay<'a> {
+    /// Gives every process a client and every operation an id. Fails unless the recording is of plain registers with unique values.
     fn new(recording: &'a Recording, initial: &'a Value) -> Result<Self, String> {
         let mut clients: BTreeMap<u64, u16> = BTreeMap::new();
         let mut writers = BTreeMap::new();
@@ -51,13 +62,14 @@ impl<'a> Replay<'a> {
                 .entry(operation.process)
                 .or_insert_with(|| u16::try_from(next).unwrap_or(u16::MAX));
             if *client > NodeId::MAX_NUMBER {
-                let most = NodeId::MAX_NUMBER;
-                return Err(format!("there are more than {most} processes"));
+                let max = NodeId::MAX_NUMBER;
+                return Err(format!("there are more than {max} processes"));
             }
             // Every other number is left for the read before a write.
             let id = OperationId::new(NodeId::client(*client), 2 * sequence);
             ids.push(id);
-            let (key, line) = (&*operation.key, operation.line);
+            let key = &*operation.key;
+            let line = operation.line;
             match &operation.call {
                 Call::Read(_) => {}
                 Call::Write(value) => {
@@ -89,6 +101,7 @@ impl<'a> Replay<'a> {
         })
     }
 
+    /// Adds the events of the operation with this index in the recording.
     fn add(&mut self, index: usize, operation: &'a RecordedOperation) {
         let id = self.ids[index];
         match &operation.call {
@@ -100,8 +113,8 @@ impl<'a> Replay<'a> {
                     Value::List(siblings) if value.is_siblings(is_known) => {
                         siblings.iter().filter_map(writer).collect()
                     }
-                    // Nobody wrote it, so name an operation that does not exist.
-                    _ => vec![before(id)],
+                    // Nobody wrote the value, so attribute it to an id that no operation has.
+                    _ => vec![preceding_id(id)],
                 };
                 let read = returned(id, Purpose::Load, OperationKind::Get, operation, versions);
                 self.events.push(Event::Returned(Box::new(read)));
@@ -112,26 +125,39 @@ impl<'a> Replay<'a> {
         }
     }
 
+    /// Adds the events of a write. An unmeasured read comes first, and gives the write a context with the values that it replaces.
     fn write(&mut self, id: OperationId, operation: &'a RecordedOperation) {
         let start = operation.start;
         let latest = self.latest.entry(&operation.key).or_default();
-        let over = |end: u64| end < start;
-        let last = latest.iter().filter(|(_, _, end)| over(*end));
-        if let Some(last) = last.map(|(_, start, _)| *start).max() {
-            latest.retain(|(_, _, end)| *end >= last);
+        let is_complete = |write: &&WriteSpan| write.end < start;
+
+        // A complete write has already replaced every write that ended before it began.
+        let complete_starts = latest.iter().filter(is_complete).map(|write| write.start);
+        if let Some(last_start) = complete_starts.max() {
+            latest.retain(|write| write.end >= last_start);
         }
-        let told = latest.iter().filter(|(_, _, end)| over(*end));
-        let told: Vec<_> = told.map(|(id, ..)| *id).collect();
+        let replaced = latest.iter().filter(is_complete);
+        let replaced: Vec<_> = replaced.map(|write| write.id).collect();
         if operation.outcome != Outcome::Failed {
-            latest.push((id, start, operation.end));
+            latest.push(WriteSpan {
+                id,
+                start,
+                end: operation.end,
+            });
         }
-        let source = before(id);
-        let at_once = RecordedOperation {
+        let context_read = preceding_id(id);
+        let instant_read = RecordedOperation {
             end: start,
             outcome: Outcome::Ok,
             ..operation.clone()
         };
-        let read = returned(source, Purpose::Preload, OperationKind::Get, &at_once, told);
+        let read = returned(
+            context_read,
+            Purpose::Preload,
+            OperationKind::Get,
+            &instant_read,
+            replaced,
+        );
         self.events.push(Event::Returned(Box::new(read)));
         self.events.push(Event::Invoked(Box::new(Invocation {
             id,
@@ -140,21 +166,22 @@ impl<'a> Replay<'a> {
             key: key(operation),
             intended: Duration::from_nanos(start),
             invoked: Duration::from_nanos(start),
-            context_from: Some(source),
+            context_from: Some(context_read),
         })));
         if operation.outcome != Outcome::Unknown {
             let mut write = returned(id, Purpose::Load, OperationKind::Put, operation, Vec::new());
-            write.context_from = Some(source);
+            write.context_from = Some(context_read);
             self.events.push(Event::Returned(Box::new(write)));
         }
     }
 }
 
-fn before(id: OperationId) -> OperationId {
+/// The id just before `id`, which is reserved for the read that gives a write its context.
+fn preceding_id(id: OperationId) -> OperationId {
     OperationId::new(id.issuer(), id.sequence() - 1)
 }
 
-/// An operation that has returned, with only what its client saw.
+/// Builds the event of a returned operation. Fields that its client could not see get placeholders.
 fn returned(
     id: OperationId,
     purpose: Purpose,

@@ -15,16 +15,18 @@ use tidemark_core::time::nanoseconds;
 pub struct Export {
     edn: BufWriter<File>,
     jsonl: BufWriter<File>,
-    /// How long an operation may take, in nanoseconds. Lines are sorted by start, so each waits for this long.
+    /// How long an operation may take, in nanoseconds. Lines are sorted by start, so each line is held back for this long.
     longest: u64,
+    /// The operations that have returned but are not written yet, by start and id.
     waiting: BTreeMap<(u64, OperationId), Box<RecordedOperation>>,
-    /// The last operation that was written.
-    written: Option<(u64, OperationId)>,
+    /// The start and the id of the last operation that was written.
+    last_written: Option<(u64, OperationId)>,
     /// The writes that have begun and not returned.
     open: BTreeSet<OperationId>,
+    /// False once an operation has arrived too late to be written in order of start.
     is_in_order: bool,
     processes: ProcessAssigner,
-    steps: EntryMerger,
+    edn_entries: EntryMerger,
 }
 
 impl Export {
@@ -36,23 +38,25 @@ impl Export {
             jsonl: BufWriter::with_capacity(BUFFER, jsonl),
             longest: nanoseconds(longest),
             waiting: BTreeMap::new(),
-            written: None,
+            last_written: None,
             open: BTreeSet::new(),
             is_in_order: true,
             processes: ProcessAssigner::default(),
-            steps: EntryMerger::default(),
+            edn_entries: EntryMerger::default(),
         }
     }
 
-    /// Takes in the next events.
+    /// Takes the next events of the run, and writes the operations that no operation still in flight can precede.
     pub fn add(&mut self, events: &[Event]) -> io::Result<()> {
         for event in events {
             match event {
-                Event::Invoked(write) => drop(self.open.insert(write.id)),
+                Event::Invoked(write) => {
+                    self.open.insert(write.id);
+                }
                 Event::Returned(operation) if self.is_in_order => {
                     self.open.remove(&operation.id);
                     let place = (nanoseconds(operation.invoked), operation.id);
-                    self.is_in_order = self.written < Some(place);
+                    self.is_in_order = self.last_written < Some(place);
                     self.waiting.insert(place, Box::new(finished(0, operation)));
                     let now = nanoseconds(operation.returned);
                     self.write_before(now.saturating_sub(self.longest))?;
@@ -66,22 +70,28 @@ impl Export {
     /// Writes the rest. Returns `false` if the files are wrong, because an operation took too long or never returned.
     pub fn close(mut self) -> io::Result<bool> {
         self.write_before(u64::MAX)?;
-        self.steps.end_until(u64::MAX, &mut self.edn)?;
+        self.edn_entries.end_until(u64::MAX, &mut self.edn)?;
         self.edn.flush()?;
         self.jsonl.flush()?;
         Ok(self.is_in_order && self.open.is_empty())
     }
 
+    /// Writes the waiting operations that started before `time` to both files.
     fn write_before(&mut self, time: u64) -> io::Result<()> {
-        while let Some(first) = self.waiting.first_entry().filter(|it| it.key().0 < time) {
-            let (place @ (_, id), mut operation) = first.remove_entry();
-            self.written = Some(place);
+        while let Some(first) = self.waiting.first_entry() {
+            let (start, id) = *first.key();
+            if start >= time {
+                break;
+            }
+            let mut operation = first.remove();
+            self.last_written = Some((start, id));
             operation.process = self.processes.process(id.issuer(), &operation);
             write_row(&operation, &mut self.jsonl)?;
-            self.steps.begin(operation, &mut self.edn)?;
+            self.edn_entries.begin(operation, &mut self.edn)?;
         }
         Ok(())
     }
 }
 
+/// The size of each file's write buffer, in bytes.
 const BUFFER: usize = 1 << 16;

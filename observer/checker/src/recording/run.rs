@@ -19,25 +19,29 @@ use tidemark_stats::lookup::FastMap;
 #[derive(Default)]
 pub struct RunOperations {
     operations: Vec<(OperationId, RecordedOperation)>,
+    /// The line of the table on which each known operation was found.
     lines: FastMap<OperationId, u64>,
-    /// Whether these are certainly all writes of the run.
+    /// True if `operations` certainly contains every write of the run.
     has_all_writes: bool,
     writes: WriteMeaning,
     /// The lines of the updates that were answered but not applied.
     refusals: BTreeSet<u64>,
 }
 
+/// Which call of a model the writes of a run stand for.
 #[derive(Default)]
 enum WriteMeaning {
     #[default]
     Write,
-    /// With the read whose result each write expects. Any other expects no value.
+    /// Every write is a compare-and-set. The map gives the read whose result the write expects; a write without an entry expects nil.
     CompareAndSet(FastMap<OperationId, OperationId>),
+    /// Every write adds an element to a set.
     Add,
 }
 
 impl RunOperations {
-    /// For a run in which every write is a compare-and-set on what its context's read has found.
+    /// An empty collection for a run in which every write is a compare-and-set. It expects the value that was found by the read from
+    /// which its context came.
     #[doc(hidden)]
     #[must_use]
     pub fn of_cas_registers() -> Self {
@@ -47,7 +51,7 @@ impl RunOperations {
         }
     }
 
-    /// For a run in which every write adds to a set.
+    /// An empty collection for a run in which every write adds an element to a set.
     #[doc(hidden)]
     #[must_use]
     pub fn of_sets() -> Self {
@@ -84,6 +88,7 @@ impl RunOperations {
         self.add_all(&mut OperationReader::new(RowLimitReader::new(table))?)
     }
 
+    /// Adds every operation in the rows of an `ops.csv`.
     pub(super) fn add_all(&mut self, rows: &mut OperationReader<'_>) -> Result<(), RecordingError> {
         while let Some(operation) = rows.next()? {
             let (line, operation) = operation?;
@@ -102,6 +107,7 @@ impl RunOperations {
         Ok(())
     }
 
+    /// Adds an invoked write as one of unknown outcome, unless it is already known to have returned.
     fn begin(&mut self, line: u64, invocation: &Invocation) {
         let Invocation { id, kind, key, .. } = invocation;
         if self.lines.contains_key(id) {
@@ -113,6 +119,7 @@ impl RunOperations {
         self.operations.push((*id, recorded));
     }
 
+    /// Adds an operation that returned. Fails if it is already known, or returns before it is invoked.
     fn add(&mut self, line: u64, operation: &Operation) -> Result<(), RecordingError> {
         let Operation {
             id,
@@ -131,13 +138,14 @@ impl RunOperations {
             return Err(RecordingError::new(line, what));
         }
         self.writes.note(*id, operation.context_from);
-        self.refusals
-            .extend((operation.status == Operation::NOT_APPLIED).then_some(line));
+        if operation.status == Operation::NOT_APPLIED {
+            self.refusals.insert(line);
+        }
         self.operations.push((*id, finished(line, operation)));
         Ok(())
     }
 
-    /// Builds the recording, with a process for each operation.
+    /// Builds the recording: sorts the operations by start, and assigns each to a process.
     #[must_use]
     pub fn recording(mut self) -> Recording {
         if !self.has_all_writes {
@@ -157,17 +165,19 @@ impl RunOperations {
         }
     }
 
-    /// Builds a recording in which a refused compare-and-set has a result. No file format can hold that.
+    /// Like [`Self::recording`], but a refused compare-and-set becomes a [`Call::refused_cas`] instead of a failed operation. No file
+    /// format can hold such a call.
     #[doc(hidden)]
     #[must_use]
     pub fn recording_with_refusals(mut self) -> Recording {
         let refusals = std::mem::take(&mut self.refusals);
         let mut recording = self.recording();
-        for it in &mut recording.operations {
-            if let (Call::Cas(expected, _), Outcome::Failed) = (&it.call, it.outcome)
-                && refusals.contains(&it.line)
+        for operation in &mut recording.operations {
+            if let (Call::Cas(expected, _), Outcome::Failed) = (&operation.call, operation.outcome)
+                && refusals.contains(&operation.line)
             {
-                (it.call, it.outcome) = (Call::refused_cas(expected.clone()), Outcome::Ok);
+                operation.call = Call::refused_cas(expected.clone());
+                operation.outcome = Outcome::Ok;
             }
         }
         recording
@@ -205,6 +215,7 @@ impl RunOperations {
 }
 
 impl WriteMeaning {
+    /// Remembers the read from which a write's context came, if writes are compare-and-sets.
     fn note(&mut self, write: OperationId, read: Option<OperationId>) {
         if let (Self::CompareAndSet(reads), Some(read)) = (self, read) {
             reads.insert(write, read);
@@ -216,14 +227,14 @@ impl WriteMeaning {
         match self {
             Self::Write => {}
             Self::CompareAndSet(reads) => {
-                let found = operations
+                let read_results = operations
                     .iter()
-                    .filter_map(|(id, it)| Some((*id, it.returned()?.clone())));
-                let found: BTreeMap<_, _> = found.collect();
+                    .filter_map(|(id, operation)| Some((*id, operation.returned()?.clone())));
+                let read_results: BTreeMap<_, _> = read_results.collect();
                 for (id, operation) in operations {
                     let expected = reads
                         .get(id)
-                        .map_or(Some(&Value::Nil), |read| found.get(read));
+                        .map_or(Some(&Value::Nil), |read| read_results.get(read));
                     if let (Call::Write(value), Some(expected)) = (&operation.call, expected) {
                         operation.call = Call::Cas(expected.clone(), value.clone());
                     }
@@ -248,18 +259,25 @@ impl WriteMeaning {
 /// Assigns operations to processes, in order of their starts.
 #[derive(Default)]
 pub(super) struct ProcessAssigner {
+    /// The number of processes so far.
     count: u64,
-    /// Each client's processes that can still issue operations, with the end of their last one.
+    /// For each client, the processes that can still issue operations: each one's number, and the end of its last operation.
     living: BTreeMap<NodeId, Vec<(u64, u64)>>,
 }
 
 impl ProcessAssigner {
+    /// Returns an idle process of `client` for the operation, or a new process if all are busy.
     pub(super) fn process(&mut self, client: NodeId, operation: &RecordedOperation) -> u64 {
         let RecordedOperation { start, end, .. } = *operation;
         let living = self.living.entry(client).or_default();
-        living.retain(|(_, free)| *free != u64::MAX);
-        if let Some((process, free)) = living.iter_mut().find(|(_, free)| *free <= start) {
-            *free = end;
+
+        // A process whose last operation has an unknown outcome never becomes idle again.
+        living.retain(|(_, busy_until)| *busy_until != u64::MAX);
+        if let Some((process, busy_until)) = living
+            .iter_mut()
+            .find(|(_, busy_until)| *busy_until <= start)
+        {
+            *busy_until = end;
             return *process;
         }
         let process = self.count;
@@ -269,12 +287,14 @@ impl ProcessAssigner {
     }
 }
 
+/// Converts an operation that returned. Its process is left at 0, to be assigned later.
 pub(super) fn finished(line: u64, operation: &Operation) -> RecordedOperation {
     let Operation { id, kind, .. } = *operation;
-    // Checkers ignore a failed read, and this one says as little about the key.
-    let outcome = match operation.status == Operation::NOT_A_REPLICA {
-        true => Outcome::Failed,
-        false => operation.outcome,
+    // A read at a node that does not hold the key says nothing about the key. Count it as failed, so that checkers ignore it.
+    let outcome = if operation.status == Operation::NOT_A_REPLICA {
+        Outcome::Failed
+    } else {
+        operation.outcome
     };
     let name = id.to_string().into();
     RecordedOperation {
@@ -292,6 +312,7 @@ pub(super) fn finished(line: u64, operation: &Operation) -> RecordedOperation {
     }
 }
 
+/// Converts an operation that was invoked and never returned. Its process is left at 0, to be assigned later.
 fn unfinished(
     line: u64,
     id: OperationId,
@@ -312,6 +333,7 @@ fn unfinished(
     }
 }
 
+/// The register call that an operation stands for. A put writes its own `name`, and a get returns the names of the `versions` it found.
 fn call(outcome: Outcome, kind: OperationKind, name: &Arc<str>, versions: &[OperationId]) -> Call {
     let value = |id: &OperationId| Value::Text(id.to_string().into());
     match (kind, versions) {
@@ -326,6 +348,7 @@ fn call(outcome: Outcome, kind: OperationKind, name: &Arc<str>, versions: &[Oper
     }
 }
 
+/// A key as text.
 fn name(key: &[u8]) -> Arc<str> {
     Key(key).to_string().into()
 }

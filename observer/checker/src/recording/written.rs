@@ -13,13 +13,13 @@ use tidemark_core::event::Outcome;
 
 /// Writes a line of EDN for every invocation and every return, in order of time.
 pub fn write_edn(recording: &Recording, mut out: impl Write) -> io::Result<()> {
-    let mut steps = EntryMerger::default();
+    let mut merger = EntryMerger::default();
     let mut operations: Vec<_> = recording.operations.iter().collect();
     operations.sort_by_key(|operation| operation.start);
     for operation in operations {
-        steps.begin(Box::new(operation.clone()), &mut out)?;
+        merger.begin(Box::new(operation.clone()), &mut out)?;
     }
-    steps.end_until(u64::MAX, &mut out)?;
+    merger.end_until(u64::MAX, &mut out)?;
     out.flush()
 }
 
@@ -36,12 +36,14 @@ pub fn write_jsonl(recording: &Recording, mut out: impl Write) -> io::Result<()>
 pub(super) struct EntryMerger {
     /// The operations in flight, by their ends and the order of their starts.
     open: BTreeMap<(u64, u64), Box<RecordedOperation>>,
+    /// The number of operations begun so far.
     begun: u64,
-    /// The last known time.
-    last: u64,
+    /// The time of the last entry that had one.
+    last_time: u64,
 }
 
 impl EntryMerger {
+    /// Writes the returns up to an operation's start, and then its invocation.
     pub(super) fn begin(
         &mut self,
         operation: Box<RecordedOperation>,
@@ -49,51 +51,61 @@ impl EntryMerger {
     ) -> io::Result<()> {
         // At equal times, a process returns from one operation before it begins the next.
         self.end_until(operation.start, out)?;
-        self.write(&operation, ("invoke", operation.start), out)?;
+        self.write(&operation, "invoke", operation.start, out)?;
         self.begun += 1;
         self.open.insert((operation.end, self.begun), operation);
         Ok(())
     }
 
+    /// Writes the return of every operation in flight that ends at or before `time`.
     pub(super) fn end_until(&mut self, time: u64, out: &mut dyn Write) -> io::Result<()> {
-        while let Some(first) = self.open.first_entry().filter(|it| it.key().0 <= time) {
+        while let Some(first) = self.open.first_entry() {
+            let (end, _) = *first.key();
+            if end > time {
+                break;
+            }
             let operation = first.remove();
-            let step = match operation.outcome {
+            let entry_type = match operation.outcome {
                 Outcome::Ok => "ok",
                 Outcome::Failed => "fail",
                 Outcome::Unknown => "info",
             };
-            self.write(&operation, (step, operation.end), out)?;
+            self.write(&operation, entry_type, operation.end, out)?;
         }
         Ok(())
     }
 
+    /// Writes one line of EDN. `entry_type` is `invoke`, `ok`, `fail` or `info`.
     fn write(
         &mut self,
         operation: &RecordedOperation,
-        (step, time): (&str, u64),
+        entry_type: &str,
+        time: u64,
         out: &mut dyn Write,
     ) -> io::Result<()> {
         let RecordedOperation {
             process, key, call, ..
         } = operation;
         let call = match call {
-            Call::Read(_) if step != "ok" => &Call::Read(None),
+            Call::Read(_) if entry_type != "ok" => &Call::Read(None),
             call => call,
         };
         // Operations that never returned come last, with the last known time.
         if time != u64::MAX {
-            self.last = time;
+            self.last_time = time;
         }
-        let (function, value, last) = (call.function(), Edn(call), self.last);
+        let function = call.function();
+        let value = Edn(call);
+        let last_time = self.last_time;
         writeln!(
             out,
-            "{{:process {process}, :type :{step}, :f :{function}, :key {key:?}, :value {value}, \
-             :time {last}}}"
+            "{{:process {process}, :type :{entry_type}, :f :{function}, :key {key:?}, :value {value}, \
+             :time {last_time}}}"
         )
     }
 }
 
+/// Writes an operation as one line of `history.jsonl`.
 pub(super) fn write_row(operation: &RecordedOperation, mut out: impl Write) -> io::Result<()> {
     let row = Row {
         operation: operation.name.as_deref(),
@@ -133,6 +145,7 @@ struct Row<'a> {
     outcome: Outcome,
 }
 
+/// The `value` field of a line: a single value, or the `[from, to]` of a cas.
 #[derive(Serialize)]
 #[serde(untagged)]
 enum Json<'a> {
@@ -151,6 +164,7 @@ impl Serialize for Value {
     }
 }
 
+/// Displays the argument or the result of a call as the `:value` of an EDN entry.
 struct Edn<'a>(&'a Call);
 
 impl Display for Edn<'_> {
@@ -172,6 +186,7 @@ impl Display for Edn<'_> {
     }
 }
 
+/// Writes a value as EDN. Nil becomes `:not-found`, because a read of nil would mean that the result is unknown.
 fn write_value(value: &Value, f: &mut Formatter<'_>) -> Formatted {
     match value {
         Value::Nil => f.write_str(NOT_FOUND),

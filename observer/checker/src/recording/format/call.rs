@@ -3,6 +3,7 @@
 use crate::recording::{Call, Value};
 use std::sync::Arc;
 
+/// The function that an operation calls, whichever of its aliases the file uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Function {
     Read,
@@ -15,8 +16,11 @@ pub(super) enum Function {
 }
 
 impl Function {
+    /// Parses the name of a function or one of its aliases, in any letter case.
     pub(super) fn of(name: &str) -> Result<Self, String> {
-        let named = NAMES.iter().find(|it| it.0.eq_ignore_ascii_case(name));
+        let named = NAMES
+            .iter()
+            .find(|(alias, _)| alias.eq_ignore_ascii_case(name));
         named.map(|(_, function)| *function).ok_or_else(|| {
             format!(
                 "there is no function {name:?}; choose one of: read (get), write (put), cas, append, \
@@ -25,7 +29,7 @@ impl Function {
         })
     }
 
-    /// Its name among [`Call::FUNCTIONS`].
+    /// The function's standard name: one of [`Call::FUNCTIONS`].
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Read => "read",
@@ -36,11 +40,13 @@ impl Function {
         }
     }
 
+    /// True if an invocation of this function must have a value.
     pub(super) fn needs_value(self) -> bool {
         !matches!(self, Self::Read | Self::Increment)
     }
 
-    /// Without a value, the call has no argument, or the result of the read is unknown.
+    /// Builds the call of this function with the operation's value. `None` means that the file gives no argument or, for a read, that the
+    /// result is unknown. Fails if the value of a cas is not a pair.
     pub(super) fn call(self, value: Option<Value>) -> Result<Call, String> {
         let argument = |value: Option<Value>| value.unwrap_or(Value::Nil);
         Ok(match self {
@@ -61,7 +67,7 @@ impl Function {
     }
 }
 
-/// The function, the key and the value of a transaction's only step: `[[:w x 3]]`.
+/// Takes apart a transaction of one step, such as `[[:w x 3]]`, into its function, key and value. Fails for any other value.
 pub(super) fn only_step(transaction: Value) -> Result<(Function, Arc<str>, Value), String> {
     let step = match items(transaction) {
         Ok([step]) => items(step),
@@ -83,16 +89,17 @@ pub(super) fn only_step(transaction: Value) -> Result<(Function, Arc<str>, Value
     }
 }
 
-/// Whether a value is a list of steps. Elle lets such an operation do without a function.
+/// True if a value is a list of transaction steps. In Elle's histories, an operation with such a value may omit its function.
 pub(super) fn is_transaction(value: &Value) -> bool {
     matches!(value, Value::List(steps) if !steps.is_empty() && steps.iter().all(is_step))
 }
 
+/// True if a value looks like one step of a transaction: `[function key value]`.
 fn is_step(value: &Value) -> bool {
     matches!(value, Value::List(parts) if matches!(parts[..], [Value::Text(_), _, _]))
 }
 
-/// The items of a list of this length, or else the value itself.
+/// Unpacks a list of exactly `N` items. Any other value is handed back as the error.
 pub(super) fn items<const N: usize>(value: Value) -> Result<[Value; N], Value> {
     match value {
         Value::List(values) => values.try_into().map_err(Value::List),
@@ -100,6 +107,7 @@ pub(super) fn items<const N: usize>(value: Value) -> Result<[Value; N], Value> {
     }
 }
 
+/// A key as text. A key that is a text already gets no quotes.
 pub(super) fn name(key: &Value) -> Arc<str> {
     match key {
         Value::Text(text) => text.clone(),
@@ -107,11 +115,14 @@ pub(super) fn name(key: &Value) -> Arc<str> {
     }
 }
 
+/// The function name of a transaction.
 pub(super) const TRANSACTION: &str = "txn";
 
+/// The advice that ends every error about an unsupported transaction.
 const ELLE: &str = "only transactions of one step are checked, so use Elle for this history \
     (https://github.com/jepsen-io/elle)";
 
+/// Every accepted name of each function.
 const NAMES: [(&str, Function); 11] = [
     ("read", Function::Read),
     ("get", Function::Read),

@@ -33,6 +33,7 @@ pub(super) const FORMAT: Format = Format {
     read,
 };
 
+/// Parses a history in EDN.
 pub(super) fn read(
     input: &mut dyn BufRead,
     options: Options,
@@ -40,13 +41,16 @@ pub(super) fn read(
     let mut forms = TopLevelForms::new(input)?;
     let mut entries = Entries::new(options);
     while let Some((line, form)) = forms.next()? {
-        let entry = fields(form).and_then(|fields| Entry::of(line, fields, NAMES, form::parse));
-        let added = entry.and_then(|entry| entry.map_or(Ok(()), |entry| entries.add(entry)));
-        added.map_err(|what| RecordingError::new(line, what))?;
+        let at_line = |what| RecordingError::new(line, what);
+        let fields = fields(form).map_err(at_line)?;
+        if let Some(entry) = Entry::of(line, fields, NAMES, form::parse).map_err(at_line)? {
+            entries.add(entry).map_err(at_line)?;
+        }
     }
-    entries.reading()
+    entries.into_history()
 }
 
+/// Splits an operation, written as a map or a tuple, into its named fields. The fields' contents stay unparsed.
 fn fields(form: &str) -> Result<Fields<'_, &str>, String> {
     match parts(form) {
         Some(('{', parts)) => match parts.as_chunks() {
@@ -64,5 +68,7 @@ fn fields(form: &str) -> Result<Fields<'_, &str>, String> {
     }
 }
 
+/// The names of the fields, in the order that [`Entry::of`] expects.
 const NAMES: [&str; 6] = [":process", ":type", ":f", ":value", ":key", ":time"];
+/// The fields of an operation that is written as a tuple, in order. The last two are optional.
 const TUPLE: [&str; 5] = [":process", ":type", ":f", ":value", ":time"];

@@ -17,95 +17,111 @@ pub(super) struct Entry {
     pub(super) process: u64,
     pub(super) step: EntryKind,
     pub(super) function: Arc<str>,
-    /// The object, if the file names it apart from the value.
+    /// The key, if the file has a field for it. Otherwise the key may be part of the value.
     pub(super) key: Option<Arc<str>>,
     pub(super) value: Option<Value>,
     pub(super) time: Option<u64>,
-    /// What a read of nil usually means in such an entry.
+    /// What a read of nil means in this entry's format, unless an option overrides it.
     pub(super) nil: NilMeaning,
+    /// The names of the entry's fields that were not used.
     pub(super) ignored: Vec<String>,
 }
 
+/// Whether an entry is an invocation or a return.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EntryKind {
     Invoked,
     Returned(Outcome),
 }
 
-/// The entries of a file so far.
+/// Collects the entries of a file, and joins each return with its invocation.
 #[derive(Default)]
 pub(super) struct Entries {
     options: Options,
     operations: Vec<JoinedOperation>,
-    /// The index of each process's open operation.
+    /// For each process with an operation in flight, that operation's index in `operations`.
     open: BTreeMap<u64, usize>,
-    /// Whether transactions append. Keys then hold lists.
+    /// True if some transaction appends. The keys then hold lists, as in Elle's list-append workload.
     has_lists: bool,
     ignored: IgnoredFields,
+    /// The number of entries so far.
     count: u64,
 }
 
 impl Entry {
-    /// Builds an entry from the fields with these names: process, type, function, value, key and time. `None` if it is not a
-    /// client's.
+    /// Builds an entry from its fields. `names` are the format's names for process, type, function, value, key and time, and `parse`
+    /// converts a field's content. `None` if the entry is not a client's, but for example the nemesis's.
     pub(super) fn of<T>(
         line: u64,
         mut fields: Fields<'_, T>,
         names: [&str; 6],
         parse: fn(T) -> Result<Value, String>,
     ) -> Result<Option<Self>, String> {
-        let [process, step, function, value, key, time] = names;
+        let [
+            process_field,
+            type_field,
+            function_field,
+            value_field,
+            key_field,
+            time_field,
+        ] = names;
         let take = |fields: &mut Fields<'_, T>, name| fields.take(name)?.map(parse).transpose();
-        let word = |name: &str, value: Option<Value>| match value.unwrap_or(Value::Nil) {
+        let keyword = |name: &str, value: Option<Value>| match value.unwrap_or(Value::Nil) {
             Value::Text(word) => Ok(word.strip_prefix(':').map_or(word.clone(), Arc::from)),
             other => Err(format!(
                 "{name} {other} must be a keyword, a symbol or a string"
             )),
         };
-        let number = match take(&mut fields, process)? {
+        let process = match take(&mut fields, process_field)? {
             Some(Value::Integer(number)) if number >= 0 => number.unsigned_abs(),
             Some(other) => {
-                let called = word(function, take(&mut fields, function)?).unwrap_or_default();
+                let function =
+                    keyword(function_field, take(&mut fields, function_field)?).unwrap_or_default();
                 return match &other {
-                    Value::Text(who) if is_no_client(who, &called) => Ok(None),
+                    Value::Text(process_name) if is_non_client(process_name, &function) => Ok(None),
                     _ => Err(format!(
-                        "{process} {other} must be an integer of at least 0"
+                        "{process_field} {other} must be an integer of at least 0"
                     )),
                 };
             }
-            None => return fields.need(&names[..3]).map(|()| None),
+            // The process is missing. The error also names the type and the function if they are missing too.
+            None => return fields.require(&names[..3]).map(|()| None),
         };
-        let given = take(&mut fields, value)?;
-        let called = match !fields.has(function) && given.as_ref().is_some_and(is_transaction) {
-            true => fields.need(&[step]).map(|()| TRANSACTION.into())?,
-            false => {
-                fields.need(&[step, function])?;
-                word(function, take(&mut fields, function)?)?
-            }
+        let value = take(&mut fields, value_field)?;
+        let is_implicit_transaction =
+            !fields.has(function_field) && value.as_ref().is_some_and(is_transaction);
+        let function = if is_implicit_transaction {
+            fields.require(&[type_field])?;
+            TRANSACTION.into()
+        } else {
+            fields.require(&[type_field, function_field])?;
+            keyword(function_field, take(&mut fields, function_field)?)?
         };
-        let found = word(step, take(&mut fields, step)?)?;
-        let found = EntryKind::of(&found).ok_or_else(|| {
-            format!("{step} is {found:?}; choose one of :invoke, :ok, :fail, :info")
+        let kind = keyword(type_field, take(&mut fields, type_field)?)?;
+        let kind = EntryKind::of(&kind).ok_or_else(|| {
+            format!("{type_field} is {kind:?}; choose one of :invoke, :ok, :fail, :info")
         })?;
-        if found == EntryKind::Invoked && Function::of(&called).is_ok_and(Function::needs_value) {
-            fields.need(&[value])?;
+        if kind == EntryKind::Invoked && Function::of(&function).is_ok_and(Function::needs_value) {
+            fields.require(&[value_field])?;
         }
         Ok(Some(Self {
             line,
-            process: number,
-            step: found,
-            function: called,
-            key: take(&mut fields, key)?
+            process,
+            step: kind,
+            function,
+            key: take(&mut fields, key_field)?
                 .filter(|key| *key != Value::Nil)
                 .as_ref()
                 .map(name),
-            value: given,
-            time: match take(&mut fields, time)? {
+            value,
+            time: match take(&mut fields, time_field)? {
                 // jepsen.history gives -1 to an operation without a time.
                 None | Some(Value::Nil | Value::Integer(-1)) => None,
                 Some(Value::Integer(time)) if time >= 0 => Some(time.unsigned_abs()),
                 Some(other) => {
-                    return Err(format!("{time} {other} is not a number of nanoseconds"));
+                    return Err(format!(
+                        "{time_field} {other} is not a number of nanoseconds"
+                    ));
                 }
             },
             nil: NilMeaning::Unknown,
@@ -113,7 +129,7 @@ impl Entry {
         }))
     }
 
-    /// Its function. A transaction becomes its only step.
+    /// Parses the entry's function. If the entry is a transaction, it first takes on the key and the value of its only step.
     fn resolve(&mut self) -> Result<Function, String> {
         if *self.function != *TRANSACTION {
             return Function::of(&self.function);
@@ -124,28 +140,33 @@ impl Entry {
             None => key,
         });
         // For Elle, nil is what a key holds before its first write.
-        (self.value, self.nil) = (Some(value), NilMeaning::NotFound);
+        self.value = Some(value);
+        self.nil = NilMeaning::NotFound;
         Ok(function)
     }
 }
 
-/// Whether a process with a name is the nemesis or the like. One that calls a function of the store is a client, whose
-/// operations must not be passed over.
-pub(super) fn is_no_client(process: &str, function: &str) -> bool {
+/// True if a process that has a name instead of a number is the nemesis or similar, so that its entries can be skipped.
+///
+/// Apart from the nemesis, a process that calls a function of the store counts as a client. Skipping it would hide its operations.
+pub(super) fn is_non_client(process: &str, function: &str) -> bool {
     let is_of_store = function == TRANSACTION || Function::of(function).is_ok();
     process.contains("nemesis") || process.starts_with(':') && !is_of_store
 }
 
 impl EntryKind {
+    /// Parses Jepsen's type of an entry, without its colon and in any letter case.
     pub(super) fn of(word: &str) -> Option<Self> {
-        let steps = [
+        let kinds = [
             ("invoke", Self::Invoked),
             ("ok", Self::Returned(Outcome::Ok)),
             ("fail", Self::Returned(Outcome::Failed)),
             ("info", Self::Returned(Outcome::Unknown)),
         ];
-        let step = steps.iter().find(|it| it.0.eq_ignore_ascii_case(word));
-        step.map(|(_, step)| *step)
+        let kind = kinds
+            .iter()
+            .find(|(name, _)| name.eq_ignore_ascii_case(word));
+        kind.map(|(_, kind)| *kind)
     }
 }
 
@@ -161,13 +182,17 @@ impl Entries {
         self.count == 0
     }
 
+    /// Adds the next entry of the file. Fails if it does not fit the earlier entries of its process.
     pub(super) fn add(&mut self, mut entry: Entry) -> Result<(), String> {
         self.count += 1;
         let ignored = std::mem::take(&mut entry.ignored);
         let is_read = || Function::of(&entry.function) == Ok(Function::Read);
-        match entry.step == EntryKind::Returned(Outcome::Ok) && entry.value.is_none() && is_read() {
-            true => self.ignored.add_read_without_value(ignored),
-            false => self.ignored.add(ignored),
+        let is_read_without_value =
+            entry.step == EntryKind::Returned(Outcome::Ok) && entry.value.is_none() && is_read();
+        if is_read_without_value {
+            self.ignored.add_read_without_value(ignored);
+        } else {
+            self.ignored.add(ignored);
         }
         match entry.step {
             EntryKind::Invoked => self.begin(entry),
@@ -175,8 +200,10 @@ impl Entries {
         }
     }
 
+    /// Opens an operation for an invocation. Fails if the process still has one in flight.
     fn begin(&mut self, mut entry: Entry) -> Result<(), String> {
-        let (function, process) = (entry.resolve()?, entry.process);
+        let function = entry.resolve()?;
+        let process = entry.process;
         if let Some(open) = self.open.insert(process, self.operations.len()) {
             return Err(format!(
                 "process {process} invokes {}, but what it invoked on line {} has not returned",
@@ -190,16 +217,19 @@ impl Entries {
             process,
             function,
             key: entry.key,
-            asked: entry.value.unwrap_or(Value::Nil),
-            answered: None,
+            argument: entry.value.unwrap_or(Value::Nil),
+            result: None,
             outcome: Outcome::Unknown,
             nil: self.options.nil.unwrap_or(entry.nil),
-            places: [self.count, u64::MAX],
-            times: [entry.time, None],
+            start_place: self.count,
+            end_place: u64::MAX,
+            start_time: entry.time,
+            end_time: None,
         });
         Ok(())
     }
 
+    /// Completes the open operation of the entry's process. Fails if there is none, or if its function or key differs from the entry's.
     fn end(&mut self, mut entry: Entry, outcome: Outcome) -> Result<(), String> {
         let process = entry.process;
         let Some(index) = self.open.remove(&process) else {
@@ -209,22 +239,23 @@ impl Entries {
             ));
         };
         let operation = &mut self.operations[index];
-        // After a failure, the value may be the reason.
-        let function = match outcome != Outcome::Ok && *entry.function == *TRANSACTION {
-            true => operation.function,
-            false => entry.resolve()?,
+        // The value of a transaction that did not succeed may be an error instead of its steps, so it is not parsed.
+        let function = if outcome != Outcome::Ok && *entry.function == *TRANSACTION {
+            operation.function
+        } else {
+            entry.resolve()?
         };
         let is_other_key =
             entry.key.is_some() && operation.key.is_some() && entry.key != operation.key;
         if function.name() != operation.function.name() || is_other_key {
-            let of = |key: &Option<Arc<str>>| key.as_ref().map(|key| format!(" of {key}"));
+            let of_key = |key: &Option<Arc<str>>| key.as_ref().map(|key| format!(" of {key}"));
             return Err(format!(
                 "process {process} returns from {}{}, but on line {} it invoked {}{}",
                 function.name(),
-                of(&entry.key).unwrap_or_default(),
+                of_key(&entry.key).unwrap_or_default(),
                 operation.line,
                 operation.function.name(),
-                of(&operation.key).unwrap_or_default(),
+                of_key(&operation.key).unwrap_or_default(),
             ));
         }
         if operation.key.is_none() && entry.key.is_some() {
@@ -234,22 +265,27 @@ impl Entries {
             ));
         }
         operation.outcome = outcome;
+
+        // An operation of unknown outcome may take effect at any later time, so it gets no end.
         if outcome != Outcome::Unknown {
-            (operation.places[1], operation.times[1]) = (self.count, entry.time);
+            operation.end_place = self.count;
+            operation.end_time = entry.time;
         }
         if outcome == Outcome::Ok {
-            operation.answered = entry.value;
+            operation.result = entry.value;
         }
         Ok(())
     }
 
-    /// Builds the recording. It has the times of the file if every entry has one, and no process goes back in time.
-    pub(super) fn reading(mut self) -> Result<ParsedHistory, RecordingError> {
+    /// Builds the recording. It uses the file's times if every entry has one and no process goes back in time. Otherwise the order of the
+    /// entries stands in for time.
+    pub(super) fn into_history(mut self) -> Result<ParsedHistory, RecordingError> {
         let pairs = self
             .options
             .pairs
             .map_or_else(|| pairs(&self.operations), Ok)?;
-        // With pairs, an operation without this field has its key in its value.
+
+        // If pairs begin with a key, an operation without a key field has its key in its value. Otherwise all need the field, or none.
         if pairs == PairMeaning::Values {
             let mut keys = KeyLines::default();
             for operation in &self.operations {
@@ -257,18 +293,32 @@ impl Entries {
             }
             keys.check()?;
         }
-        let has_times = self.operations.iter().any(|it| it.times != [None; 2]);
+        let has_times = self
+            .operations
+            .iter()
+            .any(|operation| operation.start_time.is_some() || operation.end_time.is_some());
         let is_timed = is_timed(&self.operations)?;
         if is_timed {
-            self.operations.sort_by_key(|operation| operation.times[0]);
+            self.operations
+                .sort_by_key(|operation| operation.start_time);
         }
-        let places: Vec<_> = self.operations.iter().map(|it| it.places).collect();
+        let places: Vec<_> = self
+            .operations
+            .iter()
+            .map(|operation| [operation.start_place, operation.end_place])
+            .collect();
         let operations = self.operations.into_iter().map(|joined| {
-            let (line, [start, end]) = (joined.line, joined.times);
+            let JoinedOperation {
+                line,
+                start_time,
+                end_time,
+                ..
+            } = joined;
             let recorded = joined.recorded(pairs);
             let mut recorded = recorded.map_err(|what| RecordingError::new(line, what))?;
             if is_timed {
-                (recorded.start, recorded.end) = (start.unwrap_or(0), end.unwrap_or(u64::MAX));
+                recorded.start = start_time.unwrap_or(0);
+                recorded.end = end_time.unwrap_or(u64::MAX);
             }
             if self.has_lists {
                 list_as_text(&mut recorded.call);
@@ -293,28 +343,35 @@ impl Entries {
     }
 }
 
+/// True if the file's times can be used: every entry has one, and no process begins an operation before its previous one has ended. Fails
+/// if an operation returns before it is invoked.
 fn is_timed(operations: &[JoinedOperation]) -> Result<bool, RecordingError> {
-    let has_times = |it: &JoinedOperation| {
-        it.times[0].is_some() && (it.times[1].is_some() || it.places[1] == u64::MAX)
+    let has_times = |operation: &JoinedOperation| {
+        let has_no_end = operation.end_place == u64::MAX;
+        operation.start_time.is_some() && (operation.end_time.is_some() || has_no_end)
     };
     if !operations.iter().all(has_times) {
         return Ok(false);
     }
-    let mut last = BTreeMap::new();
+    let mut last_end_of_process = BTreeMap::new();
     for operation in operations {
-        let start = operation.times[0].unwrap_or(0);
-        let end = operation.times[1].unwrap_or(start);
+        let start = operation.start_time.unwrap_or(0);
+        let end = operation.end_time.unwrap_or(start);
         if end < start {
-            return Err(RecordingError::new(operation.line, too_early(start, end)));
+            return Err(RecordingError::new(
+                operation.line,
+                returns_too_early_message(start, end),
+            ));
         }
-        if last.insert(operation.process, end) > Some(start) {
+        if last_end_of_process.insert(operation.process, end) > Some(start) {
             return Ok(false);
         }
     }
     Ok(true)
 }
 
-/// Elle's lists are checked as texts, with a semicolon after each element.
+/// Rewrites a call on one of Elle's lists as a call on a text, with a semicolon after each element, so that the `kv-append` model can
+/// check it.
 fn list_as_text(call: &mut Call) {
     let text = |elements: &[Value]| {
         let elements = elements.iter().map(|element| format!("{element};"));
@@ -328,6 +385,7 @@ fn list_as_text(call: &mut Call) {
     }
 }
 
-pub(super) fn too_early(start: u64, end: u64) -> String {
+/// The error message for an operation that returns before it is invoked.
+pub(super) fn returns_too_early_message(start: u64, end: u64) -> String {
     format!("it returns at {end} ns, before it is invoked at {start} ns")
 }

@@ -3,23 +3,33 @@
 use smallvec::SmallVec;
 use std::borrow::Cow;
 
-/// The fields of one operation. `T` is a field's content, as the format has it.
+/// The named fields of one operation. `T` is the type of a field's content in the format, such as unparsed EDN or a JSON value.
 pub(super) struct Fields<'a, T> {
-    all: SmallVec<[(Cow<'a, str>, Option<T>); 10]>,
+    /// Each field's name and content. The content is `None` once it was taken.
+    entries: SmallVec<[(Cow<'a, str>, Option<T>); 10]>,
 }
 
 impl<'a, T> Fields<'a, T> {
     pub(super) fn new(fields: impl IntoIterator<Item = (Cow<'a, str>, T)>) -> Self {
-        let all = fields.into_iter().map(|(name, field)| (name, Some(field)));
-        Self { all: all.collect() }
+        let entries = fields.into_iter().map(|(name, field)| (name, Some(field)));
+        Self {
+            entries: entries.collect(),
+        }
     }
 
-    /// Takes a field out. Fails if it is there twice. Unless a field has exactly this name, it may be spelled differently.
+    /// Takes the content of a field out; `None` if the field is missing. A field with exactly this name is preferred to one that is
+    /// spelled differently. Fails if the field occurs twice.
     pub(super) fn take(&mut self, name: &str) -> Result<Option<T>, String> {
-        let is_exact = self.all.iter().any(|(found, _)| found == name);
-        let mut named = self.all.iter_mut().filter(|(found, _)| match is_exact {
-            true => found == name,
-            false => is_spelling(found, name),
+        let is_exact = self
+            .entries
+            .iter()
+            .any(|(field_name, _)| field_name == name);
+        let mut named = self.entries.iter_mut().filter(|(field_name, _)| {
+            if is_exact {
+                field_name == name
+            } else {
+                is_same_name(field_name, name)
+            }
         });
         match (named.next(), named.next()) {
             (Some(_), Some(_)) => Err(format!("it has the field {name} twice")),
@@ -27,46 +37,52 @@ impl<'a, T> Fields<'a, T> {
         }
     }
 
+    /// True if the operation has this field, in any spelling.
     pub(super) fn has(&self, name: &str) -> bool {
-        let mut all = self.all.iter();
-        all.clone().any(|(found, _)| found == name)
-            || all.any(|(found, _)| is_spelling(found, name))
+        let mut entries = self.entries.iter();
+        entries.clone().any(|(field_name, _)| field_name == name)
+            || entries.any(|(field_name, _)| is_same_name(field_name, name))
     }
 
-    /// Fails unless all these fields are there.
-    pub(super) fn need(&self, names: &[&str]) -> Result<(), String> {
+    /// Fails unless the operation has all these fields. The error lists the missing fields and the present ones.
+    pub(super) fn require(&self, names: &[&str]) -> Result<(), String> {
         if names.iter().all(|name| self.has(name)) {
             return Ok(());
         }
-        let missing: Vec<_> = names.iter().copied().filter(|it| !self.has(it)).collect();
-        let found: Vec<_> = self.all.iter().map(|(name, _)| &**name).collect();
+        let missing: Vec<_> = names
+            .iter()
+            .copied()
+            .filter(|name| !self.has(name))
+            .collect();
+        let present: Vec<_> = self.entries.iter().map(|(name, _)| &**name).collect();
         Err(format!(
             "it is not an operation: missing field{} {}; it has {}",
             if missing.len() == 1 { "" } else { "s" },
             missing.join(", "),
-            match found[..] {
+            match present[..] {
                 [] => "no fields".to_owned(),
-                _ => found.join(", "),
+                _ => present.join(", "),
             },
         ))
     }
 
-    /// The names of the fields that were not taken, but for those that Jepsen adds and that no checker needs.
+    /// The names of the fields that were not taken, except for the extras that Jepsen always adds.
     pub(super) fn ignored(self) -> Vec<String> {
-        let left = self.all.into_iter().filter(|(name, field)| {
-            field.is_some() && !USUAL.iter().any(|usual| is_spelling(name, usual))
+        let left = self.entries.into_iter().filter(|(name, field)| {
+            field.is_some() && !JEPSEN_EXTRAS.iter().any(|usual| is_same_name(name, usual))
         });
         left.map(|(name, _)| name.into_owned()).collect()
     }
 }
 
-/// Whether two names differ at most in letter case and in the signs around words, like `start_ns` and `StartNs`.
-fn is_spelling(one: &str, other: &str) -> bool {
+/// True if two field names differ at most in letter case, separators and quotes, like `start_ns` and `StartNs`.
+fn is_same_name(first: &str, second: &str) -> bool {
     fn letters(name: &str) -> impl Iterator<Item = u8> {
         let letters = name.bytes().filter(|byte| !b"_-: \"".contains(byte));
         letters.map(|byte| byte.to_ascii_lowercase())
     }
-    letters(one).eq(letters(other))
+    letters(first).eq(letters(second))
 }
 
-const USUAL: [&str; 3] = ["index", "error", "exception"];
+/// Fields that Jepsen adds and no checker needs. They are not reported as ignored.
+const JEPSEN_EXTRAS: [&str; 3] = ["index", "error", "exception"];

@@ -4,7 +4,7 @@
 
 use super::RecordingError;
 use super::numbers::quote_long_numbers;
-use super::split::{extent, quotation, token};
+use super::split::{form_end, string_end, token_end};
 use crate::recording::Value;
 use clojure_reader::edn::{self, Edn};
 use clojure_reader::error::Code;
@@ -23,11 +23,11 @@ pub fn value(text: &str) -> Result<Value, RecordingError> {
 
 /// Parses the first value of a text in EDN, and returns what follows it.
 pub(super) fn first_value(text: &str) -> Result<(Value, &str), String> {
-    let (form, rest) = text.split_at(extent(text)?.ok_or_else(|| no_value(text))?);
+    let (form, rest) = text.split_at(form_end(text)?.ok_or_else(|| not_a_value_message(text))?);
     Ok((parse(form.trim_start())?, rest))
 }
 
-/// Parses a form that [`extent`] has found.
+/// Parses a text that is exactly one form, as delimited by [`form_end`].
 pub(super) fn parse(form: &str) -> Result<Value, String> {
     if let Ok(number) = form.parse() {
         return Ok(Value::Integer(number));
@@ -37,16 +37,18 @@ pub(super) fn parse(form: &str) -> Result<Value, String> {
         Ok(_) => Err(None),
         Err(error) => Err(Some(error.code)),
     };
+
+    // If the parser refuses the form, try again after rewriting the syntax that it lacks.
     let exact = quote_long_numbers(form);
-    let value = read(&exact).or_else(|_| read(&plain(&exact).ok_or(None)?));
+    let value = read(&exact).or_else(|_| read(&normalize(&exact).ok_or(None)?));
     value.map_err(|code| match code {
         Some(Code::HashMapDuplicateKey) => "a map has a key twice".to_owned(),
         Some(Code::SetDuplicateKey) => "a set has a value twice".to_owned(),
-        _ => no_value(form),
+        _ => not_a_value_message(form),
     })
 }
 
-fn no_value(text: &str) -> String {
+fn not_a_value_message(text: &str) -> String {
     format!("{text:?} is not a value; write it like 3, \"text\" or nil")
 }
 
@@ -57,7 +59,7 @@ fn value_of(mut form: &Edn<'_>) -> Value {
     }
     match form {
         Edn::Nil => Value::Nil,
-        // Tuples in JSON are EDN but for this word.
+        // Tuples in JSON are read as EDN, and differ from it only in writing `null` for nil.
         Edn::Symbol(word) if word == "null" => Value::Nil,
         Edn::Int(number) => Value::Integer(*number),
         Edn::Str(text) => Value::Text(text.as_ref().into()),
@@ -67,13 +69,14 @@ fn value_of(mut form: &Edn<'_>) -> Value {
     }
 }
 
-/// Rewrites what Clojure prints and the parser lacks: the escapes `\u`, `\b` and `\f`, `7N`, `1.5M`, `##NaN` and long integers.
-fn plain(mut rest: &str) -> Option<String> {
-    let mut plain = String::new();
+/// Rewrites syntax that Clojure prints but the EDN parser does not accept: the escapes `\u`, `\b` and `\f`, `7N`, `1.5M`, `##NaN` and
+/// long integers. `None` if a string is malformed.
+fn normalize(mut rest: &str) -> Option<String> {
+    let mut normalized = String::new();
     while let Some(first) = rest.chars().next() {
         let length = match first {
-            '"' => quotation(rest.as_bytes(), 1)?,
-            _ => token(rest.as_bytes(), 0).max(first.len_utf8()),
+            '"' => string_end(rest.as_bytes(), 1)?,
+            _ => token_end(rest.as_bytes(), 0).max(first.len_utf8()),
         };
         let part;
         (part, rest) = rest.split_at(length);
@@ -86,13 +89,13 @@ fn plain(mut rest: &str) -> Option<String> {
             let part = part.replace('\n', "\\n").replace('\t', "\\t");
             let text: String = serde_json::from_str(&part).ok()?;
             let text = text.replace('\\', "\\\\").replace('"', "\\\"");
-            write!(plain, "\"{text}\"").ok()?;
+            write!(normalized, "\"{text}\"").ok()?;
         } else if part.starts_with("##") || is_integer && number.parse::<i64>().is_err() {
             let text = if is_integer { number } else { part };
-            write!(plain, "\"{text}\"").ok()?;
+            write!(normalized, "\"{text}\"").ok()?;
         } else {
-            plain.push_str(if is_number { number } else { part });
+            normalized.push_str(if is_number { number } else { part });
         }
     }
-    Some(plain)
+    Some(normalized)
 }

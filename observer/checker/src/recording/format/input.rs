@@ -3,53 +3,60 @@
 use flate2::bufread::MultiGzDecoder;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
-/// The beginning of a file's text, and all of the text.
+/// Decodes a file to UTF-8 text. Returns the beginning of the text, from which its format can be guessed, and a reader of the whole text.
+/// Fails for archives and other files that are not text.
 pub fn open<'a>(input: impl BufRead + 'a) -> io::Result<(String, Input<'a>)> {
-    let (mut head, mut rest) = behead(Box::new(input))?;
-    if head.starts_with(GZIP) {
+    let (mut head, mut rest) = split_head(Box::new(input))?;
+    if head.starts_with(GZIP_SIGNATURE) {
         let packed = MultiGzDecoder::new(Cursor::new(head).chain(rest));
-        (head, rest) = behead(Box::new(BufReader::new(GzipReader(packed))))?;
+        (head, rest) = split_head(Box::new(BufReader::new(GzipReader(packed))))?;
     }
-    let is_it = |(at, mark, _): &&(usize, &[u8], &str)| {
+    let has_signature = |(at, mark, _): &&(usize, &[u8], &str)| {
         head.get(*at..).is_some_and(|head| head.starts_with(mark))
     };
-    if let Some((.., what)) = OTHERS.iter().find(is_it) {
+    if let Some((.., what)) = UNSUPPORTED_FILES.iter().find(has_signature) {
         return Err(io::Error::other(*what));
     }
-    let unit: Option<fn([u8; 2]) -> u16> = match head[..] {
+
+    // UTF-16 shows in its byte order mark, or in ASCII characters that alternate with zero bytes.
+    let decode_unit: Option<fn([u8; 2]) -> u16> = match head[..] {
         [0xff, 0xfe, ..] | [1..=255, 0, 1..=255, 0, ..] => Some(u16::from_le_bytes),
         [0xfe, 0xff, ..] | [0, 1..=255, 0, 1..=255, ..] => Some(u16::from_be_bytes),
         _ => None,
     };
-    if let Some(unit) = unit {
-        (head, rest) = behead(Box::new(BufReader::new(Utf16 {
+    if let Some(decode_unit) = decode_unit {
+        (head, rest) = split_head(Box::new(BufReader::new(Utf16 {
             input: Box::new(Cursor::new(head).chain(rest)),
-            unit,
+            decode_unit,
             text: Cursor::default(),
         })))?;
     }
-    if head.starts_with(MARK.as_bytes()) {
-        head.drain(..MARK.len());
+    if head.starts_with(BYTE_ORDER_MARK.as_bytes()) {
+        head.drain(..BYTE_ORDER_MARK.len());
     }
+
+    // Convert files whose lines end with a carriage return alone.
     // A carriage return at the end of the head may be half of a line break of Windows.
     let inner = &head[..head.len().saturating_sub(1)];
     if inner.contains(&b'\r') && !head.contains(&b'\n') {
-        let all = CarriageReturns(Cursor::new(head).chain(rest));
-        (head, rest) = behead(Box::new(BufReader::new(all)))?;
+        let converted = CarriageReturns(Cursor::new(head).chain(rest));
+        (head, rest) = split_head(Box::new(BufReader::new(converted)))?;
     }
     let text = String::from_utf8_lossy(&head).into_owned();
     Ok((text, Box::new(Cursor::new(head).chain(rest))))
 }
 
+/// A buffered reader of a file's text.
 pub type Input<'a> = Box<dyn BufRead + 'a>;
 
-fn behead(mut input: Input<'_>) -> io::Result<(Vec<u8>, Input<'_>)> {
+/// Reads the first [`HEAD_BYTES`] bytes. Returns them, and the reader of the rest.
+fn split_head(mut input: Input<'_>) -> io::Result<(Vec<u8>, Input<'_>)> {
     let mut head = Vec::new();
-    input.by_ref().take(HEAD).read_to_end(&mut head)?;
+    input.by_ref().take(HEAD_BYTES).read_to_end(&mut head)?;
     Ok((head, input))
 }
 
-/// Says that an error comes from unpacking.
+/// Wraps a gzip decoder, and rewords its errors to say that the gzip data is damaged.
 struct GzipReader<R>(R);
 
 impl<R: Read> Read for GzipReader<R> {
@@ -61,9 +68,12 @@ impl<R: Read> Read for GzipReader<R> {
     }
 }
 
+/// Reads UTF-16 text as UTF-8.
 struct Utf16<'a> {
     input: Input<'a>,
-    unit: fn([u8; 2]) -> u16,
+    /// Makes a code unit of two bytes, in the file's byte order.
+    decode_unit: fn([u8; 2]) -> u16,
+    /// The text that is decoded and not read yet.
     text: Cursor<String>,
 }
 
@@ -71,22 +81,29 @@ impl Read for Utf16<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.text.fill_buf()?.is_empty() {
             let mut bytes = Vec::new();
-            self.input.by_ref().take(HEAD).read_to_end(&mut bytes)?;
-            let is_half = |last: &[u8; 2]| (0xd800..0xdc00).contains(&(self.unit)(*last));
-            if bytes.last_chunk().is_some_and(is_half) {
+            self.input
+                .by_ref()
+                .take(HEAD_BYTES)
+                .read_to_end(&mut bytes)?;
+
+            // Do not end the block in the middle of a surrogate pair.
+            let is_high_surrogate =
+                |last: &[u8; 2]| (0xd800..0xdc00).contains(&(self.decode_unit)(*last));
+            if bytes.last_chunk().is_some_and(is_high_surrogate) {
                 self.input.by_ref().take(2).read_to_end(&mut bytes)?;
             }
-            let (units, odd) = bytes.as_chunks();
-            let units: Vec<_> = units.iter().copied().map(self.unit).collect();
-            let text = String::from_utf16(&units).ok().filter(|_| odd.is_empty());
-            let text = text.ok_or_else(|| io::Error::other("its UTF-16 text is damaged"))?;
-            self.text = Cursor::new(text);
+            let (units, odd_byte) = bytes.as_chunks();
+            let units: Vec<_> = units.iter().copied().map(self.decode_unit).collect();
+            match String::from_utf16(&units) {
+                Ok(text) if odd_byte.is_empty() => self.text = Cursor::new(text),
+                _ => return Err(io::Error::other("its UTF-16 text is damaged")),
+            }
         }
         self.text.read(buffer)
     }
 }
 
-/// Text whose lines end with a carriage return alone.
+/// A reader that turns every carriage return into a line feed.
 struct CarriageReturns<R>(R);
 
 impl<R: Read> Read for CarriageReturns<R> {
@@ -100,12 +117,12 @@ impl<R: Read> Read for CarriageReturns<R> {
 }
 
 /// How much of a file is examined to guess its format, in bytes.
-const HEAD: u64 = 1 << 16;
-pub(super) const MARK: &str = "\u{feff}";
-const GZIP: &[u8] = b"\x1f\x8b";
+const HEAD_BYTES: u64 = 1 << 16;
+pub(super) const BYTE_ORDER_MARK: &str = "\u{feff}";
+const GZIP_SIGNATURE: &[u8] = b"\x1f\x8b";
 
-/// Files that are not text: where their mark is, the mark, and what to do.
-const OTHERS: [(usize, &[u8], &str); 7] = [
+/// Kinds of files that are not text: the offset of each one's signature, the signature, and the error message.
+const UNSUPPORTED_FILES: [(usize, &[u8], &str); 7] = [
     (0, b"PK\x03\x04", "it is a zip archive; unpack it first"),
     (257, b"ustar\0", "it is a tar archive; unpack it first"),
     (257, b"ustar  \0", "it is a tar archive; unpack it first"),

@@ -5,7 +5,7 @@
 //! Reference: Bronnikov, elle-cli, `histories/`.
 
 use super::entry::{Entries, Entry};
-use super::json::{fields, has_steps, is_json, value_of};
+use super::json::{fields, has_separate_entries, is_json, value_of};
 use super::numbers::quote_long_numbers;
 use super::split::TopLevelForms;
 use super::{Format, Options, ParsedHistory, RecordingError};
@@ -15,7 +15,7 @@ pub(super) const FORMAT: Format = Format {
     name: "jepsen-json",
     about: "Jepsen's maps in JSON, as for elle-cli: {\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"value\":3}",
     model: "register",
-    looks_like: |head| is_json(head) && has_steps(head),
+    looks_like: |head| is_json(head) && has_separate_entries(head),
     read,
 };
 
@@ -25,11 +25,14 @@ fn read(input: &mut dyn BufRead, options: Options) -> Result<ParsedHistory, Reco
     while let Some((line, form)) = forms.next()? {
         let parse = |json| Ok(value_of(json));
         let form = quote_long_numbers(form);
-        let entry = fields(&form).and_then(|fields| Entry::of(line, fields, NAMES, parse));
-        let added = entry.and_then(|entry| entry.map_or(Ok(()), |entry| entries.add(entry)));
-        added.map_err(|what| RecordingError::new(line, what))?;
+        let at_line = |what| RecordingError::new(line, what);
+        let fields = fields(&form).map_err(at_line)?;
+        if let Some(entry) = Entry::of(line, fields, NAMES, parse).map_err(at_line)? {
+            entries.add(entry).map_err(at_line)?;
+        }
     }
-    entries.reading()
+    entries.into_history()
 }
 
+/// The names of the fields, in the order that [`Entry::of`] expects.
 const NAMES: [&str; 6] = ["process", "type", "f", "value", "key", "time"];

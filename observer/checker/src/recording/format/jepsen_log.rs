@@ -13,7 +13,7 @@
 
 use super::entry::Entries;
 use super::lines::{Line, Lines};
-use super::printed::{CUT, LineKind, parse};
+use super::printed::{LineKind, TRUNCATED_LINE, parse};
 use super::{Format, NilMeaning, Options, ParsedHistory, RecordingError};
 use std::io::BufRead;
 
@@ -22,7 +22,10 @@ pub(super) const FORMAT: Format = Format {
     about: "lines that Jepsen logs: INFO  jepsen.util - 0\t:invoke\t:cas\t[1 2]",
     model: "cas-register",
     // The first operation may come long after the setup.
-    looks_like: |head| head.lines().any(|line| logged(line, "jepsen.").is_some()),
+    looks_like: |head| {
+        head.lines()
+            .any(|line| after_logger(line, "jepsen.").is_some())
+    },
     read,
 };
 
@@ -32,28 +35,38 @@ fn read(input: &mut dyn BufRead, options: Options) -> Result<ParsedHistory, Reco
     while let Some(line) = lines.next()? {
         add(&line, &mut entries).map_err(|what| RecordingError::new(line.number, what))?;
     }
-    entries.reading()
+    entries.into_history()
 }
 
+/// Adds the entry on a line of the log, if it has one. Fails if the line is malformed or truncated, or if a second test begins.
 fn add(line: &Line<'_>, entries: &mut Entries) -> Result<(), String> {
     let Some((fields, nil)) = fields(line.text) else {
-        let core = logged(line.text, "jepsen.core");
-        if !entries.is_empty() && core.is_some_and(|said| said.contains("Running test")) {
+        let core = after_logger(line.text, "jepsen.core");
+        if !entries.is_empty() && core.is_some_and(|message| message.contains("Running test")) {
             return Err("a second test begins here; check the folder of each test".to_owned());
         }
-        let is_cut = !line.is_whole && !line.text.is_empty() && MARK.starts_with(line.text);
-        return if is_cut { Err(CUT.to_owned()) } else { Ok(()) };
+        let is_truncated =
+            !line.is_terminated && !line.text.is_empty() && PORCUPINE_PREFIX.starts_with(line.text);
+        return if is_truncated {
+            Err(TRUNCATED_LINE.to_owned())
+        } else {
+            Ok(())
+        };
     };
     match parse(line, fields, nil)? {
-        LineKind::Entry(entry, _) => entries.add(entry),
-        LineKind::Other if !line.is_whole && fields.trim().is_empty() => Err(CUT.to_owned()),
+        LineKind::Entry { entry, .. } => entries.add(entry),
+        LineKind::Other if !line.is_terminated && fields.trim().is_empty() => {
+            Err(TRUNCATED_LINE.to_owned())
+        }
         LineKind::Nemesis | LineKind::Other => Ok(()),
     }
 }
 
-/// What a logger of operations said, and what nil means in this layout.
+/// If the line comes from a logger of operations: the text after the logger's name, and what a read of nil means in the line's layout.
 fn fields(line: &str) -> Option<(&str, NilMeaning)> {
-    let rest = LOGGERS.iter().find_map(|logger| logged(line, logger))?;
+    let rest = LOGGERS
+        .iter()
+        .find_map(|logger| after_logger(line, logger))?;
     if let Some(rest) = rest.trim_start().strip_prefix('-') {
         return Some((rest, NilMeaning::NotFound));
     }
@@ -62,12 +75,14 @@ fn fields(line: &str) -> Option<(&str, NilMeaning)> {
         .then_some((rest, NilMeaning::Unknown))
 }
 
-/// The part of a line after a logger's name. A line that is quoted within a history is not of a log.
-fn logged<'a>(line: &'a str, logger: &str) -> Option<&'a str> {
+/// The part of an INFO line after the name of `logger`. `None` for other lines, and for a log line that is only quoted inside a history.
+fn after_logger<'a>(line: &'a str, logger: &str) -> Option<&'a str> {
     let (before, rest) = line.split_once(logger)?;
     let is_quoted = before.contains('"') || before.contains("\t:");
     (before.contains("INFO") && !is_quoted).then_some(rest)
 }
 
-const MARK: &str = "INFO  jepsen.util - ";
+/// How an operation's line begins in Porcupine's test data.
+const PORCUPINE_PREFIX: &str = "INFO  jepsen.util - ";
+/// The loggers through which Jepsen prints operations.
 const LOGGERS: [&str; 2] = ["jepsen.util", "jepsen.print"];

@@ -21,21 +21,27 @@ pub(super) const FORMAT: Format = Format {
 fn read(input: &mut dyn BufRead, options: Options) -> Result<ParsedHistory, RecordingError> {
     let mut lines = Lines::new(input);
     let mut entries = Entries::new(options);
+
+    // True after an entry whose error may go on over the following lines.
     let mut is_in_error = false;
     while let Some(line) = lines.next()? {
         if line.text.trim().is_empty() || is_in_error && !is_entry(line.text) {
             continue;
         }
-        let added =
-            parse(&line, line.text, NilMeaning::Unknown).and_then(|printed| match printed {
-                LineKind::Entry(entry, has_error) => entries.add(entry).map(|()| has_error),
-                LineKind::Nemesis => Ok(true),
-                LineKind::Other => Err(format!(
+        let at_line = |what| RecordingError::new(line.number, what);
+        is_in_error = match parse(&line, line.text, NilMeaning::Unknown).map_err(at_line)? {
+            LineKind::Entry { entry, has_error } => {
+                entries.add(entry).map_err(at_line)?;
+                has_error
+            }
+            LineKind::Nemesis => true,
+            LineKind::Other => {
+                return Err(at_line(format!(
                     "{:?} is not an operation; write it like 0 :invoke :write 3",
                     line.text
-                )),
-            });
-        is_in_error = added.map_err(|what| RecordingError::new(line.number, what))?;
+                )));
+            }
+        };
     }
-    entries.reading()
+    entries.into_history()
 }

@@ -9,38 +9,52 @@ use crate::recording::{Call, RecordedOperation, Value};
 use std::sync::Arc;
 use tidemark_core::event::Outcome;
 
+/// An invocation together with its return, as the file gives them.
 pub(super) struct JoinedOperation {
     pub(super) line: u64,
     pub(super) process: u64,
     pub(super) function: Function,
-    /// The key, if the file names it apart from the value.
+    /// The key, if the file has a field for it or it was taken out of the value.
     pub(super) key: Option<Arc<str>>,
-    pub(super) asked: Value,
-    /// The value of its return, if it succeeded and the file has one.
-    pub(super) answered: Option<Value>,
+    /// The value of the invocation.
+    pub(super) argument: Value,
+    /// The value of the return, if the operation succeeded and the file has one.
+    pub(super) result: Option<Value>,
     pub(super) outcome: Outcome,
-    /// What it means if it reads nil.
+    /// What a result of nil means, if this is a read.
     pub(super) nil: NilMeaning,
-    /// The numbers of its two entries in the file, and their times.
-    pub(super) places: [u64; 2],
-    pub(super) times: [Option<u64>; 2],
+    /// The position of the invocation among the entries of the file, from 1.
+    pub(super) start_place: u64,
+    /// The position of the return; [`u64::MAX`] if there is none, or the outcome is unknown.
+    pub(super) end_place: u64,
+    /// The time of the invocation, if the file has one.
+    pub(super) start_time: Option<u64>,
+    /// The time of the return, if the file has one and the outcome is known.
+    pub(super) end_time: Option<u64>,
 }
 
-/// What one operation says about the pairs in its file.
+/// What one operation suggests about whether its file uses pairs of `[key value]`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PairEvidence {
-    /// `[key nil]` for a read, or `[key from to]`.
+    /// The operation certainly has a key in its value: a read of `[key nil]`, or a cas of `[key from to]`.
     Key,
+    /// The operation has a pair, which may be a key with a value, or one value.
     Pair,
     /// A read that was invoked without a pair.
     BareRead,
+    /// An operation other than a read whose value cannot contain a key.
     BareValue,
 }
 
-/// Decides what the pairs of a file are. Fails if its operations disagree.
+/// Decides whether the pairs in a file are keys with values, or plain values. Fails if some operations suggest one and some the other.
 pub(super) fn pairs(operations: &[JoinedOperation]) -> Result<PairMeaning, RecordingError> {
-    let unnamed = || operations.iter().filter(|it| it.key.is_none());
-    let first = |sign| unnamed().find(|it| it.sign() == Some(sign));
+    let without_key_field = || {
+        operations
+            .iter()
+            .filter(|operation| operation.key.is_none())
+    };
+    let first =
+        |evidence| without_key_field().find(|operation| operation.evidence() == Some(evidence));
     let disagree = |paired: &JoinedOperation, bare: &JoinedOperation| {
         let what = format!(
             "the {} on line {} looks like [key value], but this {} does not; if pairs begin with a \
@@ -51,26 +65,23 @@ pub(super) fn pairs(operations: &[JoinedOperation]) -> Result<PairMeaning, Recor
         );
         Err(RecordingError::new(bare.line, what))
     };
-    let (read, value) = (
-        first(PairEvidence::BareRead),
-        first(PairEvidence::BareValue),
-    );
-    match (
-        first(PairEvidence::Key),
-        first(PairEvidence::Pair),
-        read,
-        value,
-    ) {
+    let certain_key = first(PairEvidence::Key);
+    let any_pair = first(PairEvidence::Pair);
+    let bare_read = first(PairEvidence::BareRead);
+    let bare_value = first(PairEvidence::BareValue);
+    match (certain_key, any_pair, bare_read, bare_value) {
+        // No operation lacks a pair.
         (.., None, None) => Ok(PairMeaning::Keys),
         (Some(paired), _, _, Some(bare)) | (Some(paired), _, Some(bare), _) => {
             disagree(paired, bare)
         }
         (None, Some(paired), Some(bare), None) => {
-            // With a single key, it makes no difference.
-            let key = pair(&paired.asked).map(|(key, _)| key);
-            match unnamed().all(|operation| operation.stays_with(key)) {
-                true => Ok(PairMeaning::Values),
-                false => disagree(paired, bare),
+            // Only reads lack a pair. If all pairs begin with the same element, both meanings give the same verdict.
+            let key = pair(&paired.argument).map(|(key, _)| key);
+            if without_key_field().all(|operation| operation.only_uses_key(key)) {
+                Ok(PairMeaning::Values)
+            } else {
+                disagree(paired, bare)
             }
         }
         (None, ..) => Ok(PairMeaning::Values),
@@ -78,26 +89,29 @@ pub(super) fn pairs(operations: &[JoinedOperation]) -> Result<PairMeaning, Recor
 }
 
 impl JoinedOperation {
-    fn sign(&self) -> Option<PairEvidence> {
-        let is_three = matches!(&self.asked, Value::List(values) if values.len() == 3);
-        Some(match (self.function, pair(&self.asked)) {
+    /// What this operation suggests about pairs; `None` for a read without a pair that did not succeed.
+    fn evidence(&self) -> Option<PairEvidence> {
+        let is_triple = matches!(&self.argument, Value::List(values) if values.len() == 3);
+        Some(match (self.function, pair(&self.argument)) {
             (Function::Read, Some((_, Value::Nil))) => PairEvidence::Key,
             (Function::Read, None) if self.outcome != Outcome::Ok => return None,
             (Function::Read, None) => PairEvidence::BareRead,
-            (Function::Cas, None) if is_three => PairEvidence::Key,
+            (Function::Cas, None) if is_triple => PairEvidence::Key,
             (Function::Cas, Some((_, both))) if pair(both).is_none() => PairEvidence::BareValue,
             (_, Some(_)) => PairEvidence::Pair,
             (_, None) => PairEvidence::BareValue,
         })
     }
 
-    /// Whether what it writes or returns is a pair of this key and a value, if it is anything.
-    fn stays_with(&self, key: Option<&Value>) -> bool {
-        let value = match (self.function, &self.answered) {
+    /// True if this operation writes or returns a pair of `key` and a value other than nil, or is a read that returned no value.
+    fn only_uses_key(&self, key: Option<&Value>) -> bool {
+        let value = match (self.function, &self.result) {
             (Function::Read, None) => return true,
-            (Function::Read, Some(value)) if settle(value.clone()) == Value::Nil => return true,
+            (Function::Read, Some(value)) if not_found_to_nil(value.clone()) == Value::Nil => {
+                return true;
+            }
             (Function::Read, Some(value)) => value,
-            (Function::Write, _) => &self.asked,
+            (Function::Write, _) => &self.argument,
             (Function::Cas | Function::Append | Function::Add | Function::Increment, _) => {
                 return false;
             }
@@ -105,22 +119,22 @@ impl JoinedOperation {
         pair(value).is_some_and(|(first, second)| Some(first) == key && *second != Value::Nil)
     }
 
-    /// The operation, with the places of its entries as its times.
+    /// Converts the operation for a recording, with the positions of its entries as its times. Fails if it needs a key and has none.
     pub(super) fn recorded(mut self, pairs: PairMeaning) -> Result<RecordedOperation, String> {
         let needs_key = self.key.is_none() && pairs == PairMeaning::Keys;
         if needs_key {
             self.take_key()?;
         }
-        let value = match (self.function, self.asked, self.answered) {
+        let value = match (self.function, self.argument, self.result) {
             (Function::Read, _, Some(Value::Nil)) if self.nil == NilMeaning::Unknown => None,
-            (Function::Read, _, answered) => answered,
+            (Function::Read, _, result) => result,
             (Function::Increment, Value::Nil, _) => None,
             // As in Knossos, the client may choose the value.
-            (_, Value::Nil, answered) => answered,
-            (_, asked, _) => Some(asked),
+            (_, Value::Nil, result) => result,
+            (_, argument, _) => Some(argument),
         };
-        let tells = self.function != Function::Read || value.is_some();
-        if needs_key && self.key.is_none() && tells {
+        let is_informative = self.function != Function::Read || value.is_some();
+        if needs_key && self.key.is_none() && is_informative {
             return Err(format!(
                 "this {} has no pair [key value]",
                 self.function.name()
@@ -131,34 +145,44 @@ impl JoinedOperation {
             name: None,
             process: self.process,
             key: self.key.unwrap_or_default(),
-            call: match self.function.call(value.map(settle))? {
-                Call::Cas(from, to) => Call::Cas(settle(from), settle(to)),
+            call: match self.function.call(value.map(not_found_to_nil))? {
+                Call::Cas(from, to) => Call::Cas(not_found_to_nil(from), not_found_to_nil(to)),
                 call => call,
             },
-            start: self.places[0],
-            end: self.places[1],
+            start: self.start_place,
+            end: self.end_place,
             outcome: self.outcome,
         })
     }
 
+    /// Moves the key out of the argument and the result. Fails if the two name different keys.
     fn take_key(&mut self) -> Result<(), String> {
         let function = self.function;
-        let (key, asked) = split(function, std::mem::replace(&mut self.asked, Value::Nil));
-        let (again, answered) = self.answered.take().map(|it| split(function, it)).unzip();
-        let again = again.flatten();
-        if let (Some(key), Some(again)) = (&key, &again)
-            && key != again
+        let (key, argument) =
+            split_off_key(function, std::mem::replace(&mut self.argument, Value::Nil));
+        let (returned_key, result) = self
+            .result
+            .take()
+            .map(|result| split_off_key(function, result))
+            .unzip();
+        let returned_key = returned_key.flatten();
+        if let (Some(key), Some(returned_key)) = (&key, &returned_key)
+            && key != returned_key
         {
-            let (process, function) = (self.process, function.name());
+            let process = self.process;
+            let function = function.name();
             return Err(format!(
-                "process {process} invokes {function} of {key}, but returns from {function} of {again}"
+                "process {process} invokes {function} of {key}, but returns from {function} of {returned_key}"
             ));
         }
-        (self.key, self.asked, self.answered) = (key.or(again), asked, answered);
+        self.key = key.or(returned_key);
+        self.argument = argument;
+        self.result = result;
         Ok(())
     }
 }
 
+/// The two elements of a list of length two; `None` for any other value.
 fn pair(value: &Value) -> Option<(&Value, &Value)> {
     match value {
         Value::List(values) if values.len() == 2 => Some((&values[0], &values[1])),
@@ -166,10 +190,11 @@ fn pair(value: &Value) -> Option<(&Value, &Value)> {
     }
 }
 
-/// Takes the key from a value, if it has one.
-fn split(function: Function, value: Value) -> (Option<Arc<str>>, Value) {
+/// Splits a value into its key, if it has one, and the rest.
+fn split_off_key(function: Function, value: Value) -> (Option<Arc<str>>, Value) {
     let is_cas = function == Function::Cas;
     match items(value) {
+        // The plain `[from to]` of a cas is a pair too, but has no key.
         Ok([from, to]) if is_cas && pair(&to).is_none() => (None, Value::List(vec![from, to])),
         Ok([key, value]) => (Some(name(&key)), value),
         Err(value) if is_cas => match items(value) {
@@ -180,12 +205,13 @@ fn split(function: Function, value: Value) -> (Option<Arc<str>>, Value) {
     }
 }
 
-fn settle(value: Value) -> Value {
+/// Replaces the keyword `:not-found` with nil.
+fn not_found_to_nil(value: Value) -> Value {
     match value {
         Value::Text(text) if *text == *NOT_FOUND => Value::Nil,
         value => value,
     }
 }
 
-/// Says that a read found nothing, where nil means that its result is unknown.
+/// The keyword for a read that found nothing, in formats where nil means that the result is unknown.
 pub(in crate::recording) const NOT_FOUND: &str = ":not-found";

@@ -15,49 +15,56 @@ pub(super) fn is_json(head: &str) -> bool {
     inside.is_some_and(|inside| inside.trim_start().starts_with('"'))
 }
 
-/// Whether its objects are invocations and returns, and not whole operations.
-pub(super) fn has_steps(head: &str) -> bool {
+/// True if a JSON file that begins with `head` has separate objects for invocations and returns, as Jepsen writes them.
+pub(super) fn has_separate_entries(head: &str) -> bool {
     let head = head.to_ascii_lowercase().replace(['_', '-', ' '], "");
     let has = |word: &str| head.contains(word);
     (has("\"type\"") || has("\"invoke\"")) && !has("\"startns\"")
 }
 
+/// Parses a JSON object into its fields.
 pub(super) fn fields(text: &str) -> Result<Fields<'_, Json>, String> {
     match serde_json::from_str(text) {
         Ok(Object(fields)) => Ok(fields),
         Err(error) => {
-            // Its place counts from the beginning of the object, not of the file.
+            // Drop the error's position, which counts from the beginning of the object and not of the file.
             let error = error.to_string();
-            let what = error.rsplit_once(" at line ").map_or(&*error, |it| it.0);
+            let what = error
+                .rsplit_once(" at line ")
+                .map_or(&*error, |(message, _)| message);
             Err(format!("it is not an operation in JSON: {what}"))
         }
     }
 }
 
+/// Converts JSON to a value. Booleans, objects and numbers that are not integers become their text.
 pub(super) fn value_of(json: Json) -> Value {
     match json {
         Json::Null => Value::Nil,
         Json::String(text) => Value::Text(text.into()),
-        Json::Number(number) => match number.as_i64().or_else(|| whole(number.as_f64()?)) {
+        Json::Number(number) => match number.as_i64().or_else(|| exact_integer(number.as_f64()?)) {
             Some(number) => Value::Integer(number),
             None => Value::Text(number.to_string().into()),
         },
         Json::Array(values) => Value::List(values.into_iter().map(value_of).collect()),
         mut other @ (Json::Bool(_) | Json::Object(_)) => {
+            // Equal objects must give equal texts, whatever the order of their fields.
             other.sort_all_objects();
             Value::Text(other.to_string().into())
         }
     }
 }
 
-/// JSON has one kind of number, so 3.0 is 3. Beyond 2^53, digits may have been lost.
-fn whole(number: f64) -> Option<i64> {
+/// The integer that a float stands for, since JSON makes no difference between 3.0 and 3. `None` from 2^53 on, where digits may have been
+/// lost.
+fn exact_integer(number: f64) -> Option<i64> {
     (number.fract() == 0.0 && number.abs() < (1_u64 << 53) as f64).then_some(number as i64)
 }
 
-/// Unlike a map, it keeps a field that is there twice.
+/// The fields of a JSON object. Unlike a map, it keeps duplicate fields, so that they can be refused.
 struct Object<'a>(Fields<'a, Json>);
 
+/// A field's name, which is borrowed from the input unless it has escapes.
 #[derive(serde::Deserialize)]
 struct FieldName<'a>(#[serde(borrow)] Cow<'a, str>);
 

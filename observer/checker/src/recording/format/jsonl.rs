@@ -5,9 +5,9 @@
 //! fields are named and ignored. The operations may also be in a list, and may take several lines each.
 
 use super::call::{Function, TRANSACTION, name, only_step};
-use super::entry::too_early;
+use super::entry::returns_too_early_message;
 use super::fields::Fields;
-use super::json::{fields, has_steps, is_json, value_of};
+use super::json::{fields, has_separate_entries, is_json, value_of};
 use super::keys::KeyLines;
 use super::numbers::quote_long_numbers;
 use super::order::by_process;
@@ -25,25 +25,27 @@ pub(super) const FORMAT: Format = Format {
     about: "one operation per line: \
         {\"process\":0,\"key\":\"x\",\"f\":\"write\",\"value\":3,\"start_ns\":0,\"end_ns\":10,\"outcome\":\"ok\"}",
     model: "register",
-    looks_like: |head| is_json(head) && !has_steps(head),
+    looks_like: |head| is_json(head) && !has_separate_entries(head),
     read,
 };
 
+/// Parses a history with one JSON object for each operation.
 fn read(input: &mut dyn BufRead, options: Options) -> Result<ParsedHistory, RecordingError> {
     options
-        .fit_named_keys()
+        .check_for_named_keys()
         .map_err(|what| RecordingError::new(1, what))?;
     let mut forms = TopLevelForms::new(input)?;
     let mut operations = Vec::new();
-    let mut names = BTreeMap::new();
-    let (mut ignored, mut keys) = (IgnoredFields::default(), KeyLines::default());
+    let mut line_of_name = BTreeMap::new();
+    let mut ignored = IgnoredFields::default();
+    let mut keys = KeyLines::default();
     while let Some((line, form)) = forms.next()? {
-        let operation = recorded(line, &quote_long_numbers(form), &mut ignored, &mut keys);
+        let operation = parse_operation(line, &quote_long_numbers(form), &mut ignored, &mut keys);
         let mut operation = operation.map_err(|what| RecordingError::new(line, what))?;
         if let Some(name) = &operation.name
-            && let Some(before) = names.insert(name.clone(), line)
+            && let Some(earlier_line) = line_of_name.insert(name.clone(), line)
         {
-            let what = format!("operation {name:?} is already on line {before}");
+            let what = format!("operation {name:?} is already on line {earlier_line}");
             return Err(RecordingError::new(line, what));
         }
         if options.nil == Some(NilMeaning::Unknown)
@@ -64,46 +66,45 @@ fn read(input: &mut dyn BufRead, options: Options) -> Result<ParsedHistory, Reco
     })
 }
 
-fn recorded(
+/// Parses one operation. Notes its unused fields in `ignored`, and in `keys` whether it has a key.
+fn parse_operation(
     line: u64,
     form: &str,
     ignored: &mut IgnoredFields,
     keys: &mut KeyLines,
 ) -> Result<RecordedOperation, String> {
     let mut fields = fields(form)?;
-    fields.need(&["process", "f", "start_ns", "outcome"])?;
-    let called: String = typed(&mut fields, "f")?;
+    fields.require(&["process", "f", "start_ns", "outcome"])?;
+    let function_name: String = take_typed(&mut fields, "f")?;
     let mut key = fields
         .take("key")?
         .filter(|key| !key.is_null())
         .map(|key| name(&value_of(key)));
     let mut value = fields.take("value")?.map(value_of);
-    let function = match called == TRANSACTION {
-        true => {
-            let (function, its_key, its_value) = only_step(value.unwrap_or(Value::Nil))?;
-            (key, value) = (Some(its_key), Some(its_value));
-            function
-        }
-        false => Function::of(&called)?,
+    let function = if function_name == TRANSACTION {
+        let (function, step_key, step_value) = only_step(value.unwrap_or(Value::Nil))?;
+        key = Some(step_key);
+        value = Some(step_value);
+        function
+    } else {
+        Function::of(&function_name)?
     };
     if function.needs_value() {
-        fields.need(&["value"])?;
+        fields.require(&["value"])?;
     }
-    let (start, outcome) = (
-        typed(&mut fields, "start_ns")?,
-        typed(&mut fields, "outcome")?,
-    );
-    let process = typed(&mut fields, "process")?;
-    let name: Option<String> = typed(&mut fields, "operation")?;
-    let end = match (outcome, typed(&mut fields, "end_ns")?) {
+    let start = take_typed(&mut fields, "start_ns")?;
+    let outcome = take_typed(&mut fields, "outcome")?;
+    let process = take_typed(&mut fields, "process")?;
+    let name: Option<String> = take_typed(&mut fields, "operation")?;
+    let end = match (outcome, take_typed(&mut fields, "end_ns")?) {
         (Outcome::Unknown, _) => u64::MAX,
-        (_, Some(end)) if end < start => return Err(too_early(start, end)),
+        (_, Some(end)) if end < start => return Err(returns_too_early_message(start, end)),
         (_, Some(end)) => end,
         (_, None) => {
-            let found = fields.ignored();
-            return Err(match found[..] {
+            let other_fields = fields.ignored();
+            return Err(match other_fields[..] {
                 [] => "it has no end_ns; set its outcome to unknown".to_owned(),
-                _ => format!("it has no end_ns, but {}", found.join(", ")),
+                _ => format!("it has no end_ns, but {}", other_fields.join(", ")),
             });
         }
     };
@@ -125,8 +126,8 @@ fn recorded(
     Ok(operation)
 }
 
-/// Takes a field out. A missing one is null.
-fn typed<T: DeserializeOwned>(fields: &mut Fields<'_, Json>, name: &str) -> Result<T, String> {
+/// Takes a field out and deserializes it. A missing field is read as null.
+fn take_typed<T: DeserializeOwned>(fields: &mut Fields<'_, Json>, name: &str) -> Result<T, String> {
     let field = serde_json::from_value(fields.take(name)?.unwrap_or_default());
     field.map_err(|error| format!("it is not an operation: {error}, in the field {name}"))
 }

@@ -10,6 +10,7 @@ pub(super) struct KeyLines {
 }
 
 impl KeyLines {
+    /// Notes whether the operation on `line` has a key.
     pub(super) fn add(&mut self, line: u64, has_key: bool) {
         let first = if has_key {
             &mut self.with
@@ -19,7 +20,7 @@ impl KeyLines {
         first.get_or_insert(line);
     }
 
-    /// Fails if the file has both kinds. An operation without a key would be checked alone, and could contradict nothing.
+    /// Fails if some operations have a key and others have none. One without a key would be checked alone, and could contradict nothing.
     pub(super) fn check(&self) -> Result<(), RecordingError> {
         let (Some(with), Some(without)) = (self.with, self.without) else {
             return Ok(());

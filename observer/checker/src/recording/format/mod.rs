@@ -32,7 +32,7 @@ use std::fmt::Display;
 use std::io::BufRead;
 use tidemark_history::HistoryError;
 
-/// An entry in the list of formats, named after its file.
+/// A file format for histories: how to recognize it and how to read it. Each is defined in the file of the same name.
 #[derive(Debug)]
 pub struct Format {
     /// The name that `--format` takes.
@@ -46,13 +46,13 @@ pub struct Format {
     read: fn(&mut dyn BufRead, Options) -> Result<ParsedHistory, RecordingError>,
 }
 
-/// A file that is not a valid recording, and the line that shows it.
+/// An error in a history file, with the line on which it was found.
 #[derive(Debug, thiserror::Error)]
 #[error("{line}: {what}")]
 pub struct RecordingError {
     /// The line, from 1.
     pub line: u64,
-    /// What is wrong there.
+    /// What is wrong with that line.
     pub what: String,
 }
 
@@ -67,7 +67,7 @@ pub const ENTRIES: &[Format] = &[
     jepsen_txt::FORMAT,
 ];
 
-/// The first five of [`ENTRIES`].
+/// The first five formats of [`ENTRIES`], as an array.
 pub const FORMATS: [Format; 5] = [
     ops_csv::FORMAT,
     jepsen_log::FORMAT,
@@ -87,11 +87,11 @@ pub fn read(
     mut input: impl BufRead,
     format: Option<&'static Format>,
 ) -> Result<(Recording, &'static Format), RecordingError> {
-    let (reading, format) = read_with(&mut input, format, Options::default())?;
-    Ok((reading.recording, format))
+    let (history, format) = read_with(&mut input, format, Options::default())?;
+    Ok((history.recording, format))
 }
 
-/// Does what [`read`] does, and also returns what a recording has no place for.
+/// Like [`read`], with options. Also returns details about the file, such as the fields that were ignored.
 pub fn read_with(
     input: &mut dyn BufRead,
     format: Option<&'static Format>,
@@ -99,14 +99,15 @@ pub fn read_with(
 ) -> Result<(ParsedHistory, &'static Format), RecordingError> {
     let (head, mut input) = input::open(input).map_err(|error| RecordingError::new(1, error))?;
     let format = format.map_or_else(|| guess(&head), Ok)?;
-    let reading = (format.read)(&mut input, options)?;
-    if reading.recording.operations.is_empty() {
+    let history = (format.read)(&mut input, options)?;
+    if history.recording.operations.is_empty() {
         let what = format!("it contains no operations when read as {}", format.name);
         return Err(RecordingError::new(1, what));
     }
-    Ok((reading, format))
+    Ok((history, format))
 }
 
+/// The first format that a file beginning with `head` looks like.
 fn guess(head: &str) -> Result<&'static Format, RecordingError> {
     if head.trim().is_empty() {
         return Err(RecordingError::new(1, "the file is empty"));
@@ -127,11 +128,12 @@ impl From<HistoryError> for RecordingError {
 }
 
 impl RecordingError {
-    /// Leaves out the middle of a long message, which quotes the file.
+    /// Creates an error about a line. A message may quote the file, so the middle of a long one is left out.
     pub(super) fn new(line: u64, what: impl Display) -> Self {
         let mut what = what.to_string();
-        if what.len() > 3 * KEPT {
-            let middle = what.floor_char_boundary(KEPT)..what.ceil_char_boundary(what.len() - KEPT);
+        if what.len() > 3 * KEPT_BYTES {
+            let middle = what.floor_char_boundary(KEPT_BYTES)
+                ..what.ceil_char_boundary(what.len() - KEPT_BYTES);
             what.replace_range(middle, " … ");
         }
         Self { line, what }
@@ -139,4 +141,4 @@ impl RecordingError {
 }
 
 /// The bytes that are kept at each end of a long message.
-const KEPT: usize = 200;
+const KEPT_BYTES: usize = 200;

@@ -1,18 +1,22 @@
 //! Keeps the digits of numbers that the parsers of JSON and EDN would round.
 
-use super::split::quotation;
+use super::split::string_end;
 use std::borrow::Cow;
 
-/// Puts such numbers in quotes, so that they are compared as texts.
+/// Puts quotes around every number in a form that a parser would round, so that it is compared as text with all its digits.
 pub(super) fn quote_long_numbers(form: &str) -> Cow<'_, str> {
     let bytes = form.as_bytes();
-    let (mut quoted, mut copied, mut start) = (String::new(), 0, 0);
+
+    // `quoted` holds the rewritten `form[..copied]`, and `start` is where the next word or string begins.
+    let mut quoted = String::new();
+    let mut copied = 0;
+    let mut start = 0;
     while start < bytes.len() {
         let word = bytes[start..]
             .iter()
-            .take_while(|it| it.is_ascii_alphanumeric() || b"+-.".contains(it));
+            .take_while(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(byte));
         let end = match bytes[start] {
-            b'"' => quotation(bytes, start + 1).unwrap_or(bytes.len()),
+            b'"' => string_end(bytes, start + 1).unwrap_or(bytes.len()),
             _ => start + word.count().max(1),
         };
         // In EDN, digits may be part of a keyword or a symbol.
@@ -38,6 +42,7 @@ pub(super) fn quote_long_numbers(form: &str) -> Cow<'_, str> {
     }
 }
 
+/// True if a word is an integer too large for 64 bits, or a float with more significant digits than an `f64` keeps.
 fn would_be_rounded(word: &str) -> bool {
     if word.parse::<i64>().is_ok() || word.parse::<u64>().is_ok() || word.parse::<f64>().is_err() {
         return false;
@@ -47,5 +52,5 @@ fn would_be_rounded(word: &str) -> bool {
     !word.contains(['.', 'e', 'E']) || digits.len() > FLOAT_DIGITS
 }
 
-/// No float needs more significant digits.
+/// The most significant digits that are needed to write any `f64` exactly enough to read it back.
 const FLOAT_DIGITS: usize = 17;

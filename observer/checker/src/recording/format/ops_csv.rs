@@ -2,7 +2,7 @@
 //!
 //! It lacks writes that were in flight at the end. A value that no row wrote is therefore taken to come from such a write.
 
-use super::split::{LONGEST, too_long};
+use super::split::{MAX_OPERATION_BYTES, too_long_message};
 use super::{Format, Options, ParsedHistory, RecordingError};
 use crate::recording::RunOperations;
 use std::io::{self, BufRead, Read};
@@ -14,7 +14,7 @@ pub(super) const FORMAT: Format = Format {
     model: "register",
     looks_like: |head| {
         let header = head.trim_start().lines().next().unwrap_or_default();
-        // With another separator, it is refused for its columns.
+        // Recognize other separators too, so that such a file gets an error about its columns.
         let names = header
             .split([',', ';', '\t'])
             .map(|name| name.trim_matches('"'));
@@ -34,12 +34,14 @@ fn read(input: &mut dyn BufRead, options: Options) -> Result<ParsedHistory, Reco
     Ok(ParsedHistory::of(run.recording()))
 }
 
-/// A table in CSV that fails to be read once a row is too long.
+/// Passes a CSV file through, and fails once a row is longer than [`MAX_OPERATION_BYTES`]. It follows quotes, because a line break inside
+/// them does not end a row.
 pub(in crate::recording) struct RowLimitReader<R> {
     input: R,
+    /// The bytes of the current row so far.
     length: usize,
     is_quoted: bool,
-    /// Whether a quote here would begin a cell, or be the second of two.
+    /// True if a quote at this point opens a quoted part: at the start of a cell, or right after a closing quote.
     may_quote: bool,
 }
 
@@ -60,16 +62,23 @@ impl<R: Read> Read for RowLimitReader<R> {
         for byte in &buffer[..read] {
             self.length += 1;
             match (byte, self.is_quoted) {
-                (b'"', true) => (self.is_quoted, self.may_quote) = (false, true),
+                (b'"', true) => {
+                    self.is_quoted = false;
+                    self.may_quote = true;
+                }
                 (_, true) => {}
                 (b'"', false) => self.is_quoted = self.may_quote,
-                (b'\n', false) => (self.length, self.may_quote) = (0, true),
+                (b'\n', false) => {
+                    self.length = 0;
+                    self.may_quote = true;
+                }
                 (_, false) => self.may_quote = *byte == b',',
             }
         }
-        match self.length > LONGEST {
-            true => Err(io::Error::other(too_long())),
-            false => Ok(read),
+        if self.length > MAX_OPERATION_BYTES {
+            Err(io::Error::other(too_long_message()))
+        } else {
+            Ok(read)
         }
     }
 }

@@ -5,36 +5,56 @@ use crate::recording::{RecordedOperation, Recording, TimeBase};
 use foldhash::fast::FixedState;
 use std::collections::{HashMap, HashSet};
 
-/// The same operations, with ranks instead of times. Starts and ends of equal time are ranked by their `places`. `None` if that
-/// orders no two operations on one key.
+/// A copy of the recording with ranks instead of times. `places` has a number for each operation's start and end, which decides between
+/// equal times. `None` if the ranks would order no two operations on one key that the times leave concurrent.
 pub(super) fn ordered(recording: &Recording, places: &[[u64; 2]]) -> Option<Recording> {
     let mut moments = Vec::with_capacity(2 * places.len());
-    for (index, (operation, places)) in recording.operations.iter().zip(places).enumerate() {
-        moments.push((operation.start, places[0], 2 * index));
+    for (index, (operation, &[start_place, end_place])) in
+        recording.operations.iter().zip(places).enumerate()
+    {
+        moments.push(Moment {
+            time: operation.start,
+            place: start_place,
+            index,
+            is_end: false,
+        });
         if operation.end != u64::MAX {
-            moments.push((operation.end, places[1], 2 * index + 1));
+            moments.push(Moment {
+                time: operation.end,
+                place: end_place,
+                index,
+                is_end: true,
+            });
         }
     }
     moments.sort_unstable();
-    let is_end = |moment: usize| moment % 2 == 1;
-    let matters = |tied: &[(u64, u64, usize)]| {
-        let mut ended = HashSet::<&str, FixedState>::default();
-        tied.iter().any(|(.., moment)| {
-            let key = &*recording.operations[moment / 2].key;
-            if is_end(*moment) {
-                ended.insert(key);
+
+    // Ranks tell more than times only if, at one time, an end comes before a start on the same key.
+    let orders_operations = |tied: &[Moment]| {
+        let mut ended_keys = HashSet::<&str, FixedState>::default();
+        for moment in tied {
+            let key = &*recording.operations[moment.index].key;
+            if moment.is_end {
+                ended_keys.insert(key);
+            } else if ended_keys.contains(key) {
+                return true;
             }
-            !is_end(*moment) && ended.contains(key)
-        })
+        }
+        false
     };
-    let mut ties = moments.chunk_by(|one, other| one.0 == other.0);
-    if !ties.any(|tied| tied.len() > 1 && matters(tied)) {
+    let mut ties = moments.chunk_by(|earlier, later| earlier.time == later.time);
+    if !ties.any(|tied| tied.len() > 1 && orders_operations(tied)) {
         return None;
     }
+
     let mut operations = recording.operations.clone();
-    for (rank, (.., moment)) in (1..).zip(moments) {
-        let RecordedOperation { start, end, .. } = &mut operations[moment / 2];
-        *(if is_end(moment) { end } else { start }) = rank;
+    for (rank, moment) in (1..).zip(moments) {
+        let operation = &mut operations[moment.index];
+        if moment.is_end {
+            operation.end = rank;
+        } else {
+            operation.start = rank;
+        }
     }
     Some(Recording {
         operations,
@@ -42,27 +62,46 @@ pub(super) fn ordered(recording: &Recording, places: &[[u64; 2]]) -> Option<Reco
     })
 }
 
-/// The places that keep the order within each process and add no other, for operations sorted by start.
+/// The start or the end of an operation. Moments sort by their fields, in this order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Moment {
+    time: u64,
+    /// Decides between moments of equal time.
+    place: u64,
+    /// The operation's index in the recording.
+    index: usize,
+    is_end: bool,
+}
+
+/// Computes the `places` for [`ordered`] that keep the order within each process and add no other. The operations must be sorted by
+/// start.
 ///
-/// That is possible for only one process per key and moment: to order two would also order one's end before the other's start.
-/// Also returns how many ties are left for this reason.
+/// A tie arises if a process begins an operation at the time at which its previous one on that key ended. Only one process's tie can be
+/// resolved for each key and time, because resolving two would also put one process's end before the other's start. The second result is
+/// the number of ties left open.
 pub(super) fn by_process(operations: &[RecordedOperation]) -> (Vec<[u64; 2]>, u64) {
+    // By default, starts come before ends, so operations that touch in time stay concurrent.
     let mut places = vec![[0, u64::MAX]; operations.len()];
-    let mut last = HashMap::<(u64, &str), usize, FixedState>::default();
-    let mut owners = HashMap::<(u64, &str), u64, FixedState>::default();
-    let mut left = 0;
+    let mut last_operation = HashMap::<(u64, &str), usize, FixedState>::default();
+    let mut tie_owners = HashMap::<(u64, &str), u64, FixedState>::default();
+    let mut open_ties = 0;
     for (index, operation) in operations.iter().enumerate() {
-        let (process, key) = (operation.process, &*operation.key);
-        let before = last.insert((process, key), index);
-        let Some(before) = before.filter(|it| operations[*it].end == operation.start) else {
+        let process = operation.process;
+        let key = &*operation.key;
+        let previous = last_operation.insert((process, key), index);
+        let Some(previous) =
+            previous.filter(|previous| operations[*previous].end == operation.start)
+        else {
             continue;
         };
-        if *owners.entry((operation.start, key)).or_insert(process) == process {
-            places[before][1] = 2 * index as u64;
-            places[index][0] = 2 * index as u64 + 1;
+        if *tie_owners.entry((operation.start, key)).or_insert(process) == process {
+            let [_, previous_end] = &mut places[previous];
+            *previous_end = 2 * index as u64;
+            let [start, _] = &mut places[index];
+            *start = 2 * index as u64 + 1;
         } else {
-            left += 1;
+            open_ties += 1;
         }
     }
-    (places, left)
+    (places, open_ties)
 }

@@ -1,11 +1,11 @@
-//! A recording with what else its file says, and the choices that a file leaves open.
+//! The result of parsing a history file, and the options for what a file leaves ambiguous.
 
 use super::order;
 use crate::recording::{Call, RecordedOperation, Recording, Value};
 use std::collections::BTreeMap;
 use tidemark_core::event::Outcome;
 
-/// How to read what a file leaves open. `None` lets the file decide.
+/// How to interpret what a file leaves ambiguous. `None` means that the reader infers it from the file.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Options {
     /// What a successful read of nil means.
@@ -17,70 +17,73 @@ pub struct Options {
 /// What a successful read of nil means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NilMeaning {
-    /// Its result is unknown, as in Knossos.
+    /// The read's result is unknown, as in Knossos.
     Unknown,
-    /// It found nothing.
+    /// The read found nothing.
     NotFound,
 }
 
 /// What a value of two parts means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PairMeaning {
-    /// A key and its value.
+    /// A pair is a key and its value.
     Keys,
-    /// One value.
+    /// A pair is one value.
     Values,
 }
 
-/// What was read from a file.
+/// A recording, with details about the file that it was read from.
 #[derive(Debug)]
 pub struct ParsedHistory {
     /// The operations.
     pub recording: Recording,
-    /// The same operations, with times that order those whose times in the file are equal. `None` if there are none.
+    /// A copy of the recording with ranks instead of times, which also orders operations whose times in the file are equal. `None` if no
+    /// such tie could be resolved.
     pub ordered: Option<Recording>,
-    /// How often a process began an operation as its last one ended, but the two could not be put in order.
+    /// How often a process began an operation at the time at which its previous one ended, and the two had to be treated as concurrent.
     pub open_ties: u64,
     /// Whether the file has times that could not be used.
     pub has_unused_times: bool,
-    /// The fields that no reader knows.
+    /// The fields of the file that the reader did not use.
     pub ignored: IgnoredFields,
 }
 
-/// The fields that were ignored, and whether results of reads may be in them.
+/// The fields of a file that the reader did not use. They help to notice a file that keeps the results of its reads under an unknown
+/// name.
 #[derive(Debug, Default)]
 pub struct IgnoredFields {
-    /// For each, whether only successful reads without a value have it.
+    /// Each field's name, and whether it occurred only in successful reads without a value. If so, it may hold their results.
     fields: BTreeMap<String, bool>,
-    /// The successful reads without a field for their value.
+    /// The number of successful reads that have no field for their value.
     reads_without_value: u64,
 }
 
 /// How the operations of a recording ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OutcomeCounts {
-    /// Those that succeeded.
+    /// The number of operations that succeeded.
     pub ok: u64,
-    /// Those that certainly had no effect.
+    /// The number of operations that certainly had no effect.
     pub failed: u64,
-    /// Those that may have had an effect.
+    /// The number of operations that may have had an effect.
     pub unknown: u64,
-    /// The reads that succeeded.
+    /// The number of reads that succeeded.
     pub reads: u64,
-    /// The reads that succeeded with an unknown result.
+    /// The number of reads that succeeded, but whose result is unknown.
     pub not_judged: u64,
 }
 
 impl Options {
-    /// Fails if an option contradicts the history of a run, in which nothing is left open.
+    /// Fails if these options contradict the history of a Tidemark run, in which nil means "not found" and keys have their own field.
     pub fn fit_a_run(self) -> Result<(), String> {
         if self.nil == Some(NilMeaning::Unknown) {
             return Err("in a run, a read of nil found nothing; leave --nil out".to_owned());
         }
-        self.fit_named_keys()
+        self.check_for_named_keys()
     }
 
-    pub(super) fn fit_named_keys(self) -> Result<(), String> {
+    /// Fails if these options ask for keys in pairs, although the format has a field for the key.
+    pub(super) fn check_for_named_keys(self) -> Result<(), String> {
         match self.pairs {
             Some(PairMeaning::Keys) => {
                 Err("this format has a field for the key; leave --pairs out".to_owned())
@@ -91,7 +94,7 @@ impl Options {
 }
 
 impl ParsedHistory {
-    /// A recording of which nothing else is known.
+    /// Wraps a recording that has no ties to resolve and no ignored fields.
     #[must_use]
     pub fn of(recording: Recording) -> Self {
         Self {
@@ -103,7 +106,7 @@ impl ParsedHistory {
         }
     }
 
-    /// Orders equal times by the places of each operation's start and end.
+    /// Wraps a recording, and resolves ties between equal times by `places`: the positions of each operation's start and end.
     pub(super) fn in_order(recording: Recording, places: &[[u64; 2]]) -> Self {
         let ordered = order::ordered(&recording, places);
         Self {
@@ -112,13 +115,13 @@ impl ParsedHistory {
         }
     }
 
-    /// Lets the reads that found nothing return this value.
+    /// Changes every read that found nothing into one that returned `value`.
     pub fn replace_not_found(&mut self, value: &Value) {
         let recordings = [Some(&mut self.recording), self.ordered.as_mut()];
         for operation in recordings
             .into_iter()
             .flatten()
-            .flat_map(|it| &mut it.operations)
+            .flat_map(|recording| &mut recording.operations)
         {
             if operation.call == Call::Read(Some(Value::Nil)) {
                 operation.call = Call::Read(Some(value.clone()));
@@ -126,7 +129,7 @@ impl ParsedHistory {
         }
     }
 
-    /// Counts the operations.
+    /// Counts the operations by outcome.
     #[must_use]
     pub fn counts(&self) -> OutcomeCounts {
         let mut counts = OutcomeCounts::default();
@@ -155,7 +158,8 @@ impl ParsedHistory {
         functions.into_keys().collect()
     }
 
-    /// Why it would mean nothing to call these operations valid, if so.
+    /// Explains why a verdict of "valid" would be meaningless for this history: no operation succeeded, or the reads have no known
+    /// results. `None` if there is enough to check.
     #[must_use]
     pub fn emptiness(&self) -> Option<String> {
         let OutcomeCounts {
@@ -167,23 +171,26 @@ impl ParsedHistory {
         if ok == 0 {
             return Some("no operation succeeded".to_owned());
         }
+
+        // The file may keep the results of its reads in a field that the reader does not know.
         let fields = &self.ignored.fields;
         let lacks_values = self.ignored.reads_without_value > 0;
-        let is_elsewhere = match not_judged == reads {
-            true => reads > 0 && (lacks_values || !fields.is_empty()),
-            false => fields.values().any(|only_there| *only_there),
+        let results_seem_ignored = if not_judged == reads {
+            reads > 0 && (lacks_values || !fields.is_empty())
+        } else {
+            fields.values().any(|may_be_result| *may_be_result)
         };
         let have = if not_judged == 1 { "has" } else { "have" };
-        (not_judged == ok || is_elsewhere)
+        (not_judged == ok || results_seem_ignored)
             .then(|| format!("{not_judged} of {reads} successful reads {have} no known result"))
     }
 
-    /// The name of the model that has the functions of these operations. `usual` is that of their format.
+    /// Guesses the name of the model from the functions and values of the operations. `usual` is the usual model of the file's format.
     #[must_use]
     pub fn model(&self, usual: &str) -> &'static str {
-        let any = |is_it: fn(&Call) -> bool| {
+        let any = |predicate: fn(&Call) -> bool| {
             let mut operations = self.recording.operations.iter();
-            operations.any(|operation| is_it(&operation.call))
+            operations.any(|operation| predicate(&operation.call))
         };
         if any(|call| matches!(call, Call::Cas(..)) || call.refused_value().is_some()) {
             return "cas-register";
@@ -191,33 +198,36 @@ impl ParsedHistory {
         if any(|call| matches!(call, Call::Append(_))) {
             return "kv-append";
         }
+
+        // Both counters and sets have additions, so their values must tell them apart.
         if any(|call| matches!(call, Call::Add(_))) {
-            let adds_others =
+            let adds_non_integer =
                 any(|call| matches!(call, Call::Add(value) if !matches!(value, Value::Integer(_))));
             let reads_sum =
                 any(|call| matches!(call, Call::Read(Some(Value::Integer(_) | Value::Text(_)))));
             let reads_list = any(|call| matches!(call, Call::Read(Some(Value::List(_)))));
-            return if reads_list || adds_others && !reads_sum {
+            return if reads_list || adds_non_integer && !reads_sum {
                 "set"
             } else {
                 "counter"
             };
         }
-        let is_no_text = |call: &Call| {
+        let is_not_about_text = |call: &Call| {
             !matches!(
                 call,
                 Call::Read(None | Some(Value::Text(_))) | Call::Write(Value::Text(_))
             )
         };
-        match usual == "kv-append" && !any(is_no_text) {
-            true => "kv-append",
-            false => "register",
+        if usual == "kv-append" && !any(is_not_about_text) {
+            "kv-append"
+        } else {
+            "register"
         }
     }
 }
 
 impl IgnoredFields {
-    /// The names of the fields, sorted. There is a limit to their number.
+    /// The names of the ignored fields, sorted. Only the first few dozen distinct names are kept.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.fields.keys().map(String::as_str)
     }
@@ -228,10 +238,12 @@ impl IgnoredFields {
         self.reads_without_value
     }
 
+    /// Notes the unused fields of an entry.
     pub(super) fn add(&mut self, names: Vec<String>) {
         self.note(names, false);
     }
 
+    /// Notes the unused fields of a successful read that has no field for its value.
     pub(super) fn add_read_without_value(&mut self, names: Vec<String>) {
         self.reads_without_value += 1;
         self.note(names, true);
@@ -239,11 +251,12 @@ impl IgnoredFields {
 
     fn note(&mut self, names: Vec<String>, may_be_result: bool) {
         for name in names {
-            if self.fields.len() < MOST_FIELDS || self.fields.contains_key(&name) {
+            if self.fields.len() < MAX_FIELDS || self.fields.contains_key(&name) {
                 *self.fields.entry(name).or_insert(true) &= may_be_result;
             }
         }
     }
 }
 
-const MOST_FIELDS: usize = 64;
+/// The most names of ignored fields that are kept.
+const MAX_FIELDS: usize = 64;
