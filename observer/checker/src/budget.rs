@@ -4,20 +4,24 @@ use std::fmt::{Display, Formatter, Result as Formatted};
 
 /// The limits of a check, shared by all verdicts and scores that are computed with it.
 pub struct Budget<'a> {
+    /// The number of bytes that all searches may hold together.
     memory: usize,
+    /// The caller's test of whether the time is up.
     is_over: &'a mut dyn FnMut() -> bool,
-    unasked: usize,
-    /// The steps before the last question.
-    asked: u64,
-    was_over: bool,
+    /// The steps counted since `is_over` was last polled.
+    steps_since_poll: usize,
+    /// The steps counted before `is_over` was last polled.
+    steps_before_poll: u64,
+    /// Once true, stays true.
+    is_time_up: bool,
 }
 
 /// Why a check has no verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UnknownReason {
-    /// Its time ran out.
+    /// The check ran out of time.
     Time,
-    /// It needed more than this many bytes of memory.
+    /// The check needed more than this many bytes of memory.
     Memory(usize),
     /// The read on this line returned several values of a register. Siblings are not one value that could be placed in an
     /// order.
@@ -33,20 +37,20 @@ impl<'a> Budget<'a> {
         Self {
             memory,
             is_over,
-            unasked: 0,
-            asked: 0,
-            was_over: false,
+            steps_since_poll: 0,
+            steps_before_poll: 0,
+            is_time_up: false,
         }
     }
 
     /// Counts steps, each of which takes a fraction of a microsecond. Fails once time is up.
     pub(crate) fn spend(&mut self, steps: usize) -> Result<(), UnknownReason> {
-        self.unasked += steps;
-        if self.unasked >= STEPS_BETWEEN_QUESTIONS {
-            self.asked += std::mem::take(&mut self.unasked) as u64;
-            self.was_over = self.was_over || (self.is_over)();
+        self.steps_since_poll += steps;
+        if self.steps_since_poll >= STEPS_BETWEEN_POLLS {
+            self.steps_before_poll += std::mem::take(&mut self.steps_since_poll) as u64;
+            self.is_time_up = self.is_time_up || (self.is_over)();
         }
-        if self.was_over {
+        if self.is_time_up {
             return Err(UnknownReason::Time);
         }
         Ok(())
@@ -54,14 +58,15 @@ impl<'a> Budget<'a> {
 
     /// The steps counted so far.
     pub(crate) fn spent(&self) -> u64 {
-        self.asked + self.unasked as u64
+        self.steps_before_poll + self.steps_since_poll as u64
     }
 
-    /// Lets the time be up from now on.
+    /// Declares the time to be up, so that every later call of [`Self::spend`] fails.
     pub(crate) fn end(&mut self) {
-        self.was_over = true;
+        self.is_time_up = true;
     }
 
+    /// The number of bytes that all searches may hold together.
     pub(crate) fn memory(&self) -> usize {
         self.memory
     }
@@ -73,9 +78,9 @@ impl<'a> Budget<'a> {
         key: impl Fn(&T) -> K + Copy,
     ) -> Result<(), UnknownReason> {
         if items.len() > SORTED_AT_ONCE {
-            let (one, other) = items.split_at_mut(items.len() / 2);
-            self.sort(one, key)?;
-            self.sort(other, key)?;
+            let (left, right) = items.split_at_mut(items.len() / 2);
+            self.sort(left, key)?;
+            self.sort(right, key)?;
         }
         self.spend(items.len())?;
         items.sort_by_key(key);
@@ -107,7 +112,9 @@ impl Display for UnknownReason {
     }
 }
 
-const STEPS_BETWEEN_QUESTIONS: usize = 4096;
+/// The number of steps after which the budget asks its caller again whether the time is up.
+const STEPS_BETWEEN_POLLS: usize = 4096;
+/// The longest slice that is sorted without being split. The time cannot be checked during a sort.
 const SORTED_AT_ONCE: usize = 1 << 16;
 
 #[cfg(test)]
@@ -128,10 +135,10 @@ mod tests {
         let mut answers = [true, false].into_iter();
         let mut is_over = || answers.next().unwrap_or(false);
         let mut budget = Budget::new(100, &mut is_over);
-        assert_eq!(budget.spend(STEPS_BETWEEN_QUESTIONS - 1), Ok(()));
+        assert_eq!(budget.spend(STEPS_BETWEEN_POLLS - 1), Ok(()));
         assert_eq!(budget.spend(1), Err(UnknownReason::Time));
         assert_eq!(
-            budget.spend(STEPS_BETWEEN_QUESTIONS),
+            budget.spend(STEPS_BETWEEN_POLLS),
             Err(UnknownReason::Time),
             "nobody turns time back"
         );

@@ -4,8 +4,8 @@
 //!
 //! Begin with [`check`].
 //!
-//! Checks whether one copy of every object explains what clients saw, how far off it is, and which operation cannot be
-//! placed.
+//! For each key, it tells whether a single copy of the object explains what clients saw. If not, it tells which operation cannot be
+//! placed in any order, and how far the history is from linearizable.
 
 mod budget;
 pub mod causal;
@@ -48,74 +48,79 @@ pub fn check(
     })
 }
 
-/// Does what [`check`] does, and tells `broken` of each key as soon as it is found not to be linearizable. If that breaks, the key
-/// gets its scores, and then the budget's time is up.
+/// Like [`check`], but calls `on_violation` for each key as soon as it is found not to be linearizable. If the callback returns
+/// [`ControlFlow::Break`], that key still gets its scores, and the rest of the check ends as if the time were up.
 ///
-/// `ordered` has the same operations, with times that also order those whose times are equal. Verdicts then come from it, and scores
-/// from the true times.
+/// `ordered` is a copy of the recording whose times also order operations with equal times. If it is given, the verdicts come from it,
+/// and the scores from the true times in `recording`.
 pub fn check_and_tell(
     recording: &Recording,
     ordered: Option<&Recording>,
     model: &Model,
     budget: &mut Budget<'_>,
-    broken: &mut dyn FnMut(&str, &SearchResult) -> ControlFlow<()>,
+    on_violation: &mut dyn FnMut(&str, &SearchResult) -> ControlFlow<()>,
 ) -> Result<Report, ModelError> {
     let mut keys = OperationsByKey::default();
     for (index, operation) in recording.operations.iter().enumerate() {
         model.admit(operation)?;
-        if let Err(doubt) = budget.spend(1) {
-            return Ok(Report::of_nothing(doubt));
+        if let Err(reason) = budget.spend(1) {
+            return Ok(Report::of_nothing(reason));
         }
         keys.add(index, &operation.key);
     }
-    let mut findings = KeyVerdicts {
+    let mut verdicts = KeyVerdicts {
         times: recording.times,
-        broken,
+        on_violation,
         unscored: VecDeque::new(),
         reports: Vec::new(),
     };
     let judged = ordered.unwrap_or(recording);
-    let mut turns = SearchScheduler::new(judged, model);
+    let mut scheduler = SearchScheduler::new(judged, model);
     for (key, mut operations) in keys.operations {
         if let Some(ordered) = ordered {
             operations.sort_by_key(|index| ordered.operations[*index].start);
         }
-        match without_search(judged, &operations, model, budget) {
-            Some((finding, Ok(_))) if ordered.is_some() => {
+        match check_by_zones(judged, &operations, model, budget) {
+            // These clusters hold ranks instead of times. The scores are durations, so they need clusters with the true times.
+            Some((result, Ok(_))) if ordered.is_some() => {
                 let clusters = match Clusters::of(recording, &operations, model.initial(), budget) {
                     Ok(ClusteringResult::Clusters(clusters)) => Ok(clusters),
                     Ok(ClusteringResult::ValuesRepeat | ClusteringResult::Siblings(_)) => {
                         unreachable!("times do not change values")
                     }
-                    Err(doubt) => Err(doubt.into()),
+                    Err(reason) => Err(reason.into()),
                 };
-                findings.add(key, finding, clusters, budget);
+                verdicts.add(key, result, clusters, budget);
             }
-            Some((finding, clusters)) => findings.add(key, finding, clusters, budget),
-            None => turns.add(key, operations),
+            Some((result, clusters)) => verdicts.add(key, result, clusters, budget),
+            None => scheduler.add(key, operations),
         }
     }
-    let unscored = match model.is_register() {
-        true => MissingScoreReason::ValuesRepeat,
-        false => MissingScoreReason::NoRegister,
+    let unscored = if model.is_register() {
+        MissingScoreReason::ValuesRepeat
+    } else {
+        MissingScoreReason::NoRegister
     };
     // Verdicts come first, in case there is not enough time for the scores. Beside long searches, the scores get a turn too.
-    while let Some(steps) = turns.round(budget, |key, operations, finding, budget| {
-        let is_broken = finding.linearizable == Verdict::False;
-        let invented = is_broken
-            .then(|| model.invented(judged, operations))
-            .flatten();
+    while let Some(steps) = scheduler.round(budget, |key, operations, result, budget| {
+        let is_broken = result.linearizable == Verdict::False;
+        let invented = if is_broken {
+            model.invented(judged, operations)
+        } else {
+            None
+        };
         let unscored = invented.map_or(unscored, MissingScoreReason::Impossible);
-        findings.add(key, finding, Err(unscored), budget);
+        verdicts.add(key, result, Err(unscored), budget);
     }) {
-        findings.score(steps, budget);
+        verdicts.score(steps, budget);
     }
-    findings.score(u64::MAX, budget);
-    Ok(Report::new(findings.reports.into_iter().collect()))
+    verdicts.score(u64::MAX, budget);
+    Ok(Report::new(verdicts.reports.into_iter().collect()))
 }
 
-/// Judges one key's operations, unless that takes a search. Also returns their clusters, or why there are none.
-fn without_search(
+/// Checks one key's operations without a search, which is possible for a register with unique values. Also returns the clusters that the
+/// scores need, or why there are none. `None` if the key needs a search.
+fn check_by_zones(
     recording: &Recording,
     operations: &[usize],
     model: &Model,
@@ -124,9 +129,9 @@ fn without_search(
     if !model.is_register() {
         return None;
     }
-    let unknown = |doubt| {
-        let finding = SearchResult::unknown(doubt, Vec::new());
-        Some((finding, Err(MissingScoreReason::Doubt(doubt))))
+    let unknown = |reason| {
+        let result = SearchResult::unknown(reason, Vec::new());
+        Some((result, Err(MissingScoreReason::Doubt(reason))))
     };
     match Clusters::of(recording, operations, model.initial(), budget) {
         Ok(ClusteringResult::Clusters(clusters)) => {
@@ -134,31 +139,34 @@ fn without_search(
         }
         Ok(ClusteringResult::ValuesRepeat) => None,
         Ok(ClusteringResult::Siblings(line)) => unknown(UnknownReason::Siblings(line)),
-        Err(doubt) => unknown(doubt),
+        Err(reason) => unknown(reason),
     }
 }
 
-/// The keys that have a verdict.
+/// Collects the report of each key that has a verdict. The scores are computed later, as time allows.
 struct KeyVerdicts<'a> {
     times: TimeBase,
-    broken: &'a mut dyn FnMut(&str, &SearchResult) -> ControlFlow<()>,
-    /// The places in `reports` that still lack their scores.
+    /// Called for each key that is not linearizable.
+    on_violation: &'a mut dyn FnMut(&str, &SearchResult) -> ControlFlow<()>,
+    /// The keys that still lack their scores: each one's index in `reports`, and its clusters or why it has none.
     unscored: VecDeque<(usize, Result<Clusters, MissingScoreReason>)>,
     reports: Vec<(Arc<str>, KeyReport)>,
 }
 
 impl KeyVerdicts<'_> {
+    /// Records a key's verdict and queues the key for scoring. If `on_violation` asks to stop, scores the key at once and ends the
+    /// budget.
     fn add(
         &mut self,
         key: Arc<str>,
-        finding: SearchResult,
+        result: SearchResult,
         clusters: Result<Clusters, MissingScoreReason>,
         budget: &mut Budget<'_>,
     ) {
-        let is_last =
-            finding.linearizable == Verdict::False && (self.broken)(&key, &finding).is_break();
-        let mut report = KeyReport::new(finding);
-        if is_last {
+        let must_stop =
+            result.linearizable == Verdict::False && (self.on_violation)(&key, &result).is_break();
+        let mut report = KeyReport::new(result);
+        if must_stop {
             report.score(clusters, self.times, budget);
             budget.end();
         } else {
@@ -167,20 +175,24 @@ impl KeyVerdicts<'_> {
         self.reports.push((key, report));
     }
 
-    /// Scores keys until it has spent this many steps.
+    /// Scores queued keys until none is left or `steps` steps of the budget are spent.
     fn score(&mut self, steps: u64, budget: &mut Budget<'_>) {
         let began = budget.spent();
         while budget.spent() - began < steps
             && let Some((index, clusters)) = self.unscored.pop_front()
         {
-            self.reports[index].1.score(clusters, self.times, budget);
+            let (_, report) = &mut self.reports[index];
+            report.score(clusters, self.times, budget);
         }
     }
 }
 
+/// Groups operations by key, in the order in which the keys first occur.
 #[derive(Default)]
 struct OperationsByKey<'a> {
+    /// The position of each key in `operations`.
     places: HashMap<&'a str, usize, FixedState>,
+    /// Each key, with the indices of its operations in the recording.
     operations: Vec<(Arc<str>, Vec<usize>)>,
 }
 
@@ -191,6 +203,7 @@ impl<'a> OperationsByKey<'a> {
         if place == next {
             self.operations.push((key.clone(), Vec::new()));
         }
-        self.operations[place].1.push(index);
+        let (_, indices) = &mut self.operations[place];
+        indices.push(index);
     }
 }

@@ -27,16 +27,17 @@ pub struct KeyReport {
     /// leaves no order that explains all operations returned so far. If that takes a long search, it may be a later one
     /// that found a value which was never written; `prefix` is then empty.
     pub failing: Option<usize>,
-    /// Unless linearizable: the longest prefix known to be, as indices in the order of a linearization. It may include operations
-    /// still running at its end, but never reads of unknown value.
+    /// If the key is not shown to be linearizable: the longest prefix of its history that is, as indices in the order of a linearization.
+    /// It may include operations still running at its end, but never reads of unknown value.
     pub prefix: Vec<usize>,
-    /// Γ, in nanoseconds: how far operations must be stretched before the key's history is linearizable. `None`: see `unscored`.
+    /// Γ, in nanoseconds: how far operations must be stretched before the key's history is linearizable. If `None`, `unscored` says why.
     pub gamma: Option<u64>,
-    /// Δ, in nanoseconds: how much older than allowed the stalest read was. `None`: see `unscored`.
+    /// Δ, in nanoseconds: how much older than allowed the stalest read was. If `None`, `unscored` says why.
     pub delta: Option<u64>,
-    /// The smallest k of k-atomicity: every read returned one of the k latest values. `None`: see `unscored`.
+    /// The smallest k for which every read returned one of the k latest values (k-atomicity). If `None`, `unscored` says why.
     pub k: Option<SmallestK>,
-    /// The share of values with a Γ above 0, of those read or acknowledged. `None` if there are no such values, or see `unscored`.
+    /// Of the values that were read or whose write was acknowledged, the share with a Γ above 0. `None` if there are no such values, or
+    /// if `unscored` gives a reason.
     pub gamma_above_0: Option<f64>,
     /// Why some or all scores are missing.
     pub unscored: Option<MissingScoreReason>,
@@ -58,9 +59,10 @@ pub enum MissingScoreReason {
 }
 
 impl Report {
-    pub(super) fn of_nothing(doubt: UnknownReason) -> Self {
+    /// The report of a check that had to stop before it had listed the keys.
+    pub(super) fn of_nothing(reason: UnknownReason) -> Self {
         Self {
-            valid: Verdict::Unknown(doubt),
+            valid: Verdict::Unknown(reason),
             keys: BTreeMap::new(),
         }
     }
@@ -75,11 +77,11 @@ impl Report {
 }
 
 impl KeyReport {
-    pub(super) fn new(finding: SearchResult) -> Self {
+    pub(super) fn new(result: SearchResult) -> Self {
         Self {
-            linearizable: finding.linearizable,
-            failing: finding.failing,
-            prefix: finding.prefix,
+            linearizable: result.linearizable,
+            failing: result.failing,
+            prefix: result.prefix,
             gamma: None,
             delta: None,
             k: None,
@@ -103,6 +105,7 @@ impl KeyReport {
         }
     }
 
+    /// Fills in Γ, Δ and k as far as possible. The error says why some of them are missing.
     fn score_clusters(
         &mut self,
         clusters: &Clusters,
@@ -117,9 +120,10 @@ impl KeyReport {
             let spread = spread(&zones, budget)?;
             self.gamma = Some(spread.gammas.iter().copied().max().unwrap_or(0));
             self.delta = Some(spread.delta);
-            let values = zones.iter().filter(|zone| zone.is_used()).count();
-            let positive = spread.gammas.iter().filter(|gamma| **gamma > 0).count();
-            self.gamma_above_0 = (values > 0).then(|| positive as f64 / values as f64);
+            let used_values = zones.iter().filter(|zone| zone.is_used()).count();
+            let anomalous_values = spread.gammas.iter().filter(|gamma| **gamma > 0).count();
+            self.gamma_above_0 =
+                (used_values > 0).then(|| anomalous_values as f64 / used_values as f64);
         }
         self.k = Some(smallest_k(&zones, SearchPolicy::Short, budget)?);
         match times {
@@ -130,7 +134,7 @@ impl KeyReport {
 }
 
 impl From<UnknownReason> for MissingScoreReason {
-    fn from(doubt: UnknownReason) -> Self {
-        Self::Doubt(doubt)
+    fn from(reason: UnknownReason) -> Self {
+        Self::Doubt(reason)
     }
 }

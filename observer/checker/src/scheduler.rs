@@ -11,22 +11,26 @@ use crate::verdict::{SearchResult, Verdict};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+/// Runs the searches of several keys in turns, within one limit on their memory.
 pub(super) struct SearchScheduler<'a> {
     recording: &'a Recording,
     model: &'a Model,
-    /// The keys without a finding, in the order of their next turns.
+    /// The keys without a result, in the order of their next turns.
     waiting: VecDeque<PausedSearch>,
-    /// The bytes that their searches hold.
-    held: usize,
-    /// How far each search may come in the next round, beyond the steps that its operations need anyway.
+    /// The memory that the paused searches hold.
+    held_bytes: usize,
+    /// The total number of steps that each search may reach in the next round, besides [`STEPS_PER_OPERATION`] for each of its
+    /// operations.
     steps: u64,
 }
 
+/// A key that waits for its next turn.
 struct PausedSearch {
     key: Arc<str>,
     operations: Vec<usize>,
+    /// `None` before the key's first turn, and after its search was dropped to free memory.
     search: Option<Box<Search>>,
-    /// The longest prefix of the searches that had to give up their memory.
+    /// The longest linearizable prefix that any dropped search of this key had found.
     prefix: Vec<usize>,
 }
 
@@ -36,7 +40,7 @@ impl<'a> SearchScheduler<'a> {
             recording,
             model,
             waiting: VecDeque::new(),
-            held: 0,
+            held_bytes: 0,
             steps: FIRST_STEPS,
         }
     }
@@ -50,40 +54,41 @@ impl<'a> SearchScheduler<'a> {
         });
     }
 
-    /// Gives every key a turn, and passes on each finding at once. Returns the steps of a turn, unless no key is left.
+    /// Gives every waiting key a turn, and passes each result to `on_result` at once. Returns the number of steps that a turn had in this
+    /// round; `None` if no key is left.
     pub(super) fn round(
         &mut self,
         budget: &mut Budget<'_>,
-        mut found: impl FnMut(Arc<str>, &[usize], SearchResult, &mut Budget<'_>),
+        mut on_result: impl FnMut(Arc<str>, &[usize], SearchResult, &mut Budget<'_>),
     ) -> Option<u64> {
         for _ in 0..self.waiting.len() {
             let mut next = self.waiting.pop_front().expect("they were counted");
-            let mut finding = self.turn(&mut next, budget);
-            let is_open = finding
+            let mut result = self.turn(&mut next, budget);
+            let is_undecided = result
                 .as_ref()
-                .is_none_or(|it| matches!(it.linearizable, Verdict::Unknown(_)));
+                .is_none_or(|result| matches!(result.linearizable, Verdict::Unknown(_)));
             // A short search comes first, because it may find an earlier operation that cannot be placed.
-            if is_open && self.steps == FIRST_STEPS && budget.spend(0).is_ok() {
-                finding = self.invented(&mut next).or(finding);
+            if is_undecided && self.steps == FIRST_STEPS && budget.spend(0).is_ok() {
+                result = self.invented(&mut next).or(result);
             }
-            let Some(mut finding) = finding else {
+            let Some(mut result) = result else {
                 self.waiting.push_back(next);
                 continue;
             };
-            if matches!(finding.linearizable, Verdict::Unknown(_)) {
-                keep_longer(&mut finding.prefix, next.prefix);
+            if matches!(result.linearizable, Verdict::Unknown(_)) {
+                keep_longer(&mut result.prefix, next.prefix);
             }
-            found(next.key, &next.operations, finding, budget);
+            on_result(next.key, &next.operations, result, budget);
         }
         let steps = self.steps;
         self.steps = steps.saturating_mul(2);
         (!self.waiting.is_empty()).then_some(steps)
     }
 
-    /// Ends the search of a key that returned a value which it can never have held.
-    fn invented(&mut self, of: &mut PausedSearch) -> Option<SearchResult> {
-        let failing = self.model.invented(self.recording, &of.operations)?;
-        self.held -= of.search.take().map_or(0, |search| search.bytes());
+    /// If an operation of this key returned a value that the key can never have held, drops the search and returns that violation.
+    fn invented(&mut self, paused: &mut PausedSearch) -> Option<SearchResult> {
+        let failing = self.model.invented(self.recording, &paused.operations)?;
+        self.held_bytes -= paused.search.take().map_or(0, |search| search.bytes());
         Some(SearchResult {
             linearizable: Verdict::False,
             failing: Some(failing),
@@ -91,53 +96,59 @@ impl<'a> SearchScheduler<'a> {
         })
     }
 
-    fn turn(&mut self, of: &mut PausedSearch, budget: &mut Budget<'_>) -> Option<SearchResult> {
-        let mut search = match of.search.take() {
+    /// Starts or resumes a key's search for one turn. `None` if the turn ends without a result.
+    fn turn(&mut self, paused: &mut PausedSearch, budget: &mut Budget<'_>) -> Option<SearchResult> {
+        let mut search = match paused.search.take() {
             Some(search) => {
-                self.held -= search.bytes();
+                self.held_bytes -= search.bytes();
                 search
             }
-            None => match Search::of(self.recording, &of.operations, self.model, budget) {
+            None => match Search::of(self.recording, &paused.operations, self.model, budget) {
                 Ok(search) => Box::new(search),
-                Err(doubt) => return Some(SearchResult::unknown(doubt, Vec::new())),
+                Err(reason) => return Some(SearchResult::unknown(reason, Vec::new())),
             },
         };
-        let needed = STEPS_PER_OPERATION * of.operations.len() as u64;
+        let needed = STEPS_PER_OPERATION * paused.operations.len() as u64;
         let steps = self.steps.saturating_add(needed);
         while search.spent() < steps {
-            let bytes = budget.memory().saturating_sub(self.held);
-            if let Some(finding) = search.resume(StepQuota { steps, bytes }, budget) {
-                return Some(finding);
+            let bytes = budget.memory().saturating_sub(self.held_bytes);
+            if let Some(result) = search.resume(StepQuota { steps, bytes }, budget) {
+                return Some(result);
             }
+
+            // The search may have paused for lack of memory, so drop others until it fits.
             self.make_room(budget.memory().saturating_sub(search.bytes()));
         }
-        self.held += search.bytes();
-        of.search = Some(search);
+        self.held_bytes += search.bytes();
+        paused.search = Some(search);
         None
     }
 
-    /// Drops searches until the others hold at most `bytes`, first those that wait longest for their turn.
+    /// Drops paused searches until the remaining ones hold at most `bytes`. Begins with those whose next turn is furthest away.
     fn make_room(&mut self, bytes: usize) {
         for waiting in self.waiting.iter_mut().rev() {
-            if self.held <= bytes {
+            if self.held_bytes <= bytes {
                 return;
             }
             if let Some(search) = waiting.search.take() {
-                self.held -= search.bytes();
+                self.held_bytes -= search.bytes();
                 keep_longer(&mut waiting.prefix, search.prefix());
             }
         }
     }
 }
 
+/// Replaces `prefix` with `other` if that is longer.
 fn keep_longer(prefix: &mut Vec<usize>, other: Vec<usize>) {
     if other.len() > prefix.len() {
         *prefix = other;
     }
 }
 
+/// The length of a turn in the first round, in steps.
 const FIRST_STEPS: u64 = 4096;
-/// Enough for a search that rarely takes a step back, so that most keys need one turn and hold no memory after it.
+/// The extra steps that a search gets for each of its operations. They are enough for a search that rarely backtracks, so most keys need
+/// one turn and hold no memory after it.
 const STEPS_PER_OPERATION: u64 = 16;
 
 #[cfg(test)]
@@ -181,23 +192,28 @@ mod tests {
         Model::new("register", None).unwrap()
     }
 
-    /// Checks until the budget has asked `most` times. Also returns the broken keys in the order in which they were told.
-    fn checked(keys: &[(&str, i64)], most: u32, then: ControlFlow<()>) -> (Report, Vec<String>) {
-        let mut questions = 0..most;
-        let mut is_over = || questions.next().is_none();
+    /// Checks until the budget has polled the time `max_polls` times. Also returns the keys that are not linearizable, in the order
+    /// reported.
+    fn checked(
+        keys: &[(&str, i64)],
+        max_polls: u32,
+        then: ControlFlow<()>,
+    ) -> (Report, Vec<String>) {
+        let mut polls = 0..max_polls;
+        let mut is_over = || polls.next().is_none();
         let mut budget = Budget::new(usize::MAX, &mut is_over);
-        let mut told = Vec::new();
+        let mut violated_keys = Vec::new();
         let report = check_and_tell(
             &recording(keys),
             None,
             &register(),
             &mut budget,
             &mut |key, _| {
-                told.push(key.to_owned());
+                violated_keys.push(key.to_owned());
                 then
             },
         );
-        (report.unwrap(), told)
+        (report.unwrap(), violated_keys)
     }
 
     const GO_ON: ControlFlow<()> = ControlFlow::Continue(());
@@ -208,8 +224,8 @@ mod tests {
         let mut keys = [("hard", 40), ("harder", 50), ("medium", 9), ("easy", 2)];
         for _ in 0..keys.len() {
             keys.rotate_left(1);
-            let (report, told) = checked(&keys, 100, GO_ON);
-            assert_eq!(told, ["easy", "medium"], "{keys:?}");
+            let (report, violated_keys) = checked(&keys, 100, GO_ON);
+            assert_eq!(violated_keys, ["easy", "medium"], "{keys:?}");
             assert_eq!(report.valid, Verdict::False);
             assert_eq!(report.keys["hard"].linearizable, NO_TIME);
             assert!(!report.keys["hard"].prefix.is_empty(), "it had no turn");
@@ -227,39 +243,48 @@ mod tests {
     #[test]
     fn a_check_that_is_told_to_stop_scores_the_broken_key_and_calls_no_other_valid() {
         let keys = [("unique", 2), ("unique too", 2), ("easy", 2)];
-        let (report, told) = checked(&keys, u32::MAX, ControlFlow::Break(()));
-        assert_eq!(told, ["unique"]);
+        let (report, violated_keys) = checked(&keys, u32::MAX, ControlFlow::Break(()));
+        assert_eq!(violated_keys, ["unique"]);
         assert_eq!(report.keys["unique"].gamma, Some(5));
         assert_eq!(report.keys["unique too"].linearizable, NO_TIME);
         assert_eq!(report.keys["easy"].linearizable, NO_TIME);
     }
 
-    /// Returns the findings and the steps of searches that take turns, after checking that the findings are those of searches alone.
+    /// Runs four searches in turns, and asserts that each has the same result as alone. Returns the verdicts, and the steps spent in
+    /// turns and alone.
     fn in_turns(memory: usize) -> (Vec<Verdict>, [u64; 2]) {
         let keys = [("a", 10), ("b", 10), ("c", 10), ("d", 13)];
-        let (recording, model) = (recording(&keys), register());
-        let (mut never, mut never_either) = (|| false, || false);
+        let recording = recording(&keys);
+        let model = register();
+        let mut never = || false;
+        let mut never_either = || false;
         let mut shared = Budget::new(memory, &mut never);
-        let mut own = Budget::new(memory, &mut never_either);
+        let mut separate = Budget::new(memory, &mut never_either);
         let mut turns = SearchScheduler::new(&recording, &model);
         let mut alone = std::collections::BTreeMap::new();
         for (key, _) in keys {
             let mut operations: Vec<_> = (0..recording.operations.len()).collect();
             operations.retain(|index| &*recording.operations[*index].key == key);
-            alone.insert(key, search(&recording, &operations, &model, &mut own));
+            alone.insert(key, search(&recording, &operations, &model, &mut separate));
             turns.add(key.into(), operations);
         }
         let mut verdicts = Vec::new();
-        let mut found = |key: Arc<str>, _: &[usize], finding: SearchResult, _: &mut Budget<'_>| {
-            assert_eq!(finding, alone[&*key], "{key}");
-            verdicts.push(finding.linearizable);
+        let mut found = |key: Arc<str>, _: &[usize], result: SearchResult, _: &mut Budget<'_>| {
+            assert_eq!(result, alone[&*key], "{key}");
+            verdicts.push(result.linearizable);
         };
         while turns.round(&mut shared, &mut found).is_some() {
-            let searches = turns.waiting.iter().filter_map(|it| it.search.as_ref());
-            let held: usize = searches.map(|search| search.bytes()).sum();
-            assert!(held <= memory, "paused searches hold {held} bytes");
+            let searches = turns
+                .waiting
+                .iter()
+                .filter_map(|paused| paused.search.as_ref());
+            let held_bytes: usize = searches.map(|search| search.bytes()).sum();
+            assert!(
+                held_bytes <= memory,
+                "paused searches hold {held_bytes} bytes"
+            );
         }
-        (verdicts, [shared.spent(), own.spent()])
+        (verdicts, [shared.spent(), separate.spent()])
     }
 
     #[test]

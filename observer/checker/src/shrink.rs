@@ -3,48 +3,58 @@
 use super::{Budget, Model, Verdict, check};
 use crate::recording::{RecordedOperation, Recording};
 
-/// The shortest history found by leaving operations of one key out, as long as the rest is still not linearizable. A write is only left
-/// out together with the reads that returned its value.
+/// Shortens the history of one key by leaving operations out, as long as the rest is still not linearizable. A write is only left out
+/// together with the reads that returned its value.
 pub fn shrink(
     recording: &Recording,
     key: &str,
     model: &Model,
     budget: &mut Budget<'_>,
 ) -> Recording {
-    let of_key = recording.operations.iter().filter(|it| &*it.key == key);
-    let mut left = Recording {
+    let of_key = recording
+        .operations
+        .iter()
+        .filter(|operation| &*operation.key == key);
+    let mut shortest = Recording {
         operations: of_key.cloned().collect(),
         times: recording.times,
     };
-    let mut size = left.operations.len().div_ceil(2);
+
+    // Try to remove large chunks first, and halve their size down to single operations.
+    let mut chunk_size = shortest.operations.len().div_ceil(2);
     loop {
         let mut begin = 0;
-        while begin < left.operations.len() {
-            let end = left.operations.len().min(begin + size);
-            let shorter = without(&left, begin, end);
+        while begin < shortest.operations.len() {
+            let end = shortest.operations.len().min(begin + chunk_size);
+            let shorter = without(&shortest, begin, end);
             let report = check(&shorter, model, budget);
             if report.is_ok_and(|report| report.valid == Verdict::False) {
-                left = shorter;
+                shortest = shorter;
             } else {
-                begin += size;
+                begin += chunk_size;
             }
         }
-        if size <= 1 {
-            return left;
+        if chunk_size <= 1 {
+            return shortest;
         }
-        size = size.div_ceil(2);
+        chunk_size = chunk_size.div_ceil(2);
     }
 }
 
+/// A copy of the recording without the operations in `begin..end`, and without the reads that returned a value written by them.
 fn without(recording: &Recording, begin: usize, end: usize) -> Recording {
-    let (operations, dropped) = (&recording.operations, &recording.operations[begin..end]);
+    let operations = &recording.operations;
+    let dropped = &recording.operations[begin..end];
     let is_dropped = |read: &RecordedOperation| {
         let value = read.returned();
         value.is_some() && dropped.iter().any(|write| write.written() == value)
     };
     let rest = operations[..begin].iter().chain(&operations[end..]);
     Recording {
-        operations: rest.filter(|it| !is_dropped(it)).cloned().collect(),
+        operations: rest
+            .filter(|operation| !is_dropped(operation))
+            .cloned()
+            .collect(),
         times: recording.times,
     }
 }
@@ -96,8 +106,8 @@ mod tests {
             };
             prop_assume!(is_wrong(&recording));
             let mut is_over = || false;
-            let mut own = Budget::new(1 << 20, &mut is_over);
-            let short = shrink(&recording, "k", &model, &mut own);
+            let mut shrink_budget = Budget::new(1 << 20, &mut is_over);
+            let short = shrink(&recording, "k", &model, &mut shrink_budget);
             prop_assert!(is_wrong(&short));
             for index in 0..short.operations.len() {
                 prop_assert!(!is_wrong(&without(&short, index, index + 1)), "{short:?}");

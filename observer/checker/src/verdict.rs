@@ -6,11 +6,11 @@ use std::fmt::{Display, Formatter, Result as Formatted};
 /// Whether a property holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It holds.
+    /// The property holds.
     True,
-    /// It does not hold.
+    /// The property does not hold.
     False,
-    /// It is not known, for this reason.
+    /// The check could not decide, for this reason.
     Unknown(UnknownReason),
 }
 
@@ -19,18 +19,18 @@ pub enum Verdict {
 pub struct SearchResult {
     /// Whether a linearization exists.
     pub linearizable: Verdict,
-    /// See [`crate::KeyReport::failing`].
+    /// The index of the operation that cannot be placed, if there is no linearization. See [`crate::KeyReport::failing`].
     pub failing: Option<usize>,
-    /// See [`crate::KeyReport::prefix`].
+    /// The longest linearizable prefix found, if the search found no full linearization. See [`crate::KeyReport::prefix`].
     pub prefix: Vec<usize>,
 }
 
 /// The smallest k of k-atomicity, or a lower bound of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SmallestK {
-    /// Exactly this.
+    /// The smallest k is exactly this number.
     Is(u64),
-    /// This or more: the exact value would have taken too long to find.
+    /// The smallest k is at least this number. The exact value would have taken too long to find.
     AtLeast(u64),
 }
 
@@ -40,7 +40,7 @@ impl Verdict {
     pub fn and(self, other: Self) -> Self {
         match (self, other) {
             (Self::False, _) | (_, Self::False) => Self::False,
-            (Self::Unknown(doubt), _) | (_, Self::Unknown(doubt)) => Self::Unknown(doubt),
+            (Self::Unknown(reason), _) | (_, Self::Unknown(reason)) => Self::Unknown(reason),
             (Self::True, Self::True) => Self::True,
         }
     }
@@ -55,9 +55,9 @@ impl SearchResult {
         }
     }
 
-    pub(crate) fn unknown(doubt: UnknownReason, prefix: Vec<usize>) -> Self {
+    pub(crate) fn unknown(reason: UnknownReason, prefix: Vec<usize>) -> Self {
         Self {
-            linearizable: Verdict::Unknown(doubt),
+            linearizable: Verdict::Unknown(reason),
             failing: None,
             prefix,
         }

@@ -45,7 +45,7 @@ pub struct CausalReport {
 /// The result for one consistency level.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Consistency {
-    /// Whether the recording satisfies it.
+    /// Whether the recording satisfies this consistency level.
     pub verdict: Verdict,
     /// A violation, if the verdict is false.
     pub violation: Option<Violation>,
@@ -66,21 +66,45 @@ pub struct Violation {
 pub enum Pattern {
     /// A read returned a value that nobody wrote.
     ThinAirRead,
-    /// An operation comes before itself in CO.
+    /// An operation comes before itself in the causal order (CO).
     CyclicCo,
-    /// A read returned the initial value although a write comes before it in CO.
+    /// A read returned the initial value although a write of its key comes before it in the causal order (CO).
     WriteCoInitRead,
-    /// A read returned a value although, in CO, another write comes after that value's write and before the read.
+    /// A read returned an overwritten value: in the causal order (CO), another write lies between that value's write and the read.
     WriteCoRead,
-    /// CO and CF together have a cycle, so no single order of the writes exists.
+    /// The causal order (CO) and the conflict order (CF) together have a cycle, so no single order of the writes exists.
     CyclicCf,
-    /// A read returned the initial value although a write comes before it in its process's HB.
+    /// A read returned the initial value although a write comes before it in its process's happened-before order (HB).
     WriteHbInitRead,
-    /// A process's HB has a cycle, so no order of the writes explains its reads.
+    /// A process's happened-before order (HB) has a cycle, so no order of the writes explains its reads.
     CyclicHb,
 }
 
+impl Consistency {
+    /// Converts the result of a search for a violation. The consistency level holds if the search ended without finding one.
+    fn from_search(search: Result<Option<Violation>, UnknownReason>) -> Self {
+        let verdict = match &search {
+            Ok(None) => Verdict::True,
+            Ok(Some(_)) => Verdict::False,
+            Err(reason) => Verdict::Unknown(*reason),
+        };
+        Self {
+            verdict,
+            violation: search.ok().flatten(),
+        }
+    }
+}
+
 impl CausalReport {
+    /// A report with the same result for all three consistency levels.
+    fn uniform(consistency: Consistency) -> Self {
+        Self {
+            cc: consistency.clone(),
+            ccv: consistency.clone(),
+            cm: consistency,
+        }
+    }
+
     /// The consistency levels with their names, weakest first.
     #[must_use]
     pub fn kinds(&self) -> [(&'static str, &Consistency); 3] {
@@ -107,82 +131,67 @@ impl Pattern {
 /// Checks a recording of registers that all start as `initial`. Each value may be written to a register only once. Functions
 /// other than `read` and `write` are ignored.
 pub fn check(recording: &Recording, initial: &Value, budget: &mut Budget<'_>) -> CausalReport {
-    let unknown = |doubt| Consistency {
-        verdict: Verdict::Unknown(doubt),
-        violation: None,
+    let sessions = match Sessions::new(recording, initial, budget) {
+        Ok(sessions) => sessions,
+        Err(reason) => return CausalReport::uniform(Consistency::from_search(Err(reason))),
     };
-    let found = |found: Result<Option<Violation>, UnknownReason>| match found {
-        Ok(violation) => Consistency {
-            verdict: match violation {
-                Some(_) => Verdict::False,
-                None => Verdict::True,
-            },
-            violation,
-        },
-        Err(doubt) => unknown(doubt),
-    };
-    let all = |consistency: Consistency| CausalReport {
-        cc: consistency.clone(),
-        ccv: consistency.clone(),
-        cm: consistency,
-    };
-    let (sessions, causal) = match causal(recording, initial, budget) {
-        Ok((sessions, Ok(causal))) => (sessions, causal),
-        // What violates CC violates CCv and CM as well.
-        Ok((_, Err(violation))) => return all(found(Ok(Some(violation)))),
-        Err(doubt) => return all(unknown(doubt)),
+    let causal_pasts = match check_cc(&sessions, budget) {
+        Ok(Ok(causal_pasts)) => causal_pasts,
+        // A violation of CC violates CCv and CM as well.
+        Ok(Err(violation)) => {
+            return CausalReport::uniform(Consistency::from_search(Ok(Some(violation))));
+        }
+        Err(reason) => return CausalReport::uniform(Consistency::from_search(Err(reason))),
     };
     CausalReport {
-        cc: found(Ok(None)),
-        ccv: found(converges(&sessions, &causal, budget)),
-        cm: found(is_memory(&sessions, &causal, budget)),
+        cc: Consistency::from_search(Ok(None)),
+        ccv: Consistency::from_search(find_ccv_violation(&sessions, &causal_pasts, budget)),
+        cm: Consistency::from_search(find_cm_violation(&sessions, &causal_pasts, budget)),
     }
 }
 
-/// Returns the sessions and their causal order, or a violation of CC.
-fn causal(
-    recording: &Recording,
-    initial: &Value,
+/// Checks causal consistency (CC). Returns the causal past of every operation if CC holds, and otherwise a violation.
+fn check_cc(
+    sessions: &Sessions,
     budget: &mut Budget<'_>,
-) -> Result<(Sessions, Result<CausalPasts, Violation>), UnknownReason> {
-    let sessions = Sessions::new(recording, initial, budget)?;
-    let violation = |pattern, nodes: &[u32]| sessions.violation(pattern, nodes);
-    let found = 'found: {
-        if let Some(read) = sessions.thin_air {
-            let witness = vec![read];
-            break 'found Err(Violation {
-                pattern: Pattern::ThinAirRead,
-                witness,
-            });
-        }
-        let pasts = match CausalPasts::new(&sessions, &WriteOrder::default(), None, budget)? {
-            Ok(pasts) => pasts,
-            Err(cycle) => break 'found Err(violation(Pattern::CyclicCo, &cycle)),
-        };
-        for read in sessions.reads() {
-            let OperationNode { key, source, .. } = *sessions.node(read);
-            budget.spend(sessions.writers(key))?;
-            for write in sessions.last_writes(key, pasts.of(read)) {
-                match source {
-                    ReadsFrom::Initial => {
-                        break 'found Err(violation(Pattern::WriteCoInitRead, &[write, read]));
-                    }
-                    ReadsFrom::Write(own)
-                        if own != write && pasts.precedes(&sessions, own, write) =>
-                    {
-                        break 'found Err(violation(Pattern::WriteCoRead, &[own, write, read]));
-                    }
-                    ReadsFrom::Write(_) | ReadsFrom::Itself => {}
+) -> Result<Result<CausalPasts, Violation>, UnknownReason> {
+    if let Some(read) = sessions.thin_air_read {
+        return Ok(Err(Violation {
+            pattern: Pattern::ThinAirRead,
+            witness: vec![read],
+        }));
+    }
+    let pasts = match CausalPasts::new(sessions, &WriteOrder::default(), None, budget)? {
+        Ok(pasts) => pasts,
+        Err(cycle) => return Ok(Err(sessions.violation(Pattern::CyclicCo, &cycle))),
+    };
+
+    // No read may return a value that was overwritten within its own causal past.
+    for read in sessions.reads() {
+        let OperationNode { key, source, .. } = *sessions.node(read);
+        budget.spend(sessions.writers(key))?;
+        for write in sessions.last_writes(key, pasts.of(read)) {
+            match source {
+                ReadsFrom::Initial => {
+                    return Ok(Err(
+                        sessions.violation(Pattern::WriteCoInitRead, &[write, read])
+                    ));
                 }
+                ReadsFrom::Write(returned)
+                    if returned != write && pasts.precedes(sessions, returned, write) =>
+                {
+                    let witness = [returned, write, read];
+                    return Ok(Err(sessions.violation(Pattern::WriteCoRead, &witness)));
+                }
+                ReadsFrom::Write(_) | ReadsFrom::Itself => {}
             }
         }
-        Ok(pasts)
-    };
-    Ok((sessions, found))
+    }
+    Ok(Ok(pasts))
 }
 
-/// Looks for a violation of CCv.
-fn converges(
+/// Looks for a violation of causal convergence (CCv): a cycle in the causal order and the order of writes that all reads imply.
+fn find_ccv_violation(
     sessions: &Sessions,
     causal: &CausalPasts,
     budget: &mut Budget<'_>,
@@ -190,34 +199,34 @@ fn converges(
     let mut conflicts = WriteOrder::default();
     for read in sessions.reads() {
         budget.spend(sessions.writers(sessions.node(read).key))?;
-        conflicts.add_of(sessions, read, causal);
+        conflicts.add_implied_by(sessions, read, causal);
     }
     let cycle = CausalPasts::order(sessions, &conflicts, None, budget)?.err();
     Ok(cycle.map(|cycle| sessions.violation(Pattern::CyclicCf, &cycle)))
 }
 
-/// Looks for a violation of CM.
-fn is_memory(
+/// Looks for a violation of causal memory (CM): a process whose reads no single order of the writes explains.
+fn find_cm_violation(
     sessions: &Sessions,
     causal: &CausalPasts,
     budget: &mut Budget<'_>,
 ) -> Result<Option<Violation>, UnknownReason> {
-    for last in sessions.lasts() {
-        let reads = || sessions.reads_of(last);
-        let mut before = WriteOrder::default();
+    for last in sessions.last_operations() {
+        let reads = || sessions.reads_in_session_of(last);
+        let mut write_order = WriteOrder::default();
         for read in reads() {
             budget.spend(sessions.writers(sessions.node(read).key))?;
-            before.add_of(sessions, read, causal);
+            write_order.add_implied_by(sessions, read, causal);
         }
         // New pairs extend the pasts, which may imply more pairs.
-        let mut grows = before.count() > 0;
-        while grows {
+        let mut has_new_pairs = write_order.count() > 0;
+        while has_new_pairs {
             let past = Some(causal.of(last));
-            let pasts = match CausalPasts::new(sessions, &before, past, budget)? {
+            let pasts = match CausalPasts::new(sessions, &write_order, past, budget)? {
                 Ok(pasts) => pasts,
                 Err(cycle) => return Ok(Some(sessions.violation(Pattern::CyclicHb, &cycle))),
             };
-            let count = before.count();
+            let count = write_order.count();
             for read in reads() {
                 let OperationNode { key, source, .. } = *sessions.node(read);
                 budget.spend(sessions.writers(key))?;
@@ -228,9 +237,9 @@ fn is_memory(
                         sessions.violation(Pattern::WriteHbInitRead, &[write, read]),
                     ));
                 }
-                before.add_of(sessions, read, &pasts);
+                write_order.add_implied_by(sessions, read, &pasts);
             }
-            grows = before.count() > count;
+            has_new_pairs = write_order.count() > count;
         }
     }
     Ok(None)

@@ -8,16 +8,20 @@ use super::sessions::{ReadsFrom, Sessions};
 use crate::budget::{Budget, UnknownReason};
 use std::collections::{BTreeMap, VecDeque};
 
+/// A vector clock for every operation, which tells which operations come before it.
 pub(super) struct CausalPasts {
+    /// The number of sessions, which is the length of each vector clock.
     width: usize,
+    /// The vector clocks of all operations, one after the other.
     counts: Vec<u32>,
 }
 
-/// Operations that each come before the next, and the last before the first.
+/// A cycle of operations: each comes before the next, and the last before the first.
 pub(super) type Cycle = Vec<u32>;
 
 impl CausalPasts {
-    /// Computes the pasts from PO, RF and `before`, for all operations or those `within` a past. Returns a cycle if there is one.
+    /// Computes the pasts that follow from program order, reads-from and the pairs of writes in `before`. If `within` is given, only
+    /// operations in that past are covered. The inner error is a cycle in this order.
     pub(super) fn new(
         sessions: &Sessions,
         before: &WriteOrder,
@@ -31,22 +35,25 @@ impl CausalPasts {
             Err(cycle) => return Ok(Err(cycle)),
         };
         let mut counts = vec![0; sessions.len() * width];
+
+        // In topological order, the clocks of an operation's predecessors are complete before its own is merged from them.
         for number in order {
             budget.spend(1 + width / 8)?;
-            let own = number as usize * width;
-            for earlier in just_before(sessions, before, number) {
+            let own_offset = number as usize * width;
+            for earlier in predecessors(sessions, before, number) {
                 let earlier = earlier as usize * width;
                 for session in 0..width {
-                    counts[own + session] = counts[own + session].max(counts[earlier + session]);
+                    counts[own_offset + session] =
+                        counts[own_offset + session].max(counts[earlier + session]);
                 }
             }
             let node = sessions.node(number);
-            counts[own + node.session as usize] = node.place + 1;
+            counts[own_offset + node.session as usize] = node.place + 1;
         }
         Ok(Ok(Self { width, counts }))
     }
 
-    /// The number of operations of each process in the past of `number`, including itself.
+    /// The vector clock of operation `number`: how many operations of each session are in its past, including itself.
     pub(super) fn of(&self, number: u32) -> &[u32] {
         &self.counts[number as usize * self.width..][..self.width]
     }
@@ -57,7 +64,8 @@ impl CausalPasts {
         node.place < self.of(later)[node.session as usize]
     }
 
-    /// Sorts all operations, or those `within` a past, topologically. Returns a cycle if there is one.
+    /// Sorts the operations topologically by a depth-first search. If `within` is given, only operations in that past are sorted. The
+    /// inner error is a cycle, if there is one.
     pub(super) fn order(
         sessions: &Sessions,
         before: &WriteOrder,
@@ -75,15 +83,16 @@ impl CausalPasts {
         for root in (0..sessions.len() as u32).filter(is_within) {
             if states[root as usize] == VisitState::New {
                 states[root as usize] = VisitState::Open;
-                open.push((root, just_before(sessions, before, root).collect()));
+                open.push((root, predecessors(sessions, before, root).collect()));
             }
-            while let Some((number, rest)) = open.last_mut() {
+            while let Some((number, unvisited)) = open.last_mut() {
                 budget.spend(1)?;
-                match rest.pop() {
+                match unvisited.pop() {
                     Some(earlier) if states[earlier as usize] == VisitState::New => {
                         states[earlier as usize] = VisitState::Open;
-                        open.push((earlier, just_before(sessions, before, earlier).collect()));
+                        open.push((earlier, predecessors(sessions, before, earlier).collect()));
                     }
+                    // The search has come back to an operation on its own stack.
                     Some(earlier) if states[earlier as usize] == VisitState::Open => {
                         return Ok(Err(cycle(sessions, before, earlier)));
                     }
@@ -100,6 +109,7 @@ impl CausalPasts {
     }
 }
 
+/// How far a depth-first search has come with an operation: not reached yet, on the stack, or finished.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum VisitState {
     New,
@@ -107,7 +117,9 @@ enum VisitState {
     Done,
 }
 
-fn just_before<'a>(
+/// The operations directly before operation `number`: the previous one of its process, the write that it read, and the writes that
+/// `before` puts before it.
+fn predecessors<'a>(
     sessions: &'a Sessions,
     before: &'a WriteOrder,
     number: u32,
@@ -123,33 +135,39 @@ fn just_before<'a>(
         .chain(before.of(number).iter().copied())
 }
 
-/// A shortest cycle through `start`, which must be on one. Leaves out operations that only connect two others of the same process.
+/// Finds a shortest cycle through operation `start`, which must lie on a cycle. Leaves out operations that only connect two others of the
+/// same process.
 fn cycle(sessions: &Sessions, before: &WriteOrder, start: u32) -> Cycle {
-    let mut later: BTreeMap<u32, u32> = BTreeMap::new();
-    let mut next = VecDeque::from([start]);
-    while let Some(number) = next.pop_front() {
-        for earlier in just_before(sessions, before, number) {
-            if later.contains_key(&earlier) {
+    // Search breadth-first along predecessors until `start` is reached again, and remember from where each operation was reached.
+    let mut successors: BTreeMap<u32, u32> = BTreeMap::new();
+    let mut queue = VecDeque::from([start]);
+    while let Some(number) = queue.pop_front() {
+        for earlier in predecessors(sessions, before, number) {
+            if successors.contains_key(&earlier) {
                 continue;
             }
-            later.insert(earlier, number);
-            next.push_back(earlier);
+            successors.insert(earlier, number);
+            queue.push_back(earlier);
         }
-        if later.contains_key(&start) {
+        if successors.contains_key(&start) {
             break;
         }
     }
     let mut cycle = vec![start];
-    let mut at = later[&start];
+    let mut at = successors[&start];
     while at != start {
         cycle.push(at);
-        at = later[&at];
+        at = successors[&at];
     }
-    let follows = |index: usize| {
+
+    // In a stretch of operations of one process, only the first and the last are needed to show the cycle.
+    let follows_in_program_order = |index: usize| {
         let earlier = cycle[(index + cycle.len() - 1) % cycle.len()];
         sessions.previous(cycle[index]) == Some(earlier)
     };
-    let is_needed = |index: &usize| !(follows(*index) && follows((index + 1) % cycle.len()));
+    let is_needed = |index: &usize| {
+        !(follows_in_program_order(*index) && follows_in_program_order((index + 1) % cycle.len()))
+    };
     (0..cycle.len())
         .filter(is_needed)
         .map(|index| cycle[index])

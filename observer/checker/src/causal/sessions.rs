@@ -7,39 +7,125 @@ use foldhash::fast::FixedState;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use tidemark_core::event::Outcome;
 
+/// The reads and writes of a recording, grouped by process. An operation's *number* is its index in `nodes`.
 pub(super) struct Sessions {
     nodes: Vec<OperationNode>,
     /// The nodes of each process, in the order in which it issued them. A write that its process did not wait for is a session by itself.
     sessions: Vec<Vec<u32>>,
-    /// The processes that wrote each key, and where in their sessions.
+    /// For each key, the sessions that wrote it.
     writes: Vec<Vec<Writer>>,
     /// The first read of a value that nobody wrote, as its index in the recording.
-    pub(super) thin_air: Option<usize>,
+    pub(super) thin_air_read: Option<usize>,
 }
 
+/// A read or a write, as a node in the graph of the causal order.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct OperationNode {
+    /// The operation's index in the recording.
     pub(super) index: usize,
     pub(super) session: u32,
-    /// Its index in the session.
+    /// The operation's position in its session.
     pub(super) place: u32,
     pub(super) key: u32,
     pub(super) source: ReadsFrom,
-    /// The operation just before it in program order.
+    /// The number of the previous operation of the same process.
     previous: Option<u32>,
 }
 
-/// Where an operation's value comes from: itself if it is a write, else the initial value or the write with this number.
+/// Where an operation's value comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ReadsFrom {
+    /// The operation is a write.
     Itself,
+    /// The operation is a read of the initial value.
     Initial,
+    /// The operation is a read of the value of the write with this number.
     Write(u32),
 }
 
+/// A session that wrote a key, and the positions of those writes in the session, in ascending order.
 struct Writer {
     session: u32,
     places: Vec<u32>,
+}
+
+/// Finds the write that wrote a given value to a given key.
+struct WritesByValue<'a> {
+    /// The number of each key.
+    keys: HashMap<&'a str, u32, FixedState>,
+    /// For each key number and value, the write's index in the recording.
+    indices: HashMap<(u32, &'a Value), usize, FixedState>,
+}
+
+/// Where the values that reads returned came from. Operations are given as indices in the recording.
+struct ReadSources {
+    /// The writes whose value some read returned.
+    observed_writes: BTreeSet<usize>,
+    /// The first read of a value that nobody wrote.
+    thin_air_read: Option<usize>,
+}
+
+impl<'a> WritesByValue<'a> {
+    /// Indexes the writes of a recording. Fails if a register gets the same value twice, counting its initial value.
+    fn new(
+        recording: &'a Recording,
+        initial: &Value,
+        budget: &mut Budget<'_>,
+    ) -> Result<Self, UnknownReason> {
+        let mut keys: HashMap<&str, u32, FixedState> = HashMap::default();
+        let mut indices = HashMap::default();
+        for (index, operation) in recording.operations.iter().enumerate() {
+            budget.spend(1)?;
+            let next = keys.len() as u32;
+            let key = *keys.entry(&*operation.key).or_insert(next);
+            if let Some(value) = operation.written()
+                && (value == initial || indices.insert((key, value), index).is_some())
+            {
+                return Err(UnknownReason::ValueRepeats(operation.line));
+            }
+        }
+        Ok(Self { keys, indices })
+    }
+
+    /// The number of an operation's key.
+    fn key_of(&self, operation: &RecordedOperation) -> u32 {
+        self.keys[&*operation.key]
+    }
+
+    /// The index of the write that wrote `value` to the key of `read`.
+    fn find(&self, read: &RecordedOperation, value: &Value) -> Option<usize> {
+        self.indices.get(&(self.key_of(read), value)).copied()
+    }
+
+    /// Matches every read with the write whose value it returned. Fails if a read returned siblings.
+    fn match_reads(
+        &self,
+        recording: &Recording,
+        initial: &Value,
+        budget: &mut Budget<'_>,
+    ) -> Result<ReadSources, UnknownReason> {
+        let mut observed_writes = BTreeSet::new();
+        let mut thin_air_read = None;
+        for (index, operation) in recording.operations.iter().enumerate() {
+            budget.spend(1)?;
+            let Some(value) = operation.returned().filter(|value| *value != initial) else {
+                continue;
+            };
+            let is_known =
+                |value: &Value| value == initial || self.find(operation, value).is_some();
+            if let Some(write) = self.find(operation, value) {
+                observed_writes.insert(write);
+            } else if value.is_siblings(is_known) {
+                return Err(UnknownReason::Siblings(operation.line));
+            } else if thin_air_read.is_none() {
+                thin_air_read = Some(index);
+            }
+        }
+        Ok(ReadSources {
+            observed_writes,
+            thin_air_read,
+        })
+    }
 }
 
 impl Sessions {
@@ -49,67 +135,44 @@ impl Sessions {
         initial: &Value,
         budget: &mut Budget<'_>,
     ) -> Result<Self, UnknownReason> {
-        let mut keys: HashMap<&str, u32, FixedState> = HashMap::default();
-        let mut writers: HashMap<(u32, &Value), usize, FixedState> = HashMap::default();
-        for (index, operation) in recording.operations.iter().enumerate() {
-            budget.spend(1)?;
-            let next = keys.len() as u32;
-            let key = *keys.entry(&*operation.key).or_insert(next);
-            if let Some(value) = operation.written()
-                && (value == initial || writers.insert((key, value), index).is_some())
-            {
-                return Err(UnknownReason::ValueRepeats(operation.line));
-            }
-        }
-        let key = |operation: &RecordedOperation| keys[&*operation.key];
-        let mut thin_air = None;
-        let mut read: BTreeSet<usize> = BTreeSet::new();
-        for (index, operation) in recording.operations.iter().enumerate() {
-            budget.spend(1)?;
-            match operation.returned() {
-                Some(value) if value != initial => match writers.get(&(key(operation), value)) {
-                    Some(write) => drop(read.insert(*write)),
-                    None if value.is_siblings(|value| {
-                        value == initial || writers.contains_key(&(key(operation), value))
-                    }) =>
-                    {
-                        return Err(UnknownReason::Siblings(operation.line));
-                    }
-                    None => thin_air = thin_air.or(Some(index)),
-                },
-                Some(_) | None => {}
-            }
-        }
+        let writes = WritesByValue::new(recording, initial, budget)?;
+        let ReadSources {
+            observed_writes,
+            thin_air_read,
+        } = writes.match_reads(recording, initial, budget)?;
+
         let mut sessions = Self {
             nodes: Vec::new(),
             sessions: Vec::new(),
-            writes: (0..keys.len()).map(|_| Vec::new()).collect(),
-            thin_air,
+            writes: (0..writes.keys.len()).map(|_| Vec::new()).collect(),
+            thin_air_read,
         };
-        let counts = |index: usize, operation: &RecordedOperation| {
+
+        // A write of unknown outcome counts only if a read returned its value.
+        let is_relevant = |index: usize, operation: &RecordedOperation| {
             let is_write = operation.written().is_some()
-                && (operation.outcome == Outcome::Ok || read.contains(&index));
+                && (operation.outcome == Outcome::Ok || observed_writes.contains(&index));
             is_write || operation.returned().is_some()
         };
-        let counted = || {
+        let relevant_operations = || {
             let operations = recording.operations.iter().enumerate();
-            operations.filter(|(index, operation)| counts(*index, operation))
+            operations.filter(|(index, operation)| is_relevant(*index, operation))
         };
         let mut last_of_process = BTreeMap::new();
-        for (index, operation) in counted() {
+        for (index, operation) in relevant_operations() {
             budget.spend(1)?;
             last_of_process.insert(operation.process, index);
         }
-        let mut processes: BTreeMap<u64, u32> = BTreeMap::new();
+        let mut session_of_process: BTreeMap<u64, u32> = BTreeMap::new();
         let mut numbers: HashMap<usize, u32, FixedState> = HashMap::default();
-        for (index, operation) in counted() {
+        for (index, operation) in relevant_operations() {
             budget.spend(1)?;
             let source = if operation.written().is_some() {
                 ReadsFrom::Itself
             } else {
                 ReadsFrom::Initial
             };
-            let own_session = *processes
+            let own_session = *session_of_process
                 .entry(operation.process)
                 .or_insert_with(|| sessions.begin_session());
             let previous = sessions.sessions[own_session as usize].last().copied();
@@ -123,25 +186,29 @@ impl Sessions {
             } else {
                 own_session
             };
-            let number = sessions.push(index, session, key(operation), source, previous);
+            let number = sessions.push(index, session, writes.key_of(operation), source, previous);
             numbers.insert(index, number);
         }
+
+        // A read may start before the write that it returns, so reads are linked to writes only once all operations have numbers.
         for node in &mut sessions.nodes {
             let operation = &recording.operations[node.index];
             let value = operation.returned().filter(|value| *value != initial);
-            let write = value.and_then(|value| writers.get(&(key(operation), value)));
+            let write = value.and_then(|value| writes.find(operation, value));
             if let Some(write) = write {
-                node.source = ReadsFrom::Write(numbers[write]);
+                node.source = ReadsFrom::Write(numbers[&write]);
             }
         }
         Ok(sessions)
     }
 
+    /// Adds an empty session and returns its index.
     fn begin_session(&mut self) -> u32 {
         self.sessions.push(Vec::new());
         self.sessions.len() as u32 - 1
     }
 
+    /// Appends an operation to a session and returns the operation's number. `index` is its index in the recording.
     fn push(
         &mut self,
         index: usize,
@@ -151,9 +218,9 @@ impl Sessions {
         previous: Option<u32>,
     ) -> u32 {
         let number = self.nodes.len() as u32;
-        let own = &mut self.sessions[session as usize];
-        let place = own.len() as u32;
-        own.push(number);
+        let session_nodes = &mut self.sessions[session as usize];
+        let place = session_nodes.len() as u32;
+        session_nodes.push(number);
         self.nodes.push(OperationNode {
             index,
             session,
@@ -188,17 +255,20 @@ impl Sessions {
         self.sessions.len()
     }
 
+    /// The numbers of all reads.
     pub(super) fn reads(&self) -> impl Iterator<Item = u32> {
         (0..self.nodes.len() as u32).filter(|number| self.node(*number).source != ReadsFrom::Itself)
     }
 
-    pub(super) fn lasts(&self) -> impl Iterator<Item = u32> {
+    /// The number of the last operation of each session.
+    pub(super) fn last_operations(&self) -> impl Iterator<Item = u32> {
         self.sessions
             .iter()
             .filter_map(|session| session.last().copied())
     }
 
-    pub(super) fn reads_of(&self, number: u32) -> impl Iterator<Item = u32> {
+    /// The numbers of all reads in the same session as operation `number`.
+    pub(super) fn reads_in_session_of(&self, number: u32) -> impl Iterator<Item = u32> {
         let session = &self.sessions[self.node(number).session as usize];
         session
             .iter()
@@ -206,11 +276,12 @@ impl Sessions {
             .filter(|number| self.node(*number).source != ReadsFrom::Itself)
     }
 
+    /// The operation that the same process issued just before operation `number`.
     pub(super) fn previous(&self, number: u32) -> Option<u32> {
         self.node(number).previous
     }
 
-    /// The steps that [`Self::last_writes`] takes: one for each process that wrote the key, and one more.
+    /// The cost of [`Self::last_writes`] in steps of the budget: one for each session that wrote the key, and one more.
     pub(super) fn writers(&self, key: u32) -> usize {
         1 + self.writes[key as usize].len()
     }
@@ -223,14 +294,15 @@ impl Sessions {
     ) -> impl Iterator<Item = u32> + 'a {
         self.writes[key as usize].iter().filter_map(|writer| {
             let session = writer.session as usize;
-            let count = writer
+            let writes_in_past = writer
                 .places
-                .partition_point(|index| *index < past[session]);
-            let index = *writer.places[..count].last()?;
-            Some(self.sessions[session][index as usize])
+                .partition_point(|place| *place < past[session]);
+            let place = *writer.places[..writes_in_past].last()?;
+            Some(self.sessions[session][place as usize])
         })
     }
 
+    /// Builds a violation whose witness is the operations with these numbers.
     pub(super) fn violation(&self, pattern: Pattern, nodes: &[u32]) -> Violation {
         Violation {
             pattern,

@@ -13,25 +13,30 @@ pub(super) const ENTRY: ModelEntry = ModelEntry {
     takes: ANYTHING,
     pending: PendingPolicy::Anywhere,
     object,
-    holdable: written,
+    reachable_values: written,
 };
 
+/// A register with compare-and-set. Its state is the number of the value that it holds; the initial value has number 0.
 struct CasRegister {
     calls: Vec<Access>,
     /// The values that a read returned or a cas expects.
-    looked_for: BTreeSet<u32>,
-    /// Whether a cas was refused, which a write of any other value can explain.
+    observed_values: BTreeSet<u32>,
+    /// True if some cas was refused. A write of any value may then matter, because it can explain the refusal.
     has_refusals: bool,
 }
 
+/// A call, with its values replaced by their numbers.
 #[derive(Clone, Copy)]
 enum Access {
     Read(u32),
+    /// A cas that failed because the register did not hold this value.
     RefusedCas(u32),
     Write(u32),
+    /// A successful cas, from the first value to the second.
     Cas(u32, u32),
 }
 
+/// Builds the register of one key from its initial value and its distinct calls. Gives each distinct value a number.
 fn object(initial: &Value, calls: &[&Call]) -> Box<dyn SequentialObject> {
     let mut numbers = BTreeMap::from([(initial, 0)]);
     let mut number = |value| {
@@ -48,13 +53,15 @@ fn object(initial: &Value, calls: &[&Call]) -> Box<dyn SequentialObject> {
         }
     });
     let calls: Vec<_> = accesses.collect();
-    let looked_for = calls.iter().filter_map(|access| match access {
+    let observed_values = calls.iter().filter_map(|access| match access {
         Access::Read(value) | Access::Cas(value, _) => Some(*value),
         Access::Write(_) | Access::RefusedCas(_) => None,
     });
     Box::new(CasRegister {
-        looked_for: looked_for.collect(),
-        has_refusals: calls.iter().any(|it| matches!(it, Access::RefusedCas(_))),
+        observed_values: observed_values.collect(),
+        has_refusals: calls
+            .iter()
+            .any(|access| matches!(access, Access::RefusedCas(_))),
         calls,
     })
 }
@@ -73,7 +80,7 @@ impl SequentialObject for CasRegister {
         match self.calls[call as usize] {
             Access::Read(_) | Access::RefusedCas(_) => true,
             Access::Write(value) | Access::Cas(_, value) => {
-                self.has_refusals || self.looked_for.contains(&value)
+                self.has_refusals || self.observed_values.contains(&value)
             }
         }
     }
@@ -90,6 +97,6 @@ impl SequentialObject for CasRegister {
     }
 
     fn bytes(&self) -> usize {
-        self.calls.len() * size_of::<Access>() + self.looked_for.len() * 2 * size_of::<u32>()
+        self.calls.len() * size_of::<Access>() + self.observed_values.len() * 2 * size_of::<u32>()
     }
 }

@@ -13,7 +13,7 @@ pub(super) const ENTRY: ModelEntry = ModelEntry {
     takes: INTEGER,
     pending: PendingPolicy::Anywhere,
     object,
-    holdable,
+    reachable_values,
 };
 
 const INTEGER: AllowedValues = AllowedValues {
@@ -21,11 +21,14 @@ const INTEGER: AllowedValues = AllowedValues {
     admits: |value| matches!(value, Value::Integer(_)),
 };
 
-/// A state is the number of a sum. Sums are wider than the numbers added, so they never overflow.
+/// A counter, whose state is an index in `sums`. Sums are wider than the numbers added, so they never overflow.
 struct Counter {
     calls: Vec<Access>,
+    /// The distinct sums that the search has reached.
     sums: Vec<i128>,
+    /// The index of each sum in `sums`.
     numbers: BTreeMap<i128, u32>,
+    /// True if no call adds a negative number.
     only_grows: bool,
 }
 
@@ -35,17 +38,17 @@ enum Access {
     Add(i128),
 }
 
-/// A counter stays between the sums of its negative and of its positive additions.
-fn holdable<'a>(initial: &'a Value, calls: &[&'a Call]) -> ReachableValues<'a> {
+/// The values that a counter can hold: from the initial value plus all negative additions, to the initial value plus all positive ones.
+fn reachable_values<'a>(initial: &'a Value, calls: &[&'a Call]) -> ReachableValues<'a> {
     let mut least = integer(initial).unwrap_or(0);
     let mut greatest = least;
     for call in calls {
         if let Call::Add(Value::Integer(number)) = call {
-            *(if *number < 0 {
-                &mut least
+            if *number < 0 {
+                least += i128::from(*number);
             } else {
-                &mut greatest
-            }) += i128::from(*number);
+                greatest += i128::from(*number);
+            }
         }
     }
     Box::new(move |value| integer(value).is_some_and(|sum| (least..=greatest).contains(&sum)))
@@ -58,6 +61,7 @@ fn integer(value: &Value) -> Option<i128> {
     }
 }
 
+/// Builds the counter of one key from its initial value and its distinct calls.
 fn object(initial: &Value, calls: &[&Call]) -> Box<dyn SequentialObject> {
     let expect = |value| integer(value).expect("the model admits integers only");
     let accesses = calls.iter().map(|access| match access {

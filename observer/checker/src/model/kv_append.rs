@@ -16,7 +16,7 @@ pub(super) const ENTRY: ModelEntry = ModelEntry {
     takes: TEXT,
     pending: PendingPolicy::Anywhere,
     object,
-    holdable,
+    reachable_values,
 };
 
 const TEXT: AllowedValues = AllowedValues {
@@ -24,34 +24,41 @@ const TEXT: AllowedValues = AllowedValues {
     admits: |value| matches!(value, Value::Text(_)),
 };
 
-/// A state is a text as far as reads can tell: all texts that no read begins with are one state, since appending never makes
-/// them readable again. So a search does not try every order of appends that are overwritten unseen.
+/// A text that can be overwritten or appended to.
+///
+/// States distinguish texts only as far as reads can. All texts that are not a prefix of any read's result share one state, since no
+/// append can make them readable again. So a search does not try every order of appends that are overwritten unseen.
 struct AppendModel {
     calls: Vec<Access>,
     /// The texts that reads returned, sorted, so that those with the same beginning are neighbours.
     returned: Vec<Arc<str>>,
+    /// The distinct states so far, by number.
     states: Vec<State>,
+    /// The number of each state in `states`.
     numbers: HashMap<State, u32, FixedState>,
 }
 
 enum Access {
-    /// The place of its text in `returned`; `None` if the read did not return a text.
+    /// A read, with the index of its result in `returned`; `None` if the read did not return a text.
     Read(Option<usize>),
-    /// The state that it leaves.
+    /// A write, with the number of the state that it leads to.
     Write(u32),
     Append(Arc<str>),
 }
 
+/// The text that the object holds, identified by its length and by the read results that it is a prefix of.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct State {
-    /// The places in `returned` of the texts that begin with this one.
-    begins: Range<usize>,
+    /// The indices in `returned` of the texts that begin with the object's text.
+    matching_reads: Range<usize>,
+    /// The length of the object's text, in bytes.
     length: usize,
 }
 
-/// A text begins with the initial one or a written one, and goes on with appended ones.
-fn holdable<'a>(initial: &'a Value, calls: &[&'a Call]) -> ReachableValues<'a> {
-    let (mut beginnings, mut pieces) = (AppendedTexts::default(), AppendedTexts::default());
+/// The texts that the object can hold: the initial text or a written one, followed by any number of appended pieces.
+fn reachable_values<'a>(initial: &'a Value, calls: &[&'a Call]) -> ReachableValues<'a> {
+    let mut beginnings = TextSet::default();
+    let mut pieces = TextSet::default();
     beginnings.add(initial);
     for call in calls {
         match call {
@@ -64,6 +71,9 @@ fn holdable<'a>(initial: &'a Value, calls: &[&'a Call]) -> ReachableValues<'a> {
         let Value::Text(text) = value else {
             return false;
         };
+
+        // `ends` holds the lengths of those prefixes of `text` that can be built. Extend them, shortest first, until one is the whole
+        // text.
         let mut ends: BTreeSet<_> = beginnings.ends(text, 0).collect();
         while let Some(at) = ends.pop_first() {
             if at == text.len() {
@@ -75,13 +85,14 @@ fn holdable<'a>(initial: &'a Value, calls: &[&'a Call]) -> ReachableValues<'a> {
     })
 }
 
+/// A set of texts, with their distinct lengths, so that a lookup need only try substrings of those lengths.
 #[derive(Default)]
-struct AppendedTexts<'a> {
+struct TextSet<'a> {
     texts: HashSet<&'a str, FixedState>,
     lengths: BTreeSet<usize>,
 }
 
-impl<'a> AppendedTexts<'a> {
+impl<'a> TextSet<'a> {
     fn add(&mut self, value: &'a Value) {
         if let Value::Text(text) = value {
             self.texts.insert(text);
@@ -89,7 +100,7 @@ impl<'a> AppendedTexts<'a> {
         }
     }
 
-    /// Where the pieces end that `text` has at this place.
+    /// The end offset of every text of this set that occurs in `text` at offset `at`.
     fn ends(&self, text: &str, at: usize) -> impl Iterator<Item = usize> {
         let ends = self.lengths.iter().map(move |length| at + length);
         ends.filter(move |end| {
@@ -99,6 +110,7 @@ impl<'a> AppendedTexts<'a> {
     }
 }
 
+/// Builds the object of one key from its initial text and its distinct calls.
 fn object(initial: &Value, calls: &[&Call]) -> Box<dyn SequentialObject> {
     let text = |value: &Value| match value {
         Value::Text(text) => Some(text.clone()),
@@ -112,7 +124,7 @@ fn object(initial: &Value, calls: &[&Call]) -> Box<dyn SequentialObject> {
     let mut returned: Vec<_> = returned.collect();
     returned.sort_unstable();
     let empty = State {
-        begins: 0..returned.len(),
+        matching_reads: 0..returned.len(),
         length: 0,
     };
     let mut object = AppendModel {
@@ -142,24 +154,28 @@ fn object(initial: &Value, calls: &[&Call]) -> Box<dyn SequentialObject> {
 }
 
 impl AppendModel {
+    /// The state after `piece` is appended to the text of `state`.
     fn appended(&self, state: &State, piece: &str) -> State {
         let length = state.length + piece.len();
+
+        // The matching reads are sorted and share a prefix, so those that continue with `piece` are neighbours.
         let compare = |text: &Arc<str>| {
             text.as_bytes()[state.length..length.min(text.len())].cmp(piece.as_bytes())
         };
-        let texts = &self.returned[state.begins.clone()];
+        let texts = &self.returned[state.matching_reads.clone()];
         let before = texts.partition_point(|text| compare(text).is_lt());
         let count = texts[before..].partition_point(|text| compare(text).is_eq());
         if count == 0 {
             return UNREAD;
         }
-        let first = state.begins.start + before;
+        let first = state.matching_reads.start + before;
         State {
-            begins: first..first + count,
+            matching_reads: first..first + count,
             length,
         }
     }
 
+    /// The number of a state. A new state gets the next free number.
     fn number(&mut self, state: State) -> u32 {
         *self.numbers.entry(state).or_insert_with_key(|state| {
             self.states.push(state.clone());
@@ -170,22 +186,22 @@ impl AppendModel {
 
 impl SequentialObject for AppendModel {
     fn step(&mut self, state: u32, call: u32) -> Option<u32> {
-        let held = &self.states[state as usize];
+        let current = &self.states[state as usize];
         match &self.calls[call as usize] {
             Access::Read(Some(index)) => {
-                let is_as_long = self.returned[*index].len() == held.length;
-                (is_as_long && held.begins.contains(index)).then_some(state)
+                let has_same_length = self.returned[*index].len() == current.length;
+                (has_same_length && current.matching_reads.contains(index)).then_some(state)
             }
             Access::Read(None) => None,
             Access::Write(state) => Some(*state),
-            Access::Append(_) if *held == UNREAD => Some(state),
-            Access::Append(piece) => Some(self.number(self.appended(held, piece))),
+            Access::Append(_) if *current == UNREAD => Some(state),
+            Access::Append(piece) => Some(self.number(self.appended(current, piece))),
         }
     }
 
     fn may_lead(&mut self, state: u32, read: u32) -> bool {
-        let begins = &self.states[state as usize].begins;
-        matches!(&self.calls[read as usize], Access::Read(Some(index)) if begins.contains(index))
+        let matching_reads = &self.states[state as usize].matching_reads;
+        matches!(&self.calls[read as usize], Access::Read(Some(index)) if matching_reads.contains(index))
     }
 
     fn is_noticed(&self, call: u32) -> bool {
@@ -208,8 +224,8 @@ impl SequentialObject for AppendModel {
     }
 }
 
-/// Any text that no read begins with.
+/// The state of every text that is not a prefix of any read's result.
 const UNREAD: State = State {
-    begins: 0..0,
+    matching_reads: 0..0,
     length: 0,
 };

@@ -10,14 +10,15 @@ use crate::recording::{Call, RecordedOperation, Recording, Value};
 use std::collections::BTreeSet;
 use tidemark_core::event::Outcome;
 
-/// A model, and the initial value of its objects.
+/// The sequential specification that a history is checked against, such as a register or a counter, with the initial value of its
+/// objects.
 #[derive(Clone, Debug)]
 pub struct Model {
     entry: &'static ModelEntry,
     initial: Value,
 }
 
-/// An entry in the list of models, named after its file.
+/// The description of one model in [`ENTRIES`]. Each is defined in the file of the same name.
 #[derive(Debug)]
 pub struct ModelEntry {
     /// The name that `--model` takes.
@@ -36,10 +37,10 @@ pub struct ModelEntry {
     /// Builds the object of one key from its initial value and its distinct calls.
     pub(crate) object: fn(&Value, &[&Call]) -> Box<dyn SequentialObject>,
     /// Tells which values an object can ever hold, from its initial value and the calls that may have taken effect.
-    pub(crate) holdable: for<'a> fn(&'a Value, &[&'a Call]) -> ReachableValues<'a>,
+    pub(crate) reachable_values: for<'a> fn(&'a Value, &[&'a Call]) -> ReachableValues<'a>,
 }
 
-/// False only for a value that no order of the calls produces.
+/// A test of whether an object may ever hold a value. It returns false only if no order of the calls produces the value.
 type ReachableValues<'a> = Box<dyn Fn(&Value) -> bool + 'a>;
 
 /// A set of allowed values.
@@ -54,8 +55,9 @@ pub struct AllowedValues {
 /// When a search lets an operation of unknown outcome take effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PendingPolicy {
-    /// Just before a read that needs it, since only reads can tell whether it happened.
+    /// Only just before a read that needs the operation, since only reads can tell whether it happened.
     WhenRead,
+    /// At any point after the operation's start.
     Anywhere,
 }
 
@@ -64,20 +66,23 @@ pub(crate) trait SequentialObject {
     /// Returns the state after a call, or `None` if the call would have answered differently in this state.
     fn step(&mut self, state: u32, call: u32) -> Option<u32>;
 
-    /// Whether `read` is still possible after `state` if nothing overwrites the object in between.
+    /// Whether calls that do not overwrite the object could lead from `state` to a state in which `read` is possible.
     fn may_lead(&mut self, state: u32, read: u32) -> bool {
         let _ = (state, read);
         true
     }
 
-    /// Whether the initial state or some call's result allows `read`. May be false only if all other calls are always possible;
-    /// otherwise another operation may be the one that cannot be placed.
+    /// Whether the initial state or the result of some call could explain `read`. If not, the search blames `read` at once.
+    ///
+    /// A model may therefore return false only if all its other calls are possible in every state. Otherwise an earlier operation may be
+    /// the one that cannot be placed.
     fn is_possible(&self, read: u32) -> bool {
         let _ = read;
         true
     }
 
-    /// The calls that make `read` possible in `state` if they take effect just before it. Only for [`PendingPolicy::WhenRead`].
+    /// The calls that would make `read` possible in `state` if they took effect just before it. Only models with
+    /// [`PendingPolicy::WhenRead`] need to implement this.
     fn help(&mut self, state: u32, read: u32) -> Vec<u32> {
         let _ = (state, read);
         Vec::new()
@@ -95,8 +100,10 @@ pub(crate) trait SequentialObject {
         false
     }
 
+    /// Whether `call` leaves the object unchanged in every state.
     fn only_reads(&self, call: u32) -> bool;
 
+    /// The approximate memory in use, in bytes.
     fn bytes(&self) -> usize;
 }
 
@@ -143,7 +150,7 @@ pub enum ModelError {
         model: &'static str,
         /// The function called.
         function: &'static str,
-        /// The arguments that it accepts, in words.
+        /// The arguments that the function accepts, in words.
         takes: &'static str,
         /// The argument.
         value: Value,
@@ -185,7 +192,7 @@ impl Model {
         self.entry
     }
 
-    /// The initial value of its objects.
+    /// The value that every object starts with.
     #[must_use]
     pub fn initial(&self) -> &Value {
         &self.initial
@@ -197,20 +204,23 @@ impl Model {
         self.entry.name == register::ENTRY.name
     }
 
-    /// Among one key's operations, the first to return that found a value which the key can never have held.
+    /// Finds an operation that observed a value which the key can never have held, and returns its index in the recording. Of several, it
+    /// takes the first to return. `operations` are the indices of one key's operations.
     pub(crate) fn invented(&self, recording: &Recording, operations: &[usize]) -> Option<usize> {
-        let all = || {
+        let indexed_operations = || {
             operations
                 .iter()
                 .map(|index| (*index, &recording.operations[*index]))
         };
-        let calls = all().filter(|(_, operation)| operation.outcome != Outcome::Failed);
+        let calls =
+            indexed_operations().filter(|(_, operation)| operation.outcome != Outcome::Failed);
         let calls: Vec<_> = calls.map(|(_, operation)| &operation.call).collect();
-        let is_holdable = (self.entry.holdable)(&self.initial, &calls);
-        let invented = all().filter(|(_, operation)| match &operation.call {
+        let is_reachable = (self.entry.reachable_values)(&self.initial, &calls);
+        let invented = indexed_operations().filter(|(_, operation)| match &operation.call {
+            // A refused cas is stored as a read, but it observed no particular value.
             call if call.refused_value().is_some() => false,
-            Call::Read(Some(found)) | Call::Cas(found, _) => {
-                operation.outcome == Outcome::Ok && !is_holdable(found)
+            Call::Read(Some(observed)) | Call::Cas(observed, _) => {
+                operation.outcome == Outcome::Ok && !is_reachable(observed)
             }
             Call::Read(None) | Call::Write(_) | Call::Append(_) | Call::Add(_) => false,
         });
@@ -226,7 +236,8 @@ impl Model {
             takes,
             ..
         } = self.entry;
-        let (line, function) = (operation.line, operation.call.function());
+        let line = operation.line;
+        let function = operation.call.function();
         if !functions.contains(&function) {
             return Err(ModelError::Function {
                 line,
@@ -236,28 +247,29 @@ impl Model {
             });
         }
         // What a read returned is not checked: a wrong value is the store's mistake, not the file's.
-        let given = match &operation.call {
+        let arguments = match &operation.call {
             Call::Read(_) => [None, None],
             Call::Write(value) | Call::Append(value) | Call::Add(value) => [Some(value), None],
             Call::Cas(from, to) => [Some(from), Some(to)],
         };
-        let wrong = given
+        let wrong = arguments
             .into_iter()
             .flatten()
             .find(|value| !(takes.admits)(value));
-        wrong.map_or(Ok(()), |value| {
-            Err(ModelError::Argument {
+        match wrong {
+            None => Ok(()),
+            Some(value) => Err(ModelError::Argument {
                 line,
                 model,
                 function,
                 takes: takes.words,
                 value: value.clone(),
-            })
-        })
+            }),
+        }
     }
 }
 
-/// A register holds its initial value, or one that was written.
+/// The values that a register can hold: its initial value, and every value that a write or a cas stores.
 fn written<'a>(initial: &'a Value, calls: &[&'a Call]) -> ReachableValues<'a> {
     let written = calls.iter().filter_map(|call| match call {
         Call::Write(value) | Call::Cas(_, value) => Some(value),
@@ -294,11 +306,15 @@ mod tests {
     use crate::{Budget, Verdict, check, search};
     use proptest::prelude::*;
 
-    /// A call that changes an object of this model, and a read of a value that these numbers stand for.
+    /// Builds two calls for a model from two numbers: one that changes the object, and a read.
     fn calls(model: &str, [one, other]: [i64; 2]) -> [Call; 2] {
-        let (number, second) = (Value::Integer(one), Value::Integer(other));
+        let number = Value::Integer(one);
+        let second = Value::Integer(other);
         let text = |numbers: &[i64]| {
-            let pieces = numbers.iter().filter(|it| **it != 0).map(i64::to_string);
+            let pieces = numbers
+                .iter()
+                .filter(|number| **number != 0)
+                .map(i64::to_string);
             Value::Text(pieces.collect::<String>().into())
         };
         let (change, read) = match model {

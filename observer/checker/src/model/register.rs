@@ -13,21 +13,24 @@ pub(super) const ENTRY: ModelEntry = ModelEntry {
     takes: ANYTHING,
     pending: PendingPolicy::WhenRead,
     object,
-    holdable: written,
+    reachable_values: written,
 };
 
+/// A register. Its state is the number of the value that it holds.
 struct Register {
     calls: Vec<Access>,
     /// The call that writes each value, by the value's number.
     writes: BTreeMap<u32, u32>,
 }
 
+/// A call, with its value replaced by that value's number.
 #[derive(Clone, Copy)]
 enum Access {
     Read(u32),
     Write(u32),
 }
 
+/// Builds the register of one key from its initial value and its distinct calls. Gives each distinct value a number.
 fn object(initial: &Value, calls: &[&Call]) -> Box<dyn SequentialObject> {
     let mut numbers = BTreeMap::from([(initial, INITIAL)]);
     let mut number = |value| {
@@ -85,4 +88,5 @@ impl SequentialObject for Register {
     }
 }
 
+/// The number of the initial value.
 const INITIAL: u32 = 0;

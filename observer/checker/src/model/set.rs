@@ -19,14 +19,17 @@ pub(super) const ENTRY: ModelEntry = ModelEntry {
     takes: ANYTHING,
     pending: PendingPolicy::WhenRead,
     object,
-    holdable,
+    reachable_values,
 };
 
+/// A set that only grows. Its state is an index in `states`.
 struct Set {
     calls: Vec<Access>,
     /// The call that adds each element, by the element's number.
     adds: BTreeMap<u32, u32>,
+    /// The distinct sets that the search has reached.
     states: Vec<Elements>,
+    /// The index of each set in `states`.
     numbers: HashMap<Elements, u32, FixedState>,
     bytes: usize,
 }
@@ -37,15 +40,20 @@ enum Access {
     Add(u32),
 }
 
-/// A bit set of element numbers. Its last word is not zero.
+/// A bit set of element numbers. Its last word is never zero, so equal sets have equal words.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
-struct Elements(Vec<u64>);
+struct Elements {
+    words: Vec<u64>,
+}
 
+/// Gives each distinct element a number, counting from 0.
 #[derive(Default)]
-struct ElementNumbers<'a>(BTreeMap<&'a Value, u32>);
+struct ElementNumbers<'a> {
+    numbers: BTreeMap<&'a Value, u32>,
+}
 
-/// A set holds only elements that it began with, or that were added.
-fn holdable<'a>(initial: &'a Value, calls: &[&'a Call]) -> ReachableValues<'a> {
+/// The values that a set can hold: lists whose elements are all initial or added ones.
+fn reachable_values<'a>(initial: &'a Value, calls: &[&'a Call]) -> ReachableValues<'a> {
     let added = calls.iter().filter_map(|call| match call {
         Call::Add(element) => Some(element),
         Call::Read(_) | Call::Write(_) | Call::Cas(..) | Call::Append(_) => None,
@@ -59,6 +67,7 @@ fn holdable<'a>(initial: &'a Value, calls: &[&'a Call]) -> ReachableValues<'a> {
     )
 }
 
+/// Builds the set of one key from its initial elements and its distinct calls.
 fn object(initial: &Value, calls: &[&Call]) -> Box<dyn SequentialObject> {
     let mut numbers = ElementNumbers::default();
     // Number the elements in the order they were added, so that early sets are short.
@@ -68,7 +77,7 @@ fn object(initial: &Value, calls: &[&Call]) -> Box<dyn SequentialObject> {
             adds.insert(numbers.number(element), call);
         }
     }
-    let beginning = numbers.elements(initial).unwrap_or_default();
+    let initial_elements = numbers.elements(initial).unwrap_or_default();
     let accesses = calls.iter().map(|access| match access {
         Call::Read(Some(value)) => Access::Read(numbers.elements(value)),
         Call::Add(element) => Access::Add(numbers.number(element)),
@@ -81,8 +90,8 @@ fn object(initial: &Value, calls: &[&Call]) -> Box<dyn SequentialObject> {
         calls,
         adds,
         bytes: 0,
-        states: vec![beginning.clone()],
-        numbers: HashMap::from_iter([(beginning, 0)]),
+        states: vec![initial_elements.clone()],
+        numbers: HashMap::from_iter([(initial_elements, 0)]),
     })
 }
 
@@ -91,7 +100,7 @@ impl SequentialObject for Set {
         let elements = &self.states[state as usize];
         match &self.calls[call as usize] {
             Access::Read(read) => (read.as_ref() == Some(elements)).then_some(state),
-            Access::Add(element) if elements.has(*element) => Some(state),
+            Access::Add(element) if elements.contains(*element) => Some(state),
             Access::Add(element) => {
                 let mut elements = elements.clone();
                 elements.add(*element);
@@ -99,7 +108,7 @@ impl SequentialObject for Set {
                     return Some(*state);
                 }
                 let state = self.states.len() as u32;
-                self.bytes += 2 * (size_of_val(&*elements.0) + size_of::<Elements>());
+                self.bytes += 2 * (size_of_val(&*elements.words) + size_of::<Elements>());
                 self.states.push(elements.clone());
                 self.numbers.insert(elements, state);
                 Some(state)
@@ -109,7 +118,7 @@ impl SequentialObject for Set {
 
     fn may_lead(&mut self, state: u32, read: u32) -> bool {
         match &self.calls[read as usize] {
-            Access::Read(Some(read)) => self.states[state as usize].is_within(read),
+            Access::Read(Some(read)) => self.states[state as usize].is_subset_of(read),
             Access::Read(None) => false,
             Access::Add(_) => true,
         }
@@ -121,6 +130,8 @@ impl SequentialObject for Set {
         };
         let missing = read.without(&self.states[state as usize]);
         let adds = missing.map(|element| self.adds.get(&element).copied());
+
+        // If nobody adds one of the missing elements, no calls can make the read possible.
         adds.collect::<Option<_>>().unwrap_or_default()
     }
 
@@ -134,9 +145,10 @@ impl SequentialObject for Set {
 }
 
 impl<'a> ElementNumbers<'a> {
+    /// The number of an element. A new element gets the next free number.
     fn number(&mut self, element: &'a Value) -> u32 {
-        let next = self.0.len() as u32;
-        *self.0.entry(element).or_insert(next)
+        let next = self.numbers.len() as u32;
+        *self.numbers.entry(element).or_insert(next)
     }
 
     /// The elements of a list; `None` if the value is not a list or contains an element twice.
@@ -147,7 +159,7 @@ impl<'a> ElementNumbers<'a> {
         let mut elements = Elements::default();
         for value in values {
             let element = self.number(value);
-            if elements.has(element) {
+            if elements.contains(element) {
                 return None;
             }
             elements.add(element);
@@ -159,22 +171,29 @@ impl<'a> ElementNumbers<'a> {
 impl Elements {
     fn add(&mut self, element: u32) {
         let word = element as usize / 64;
-        if self.0.len() <= word {
-            self.0.resize(word + 1, 0);
+        if self.words.len() <= word {
+            self.words.resize(word + 1, 0);
         }
-        self.0[word] |= 1 << (element % 64);
+        self.words[word] |= 1 << (element % 64);
     }
 
-    fn has(&self, element: u32) -> bool {
-        let word = self.0.get(element as usize / 64);
+    fn contains(&self, element: u32) -> bool {
+        let word = self.words.get(element as usize / 64);
         word.is_some_and(|word| word >> (element % 64) & 1 == 1)
     }
 
-    fn is_within(&self, other: &Self) -> bool {
-        self.0.len() <= other.0.len() && self.0.iter().zip(&other.0).all(|(a, b)| a & !b == 0)
+    fn is_subset_of(&self, other: &Self) -> bool {
+        self.words.len() <= other.words.len()
+            && self
+                .words
+                .iter()
+                .zip(&other.words)
+                .all(|(word, other_word)| word & !other_word == 0)
     }
 
+    /// The elements of this set that are not in `other`.
     fn without<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = u32> + 'a {
-        (0..self.0.len() as u32 * 64).filter(|element| self.has(*element) && !other.has(*element))
+        (0..self.words.len() as u32 * 64)
+            .filter(|element| self.contains(*element) && !other.contains(*element))
     }
 }

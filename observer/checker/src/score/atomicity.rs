@@ -18,20 +18,22 @@ use crate::verdict::SmallestK;
 /// What to do if the orders tried do not settle the smallest k: search others for some steps, or return a lower bound.
 #[derive(Clone, Copy)]
 pub(crate) enum SearchPolicy {
+    /// Search further orders, for a limited number of steps.
     Short,
+    /// Do not search; return a lower bound.
     Never,
 }
 
-/// The smallest k of zones that are sorted by `least_finish`.
+/// The smallest k for which a register is k-atomic, given the zones of its values sorted by `least_finish`.
 pub(crate) fn smallest_k(
     zones: &[Zone],
-    effort: SearchPolicy,
+    policy: SearchPolicy,
     budget: &mut Budget<'_>,
 ) -> Result<SmallestK, UnknownReason> {
     let mut smallest = SmallestK::Is(1);
     for chunk in chunks(zones, budget)? {
         budget.spend(8 * chunk.forward.len())?;
-        smallest = smallest.and(chunk.smallest_k(effort, budget)?);
+        smallest = smallest.and(chunk.smallest_k(policy, budget)?);
     }
     Ok(smallest)
 }
@@ -41,9 +43,11 @@ pub(crate) fn smallest_k(
 struct ZoneChunk {
     forward: Vec<Zone>,
     backward: Vec<Zone>,
+    /// The end of the chunk: the greatest start among its forward zones.
     until: u64,
 }
 
+/// Groups zones, sorted by `least_finish`, into chunks. A backward zone that lies inside no chunk conflicts with nothing and is left out.
 fn chunks(zones: &[Zone], budget: &mut Budget<'_>) -> Result<Vec<ZoneChunk>, UnknownReason> {
     let mut chunks: Vec<ZoneChunk> = Vec::new();
     for zone in zones.iter().filter(|zone| zone.is_forward()) {
@@ -71,9 +75,10 @@ fn chunks(zones: &[Zone], budget: &mut Budget<'_>) -> Result<Vec<ZoneChunk>, Unk
 }
 
 impl ZoneChunk {
+    /// The smallest k for which this chunk is k-atomic, or a lower bound if `policy` does not allow enough search.
     fn smallest_k(
         &self,
-        effort: SearchPolicy,
+        policy: SearchPolicy,
         budget: &mut Budget<'_>,
     ) -> Result<SmallestK, UnknownReason> {
         if self.forward.len() == 1 && self.backward.is_empty() {
@@ -82,9 +87,11 @@ impl ZoneChunk {
         if self.is_two_atomic() {
             return Ok(SmallestK::Is(2));
         }
+
+        // k is at least 3. Three likely orders of the writes give an upper bound, each by a binary search.
         let mut zones = [&*self.forward, &*self.backward].concat();
-        let least = least(&zones, budget)?.max(3);
-        let mut most = zones.len();
+        let lower_bound = lower_bound_of_k(&zones, budget)?.max(3);
+        let mut upper_bound = zones.len();
         let orders: [fn(&Zone) -> u64; 3] = [
             |zone| zone.least_finish,
             |zone| zone.write_start,
@@ -93,29 +100,39 @@ impl ZoneChunk {
         for order in orders {
             zones.sort_by_key(order);
             // An order that explains the reads with some k also does with every greater k.
-            let mut none = least - 1;
-            while none + 1 < most {
+            let mut too_small = lower_bound - 1;
+            while too_small + 1 < upper_bound {
                 budget.spend(zones.len())?;
-                let k = none.midpoint(most);
-                let explains = explains(zones.iter().copied(), k);
-                *(if explains { &mut most } else { &mut none }) = k;
+                let k = too_small.midpoint(upper_bound);
+                if explains(zones.iter().copied(), k) {
+                    upper_bound = k;
+                } else {
+                    too_small = k;
+                }
             }
         }
-        let searched = match effort {
-            SearchPolicy::Short => least..most,
-            SearchPolicy::Never if least < most => return Ok(SmallestK::AtLeast(least as u64)),
-            SearchPolicy::Never => most..most,
+
+        // For a k between the bounds, some other order may still explain the reads.
+        let undecided = match policy {
+            SearchPolicy::Short => lower_bound..upper_bound,
+            SearchPolicy::Never if lower_bound < upper_bound => {
+                return Ok(SmallestK::AtLeast(lower_bound as u64));
+            }
+            SearchPolicy::Never => upper_bound..upper_bound,
         };
-        for k in searched {
+        for k in undecided {
             match search(&zones, k, budget)? {
                 Some(true) => return Ok(SmallestK::Is(k as u64)),
                 Some(false) => {}
                 None => return Ok(SmallestK::AtLeast(k as u64)),
             }
         }
-        Ok(SmallestK::Is(most as u64))
+        Ok(SmallestK::Is(upper_bound as u64))
     }
 
+    /// True if some order of the writes lets every read return one of the two latest values.
+    ///
+    /// Only a few orders can: the forward zones as sorted, or with the first two swapped, with at most one backward zone at each end.
     fn is_two_atomic(&self) -> bool {
         let mut swapped = self.forward.clone();
         if swapped.len() > 1 {
@@ -123,8 +140,8 @@ impl ZoneChunk {
         }
         let ends: Vec<[Option<Zone>; 2]> = match *self.backward {
             [] => vec![[None, None]],
-            [one] => vec![[Some(one), None], [None, Some(one)]],
-            [one, other] => vec![[Some(one), Some(other)], [Some(other), Some(one)]],
+            [zone] => vec![[Some(zone), None], [None, Some(zone)]],
+            [zone, other] => vec![[Some(zone), Some(other)], [Some(other), Some(zone)]],
             _ => return false,
         };
         let mut orders = [&self.forward, &swapped]
@@ -137,9 +154,10 @@ impl ZoneChunk {
     }
 }
 
-/// A lower bound of k: one more than the number of writes that certainly fall between a value and its last read. Such a write
-/// starts after the value's first end, and an operation with the written value ends before that read starts.
-fn least(zones: &[Zone], budget: &mut Budget<'_>) -> Result<usize, UnknownReason> {
+/// A lower bound of k: one more than the most writes that certainly fall between some value's write and its last read.
+///
+/// Such a write starts after the first operation on the value has ended, and has taken effect before that read starts.
+fn lower_bound_of_k(zones: &[Zone], budget: &mut Budget<'_>) -> Result<usize, UnknownReason> {
     let mut ends: Vec<u64> = zones.iter().map(|zone| zone.least_finish).collect();
     let mut starts: Vec<u64> = zones.iter().map(|zone| zone.write_start).collect();
     budget.sort(&mut ends, |end| *end)?;
@@ -155,6 +173,7 @@ fn least(zones: &[Zone], budget: &mut Budget<'_>) -> Result<usize, UnknownReason
 }
 
 impl SmallestK {
+    /// The smallest k of a history that consists of two independent parts: the greater k, which is exact only if both are.
     pub(super) fn and(self, other: Self) -> Self {
         match (self, other) {
             (Self::Is(k), Self::Is(other)) => Self::Is(k.max(other)),

@@ -7,7 +7,8 @@ pub(super) mod stream;
 use super::budget::{Budget, UnknownReason};
 use super::zones::Zone;
 
-/// Γ and Δ of one register, in nanoseconds.
+/// How far one register is from linearizable, in nanoseconds. Γ is how far operations must be stretched to become linearizable, and Δ how
+/// much older than allowed the stalest read was.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GammaDelta {
     /// Γ of each zone's value, in the order of the zones.
@@ -28,79 +29,111 @@ pub(crate) struct GammaDelta {
 /// Reference: Golab, Li and Shah, Analyzing consistency properties for fun and profit, PODC 2011, §4 (χ, Δ); Golab et al.,
 /// Client-centric benchmarking of eventual consistency for cloud storage systems, ICDCS 2014, §3 (Γ).
 pub(crate) fn spread(zones: &[Zone], budget: &mut Budget<'_>) -> Result<GammaDelta, UnknownReason> {
-    let all = PrefixMaxima::new(zones, |_| true, budget)?;
-    let forward = PrefixMaxima::new(zones, Zone::is_forward, budget)?;
+    let all_zones = PrefixMaxima::new(zones, |_| true, budget)?;
+    let forward_zones = PrefixMaxima::new(zones, Zone::is_forward, budget)?;
     let mut spread = GammaDelta::default();
     for (index, zone) in zones.iter().enumerate() {
         budget.spend(2)?;
-        let others = if zone.is_forward() { &all } else { &forward };
+
+        // Two backward zones never conflict, so a backward zone is compared with forward zones only.
+        let others = if zone.is_forward() {
+            &all_zones
+        } else {
+            &forward_zones
+        };
         spread.gammas.push(others.gamma(index, zone));
-        let late = all.before(zone.write_start);
-        let late = late.map_or(0, |peak| stretch(peak.without(index), zone.least_finish));
-        spread.delta = spread.delta.max(late);
+
+        // Δ moves only the starts of reads, so a value that was in use before this write began must not be read after this zone's first
+        // end.
+        let staleness = all_zones.before(zone.write_start);
+        let staleness = staleness.map_or(0, |maximum| {
+            stretch(maximum.without(index), zone.least_finish)
+        });
+        spread.delta = spread.delta.max(staleness);
     }
     spread.delta = spread.gammas.iter().copied().fold(spread.delta, u64::max);
     Ok(spread)
 }
 
 /// The running maximum of `greatest_start` over zones that are sorted by `least_finish`.
-struct PrefixMaxima(Vec<PrefixMaximum>);
+struct PrefixMaxima {
+    maxima: Vec<PrefixMaximum>,
+}
 
+/// The two greatest starts among the zones up to one zone, whose first end is `least_finish`.
 struct PrefixMaximum {
     least_finish: u64,
-    greatest: (u64, usize),
+    /// The greatest start of the zones so far.
+    greatest: u64,
+    /// The index of the zone that has the greatest start.
+    greatest_index: usize,
     /// The greatest start of any other zone; 0 if there is none.
     second: u64,
 }
 
 impl PrefixMaxima {
+    /// Computes the running maximum over the zones that `is_included` accepts.
     fn new(
         zones: &[Zone],
-        counts: impl Fn(&Zone) -> bool,
+        is_included: impl Fn(&Zone) -> bool,
         budget: &mut Budget<'_>,
     ) -> Result<Self, UnknownReason> {
-        let (mut greatest, mut second) = ((0, usize::MAX), 0);
-        let mut peaks = Vec::new();
-        for (index, zone) in zones.iter().enumerate().filter(|(_, zone)| counts(zone)) {
+        let mut greatest = 0;
+        let mut greatest_index = usize::MAX;
+        let mut second = 0;
+        let mut maxima = Vec::new();
+        for (index, zone) in zones
+            .iter()
+            .enumerate()
+            .filter(|(_, zone)| is_included(zone))
+        {
             budget.spend(1)?;
-            if zone.greatest_start >= greatest.0 {
-                second = greatest.0;
-                greatest = (zone.greatest_start, index);
+            if zone.greatest_start >= greatest {
+                second = greatest;
+                greatest = zone.greatest_start;
+                greatest_index = index;
             } else {
                 second = second.max(zone.greatest_start);
             }
-            peaks.push(PrefixMaximum {
+            maxima.push(PrefixMaximum {
                 least_finish: zone.least_finish,
                 greatest,
+                greatest_index,
                 second,
             });
         }
-        Ok(Self(peaks))
+        Ok(Self { maxima })
     }
 
-    /// The greatest χ of `zone` with any of these zones.
+    /// Γ of `zone`, which has this `index`: its greatest conflict χ with any other zone covered by these maxima. See [`spread`].
     fn gamma(&self, index: usize, zone: &Zone) -> u64 {
-        let falling = |peak: &PrefixMaximum| stretch(zone.greatest_start, peak.least_finish);
-        let rising = |peak: &PrefixMaximum| stretch(peak.without(index), zone.least_finish);
-        let crossing = self.0.partition_point(|peak| falling(peak) >= rising(peak));
-        let before = self.0[..crossing].last().map_or(0, rising);
-        before.max(self.0.get(crossing).map_or(0, falling))
+        let falling = |maximum: &PrefixMaximum| stretch(zone.greatest_start, maximum.least_finish);
+        let rising = |maximum: &PrefixMaximum| stretch(maximum.without(index), zone.least_finish);
+
+        // χ is the smaller of a falling and a rising term, so it is greatest on one side of the point where they cross.
+        let crossing = self
+            .maxima
+            .partition_point(|maximum| falling(maximum) >= rising(maximum));
+        let before = self.maxima[..crossing].last().map_or(0, rising);
+        before.max(self.maxima.get(crossing).map_or(0, falling))
     }
 
-    /// The last peak whose zone has its first end before `time`.
+    /// The running maximum over the zones whose first end is before `time`; `None` if there are none.
     fn before(&self, time: u64) -> Option<&PrefixMaximum> {
-        let count = self.0.partition_point(|peak| peak.least_finish < time);
-        self.0[..count].last()
+        let count = self
+            .maxima
+            .partition_point(|maximum| maximum.least_finish < time);
+        self.maxima[..count].last()
     }
 }
 
 impl PrefixMaximum {
-    /// The greatest start, leaving out the zone at `place`.
+    /// The greatest start, leaving out the zone with this index.
     fn without(&self, index: usize) -> u64 {
-        if self.greatest.1 == index {
+        if self.greatest_index == index {
             self.second
         } else {
-            self.greatest.0
+            self.greatest
         }
     }
 }

@@ -26,7 +26,8 @@ pub(super) fn explains(order: impl Iterator<Item = Zone> + Clone, k: usize) -> b
     true
 }
 
-/// Searches for an order that explains these zones with this k. `None` if it runs out of steps.
+/// Searches for an order of the writes in which every read returns one of the `k` latest values. Returns whether one exists; `None` if
+/// the search runs out of steps.
 pub(super) fn search(
     zones: &[Zone],
     k: usize,
@@ -37,28 +38,32 @@ pub(super) fn search(
         k,
         placed: vec![false; zones.len()],
         order: Vec::new(),
-        seen: HashMap::default(),
+        earliest_visits: HashMap::default(),
         steps: 0,
     };
     search.run(budget)
 }
 
+/// A backtracking search for an order of writes in which every read returns one of the k latest values.
 struct OrderSearch<'a> {
     zones: &'a [Zone],
     k: usize,
+    /// For each zone, whether it is in `order`.
     placed: Vec<bool>,
     /// The zones placed so far, each with the time of its write.
     order: Vec<(usize, u64)>,
-    /// The earliest time at which the search reached each place.
-    seen: HashMap<SearchState, u64, FixedState>,
+    /// For each state that the search has reached, the earliest time of the last write with which it did so.
+    earliest_visits: HashMap<SearchState, u64, FixedState>,
     steps: usize,
 }
 
-/// The zones placed, as bits, and the last k of them.
+/// A state of the search: the bit set of the placed zones, and the indices of the last k zones placed.
 type SearchState = (Vec<u64>, SmallVec<[u32; 8]>);
 
 impl OrderSearch<'_> {
+    /// Returns whether an order exists; `None` if the search reaches its limit of steps first.
     fn run(&mut self, budget: &mut Budget<'_>) -> Result<Option<bool>, UnknownReason> {
+        // The index of the first zone that has not been tried at the current position.
         let mut candidate = 0;
         loop {
             budget.spend(1 + self.zones.len() / 8)?;
@@ -66,7 +71,7 @@ impl OrderSearch<'_> {
             if self.order.len() == self.zones.len() {
                 return Ok(Some(true));
             }
-            if self.steps > MOST_STEPS.min(MOST_LOOKS / self.zones.len()) {
+            if self.steps > MAX_STEPS.min(MAX_ZONE_VISITS / self.zones.len()) {
                 return Ok(None);
             }
             candidate = match self.next(candidate) {
@@ -84,26 +89,39 @@ impl OrderSearch<'_> {
                     None => return Ok(Some(false)),
                 },
             };
+
+            // An estimate of the size of one remembered state.
             let words = self.zones.len().div_ceil(64) + self.k / 2 + 8;
-            budget.hold(self.seen.len() * words * size_of::<u64>())?;
+            budget.hold(self.earliest_visits.len() * words * size_of::<u64>())?;
         }
     }
 
-    /// The next zone from `candidate` on that leaves room for the others, and the time of its write.
+    /// Finds the first unplaced zone, from index `candidate` on, that can be written next without making another write too late. Returns
+    /// its index and the time of its write.
     fn next(&self, candidate: usize) -> Option<(usize, u64)> {
+        // The next write pushes one value out of the k latest, so it must wait for the last read of that value.
         let too_old = self.order.len().checked_sub(self.k);
-        let old = too_old.map_or(0, |index| self.zones[self.order[index].0].greatest_start);
-        let now = self.order.last().map_or(0, |(_, time)| *time).max(old);
-        let left = || (0..self.zones.len()).filter(|index| !self.placed[*index]);
+        let last_read_of_too_old = too_old.map_or(0, |position| {
+            let (index, _) = self.order[position];
+            self.zones[index].greatest_start
+        });
+        let now = self
+            .order
+            .last()
+            .map_or(0, |(_, time)| *time)
+            .max(last_read_of_too_old);
+        let unplaced = || (0..self.zones.len()).filter(|index| !self.placed[*index]);
         // All remaining writes take effect no earlier than the next one.
-        let latest = left().map(|index| self.zones[index].least_finish).min()?;
-        left()
+        let latest = unplaced()
+            .map(|index| self.zones[index].least_finish)
+            .min()?;
+        unplaced()
             .filter(|index| *index >= candidate)
             .map(|index| (index, now.max(self.zones[index].write_start)))
             .find(|(_, time)| *time <= latest)
     }
 
-    /// Records where the search is. False if it has been there at this time or earlier.
+    /// Records the current state, whose last write is at `time`. False if the state was reached before with that time or an earlier one.
     fn is_new(&mut self, time: u64) -> bool {
         let mut placed = vec![0_u64; self.zones.len().div_ceil(64)];
         for (index, _) in &self.order {
@@ -111,12 +129,16 @@ impl OrderSearch<'_> {
         }
         let last = self.order.iter().rev().take(self.k);
         let last = last.map(|(index, _)| *index as u32).collect();
-        let least = self.seen.entry((placed, last)).or_insert(u64::MAX);
-        let is_new = time < *least;
-        *least = time.min(*least);
+        let earliest = self
+            .earliest_visits
+            .entry((placed, last))
+            .or_insert(u64::MAX);
+        let is_new = time < *earliest;
+        *earliest = time.min(*earliest);
         is_new
     }
 
+    /// Removes the last zone from the order and returns its index.
     fn take_back(&mut self) -> Option<usize> {
         let (last, _) = self.order.pop()?;
         self.placed[last] = false;
@@ -124,7 +146,7 @@ impl OrderSearch<'_> {
     }
 }
 
-/// Limits on the steps of a search and, roughly, on the zones it examines. Small chunks are searched completely, and large ones
-/// do not use up the budget.
-const MOST_STEPS: usize = 20_000;
-const MOST_LOOKS: usize = 2_000_000;
+/// The most steps that one search may take. It is enough to search small chunks completely.
+const MAX_STEPS: usize = 20_000;
+/// Roughly the most zones that one search may examine in all its steps, so that large chunks do not use up the budget.
+const MAX_ZONE_VISITS: usize = 2_000_000;

@@ -18,26 +18,30 @@ use crate::verdict::SmallestK;
 use foldhash::fast::FixedState;
 use std::collections::HashMap;
 
-/// Γ, Δ and k of one register, updated as operations return.
+/// Measures how far one register is from linearizable while its operations come in: in time (Γ and Δ), and in versions (k).
 #[derive(Clone)]
 pub struct OnlineScorer {
-    /// The initial value comes first, once there are any.
+    /// The zones of the values that are not retired. Unless the list is empty, the initial value comes first.
     values: Vec<ValueZone>,
-    /// The index of each value; `None` while there are few.
-    places: Option<HashMap<u64, u32, FixedState>>,
-    /// The deletes that a later read may count for: all without a first end, and the best of the others.
+    /// The index in `values` of each value's number; `None` while a linear search is enough.
+    indices: Option<HashMap<u64, u32, FixedState>>,
+    /// The deletes that could explain a later read that finds nothing: all on which no operation has ended, and of the others the one
+    /// whose first end is the latest.
     deletes: Vec<u64>,
-    /// The first end of an operation on any value but the initial one.
+    /// When the first operation on any value other than the initial one ended.
     first_end: u64,
-    /// The results up to the last retirement.
+    /// Δ as of the last retirement.
     delta: u64,
+    /// The smallest k as of the last retirement.
     k: SmallestK,
+    /// The number of retired values that were read although nobody had written them.
     impossible: u64,
     has_forgotten: bool,
-    /// The last start of an operation at the last retirement.
+    /// The latest start of any operation, as of the last retirement.
     retired_until: u64,
-    /// How many values trigger a retirement: at least, and next time.
-    fewest: usize,
+    /// The lower limit of `retire_at`.
+    min_retire_at: usize,
+    /// The number of values at which the next retirement is due.
     retire_at: usize,
 }
 
@@ -57,9 +61,9 @@ pub struct Scores {
 /// The score of one value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Score {
-    /// Its number; `None` for the initial value.
+    /// The value's number; `None` for the initial value.
     pub value: Option<u64>,
-    /// When its write began, in nanoseconds.
+    /// When the value's write began, in nanoseconds.
     pub begun: u64,
     /// Γ, in nanoseconds.
     pub gamma: u64,
@@ -67,12 +71,16 @@ pub struct Score {
     pub is_at_least: bool,
 }
 
-/// A value's zone. [`u64::MAX`] and 0 stand for what has not happened. Times are one later than reported.
+/// The times that determine a value's zone. They are one nanosecond later than reported, which leaves time 0 for the initial value.
 #[derive(Clone, Copy)]
 struct ValueZone {
+    /// `None` for the initial value.
     number: Option<u64>,
+    /// When the value's write began; [`u64::MAX`] if no write is known, or it failed.
     write_start: u64,
+    /// When the first operation on the value ended; [`u64::MAX`] if none has.
     least_finish: u64,
+    /// When the last read of the value began; 0 if it was never read.
     last_read: u64,
     /// The greatest Γ at any retirement.
     gamma: u64,
@@ -80,17 +88,17 @@ struct ValueZone {
 
 impl Default for OnlineScorer {
     fn default() -> Self {
-        Self::retiring_at(FEW)
+        Self::retiring_at(FEW_VALUES)
     }
 }
 
 impl OnlineScorer {
-    /// Creates a stream that looks for values to retire once it holds this many.
+    /// Creates a scorer that looks for values to retire once it holds `values` of them.
     #[must_use]
     pub fn retiring_at(values: usize) -> Self {
         Self {
             values: Vec::new(),
-            places: None,
+            indices: None,
             deletes: Vec::new(),
             first_end: u64::MAX,
             delta: 0,
@@ -98,7 +106,7 @@ impl OnlineScorer {
             impossible: 0,
             has_forgotten: false,
             retired_until: 0,
-            fewest: values,
+            min_retire_at: values,
             retire_at: values,
         }
     }
@@ -121,7 +129,7 @@ impl OnlineScorer {
         }
     }
 
-    /// Records that a write or a delete failed. Reads that found nothing because of it now count for another delete.
+    /// Records that a write or a delete failed. Reads that found nothing and were attributed to a failed delete are attributed anew.
     pub fn fail(&mut self, number: u64) {
         let Some(index) = self.find(number) else {
             return;
@@ -131,8 +139,10 @@ impl OnlineScorer {
         let Some(delete) = self.deletes.iter().position(|delete| *delete == number) else {
             return;
         };
-        let (last_read, first_end) = (value.last_read, value.least_finish);
-        (value.last_read, value.least_finish) = (0, u64::MAX);
+        let last_read = value.last_read;
+        let first_end = value.least_finish;
+        value.last_read = 0;
+        value.least_finish = u64::MAX;
         self.deletes.remove(delete);
         if last_read > 0 {
             self.on_empty_read(last_read, first_end);
@@ -163,8 +173,8 @@ impl OnlineScorer {
         self.has_forgotten
     }
 
-    /// Once there are enough values, forgets those that have not been used since the last retirement and for which `is_over`
-    /// holds. Returns their scores. Fails if the budget is exceeded.
+    /// Forgets the values that have not been used since the last retirement and whose number `is_over` accepts, and returns their scores.
+    /// Does nothing until enough values have accumulated. Fails if the budget is exceeded.
     pub fn retire(
         &mut self,
         is_over: impl Fn(u64) -> bool,
@@ -173,41 +183,49 @@ impl OnlineScorer {
         if self.values.len() < self.retire_at {
             return Ok(Vec::new());
         }
-        let told = self.judge(budget)?;
-        for (index, gamma) in told.places.iter().zip(&told.spread.gammas) {
+        let current = self.compute_scores(budget)?;
+        for (index, gamma) in current.indices.iter().zip(&current.spread.gammas) {
             let value = &mut self.values[*index];
             value.gamma = value.gamma.max(*gamma);
         }
-        self.delta = self.delta.max(told.spread.delta);
-        self.k = self.k.and(told.k);
-        let best = self.best_delete(u64::MAX);
+        self.delta = self.delta.max(current.spread.delta);
+        self.k = self.k.and(current.k);
+
+        // Keep the recently used values, the initial value, and the delete that best explains a later read that finds nothing.
+        let best_delete = self.best_delete(u64::MAX);
         let until = self.retired_until;
         let is_kept = |value: &ValueZone| {
             value.zone().greatest_start > until
-                || (value.number).is_none_or(|number| Some(number) == best || !is_over(number))
+                || (value.number)
+                    .is_none_or(|number| Some(number) == best_delete || !is_over(number))
         };
         let (kept, forgotten): (Vec<_>, Vec<_>) = self.values.iter().copied().partition(is_kept);
+
+        // A kept value that overlaps a forgotten one could still raise its Γ. That score is then only a lower bound.
         let ends = kept.iter().filter(|value| value.is_in_use(until));
         let first_end = ends.map(|value| value.least_finish).min();
-        self.impossible += forgotten.iter().filter(|it| it.is_impossible()).count() as u64;
+        self.impossible += forgotten
+            .iter()
+            .filter(|value| value.is_impossible())
+            .count() as u64;
         self.has_forgotten |= !forgotten.is_empty();
         self.deletes
             .retain(|delete| !forgotten.iter().any(|value| value.number == Some(*delete)));
         self.values = kept;
-        self.places = None;
+        self.indices = None;
         self.retired_until = (self.values.iter())
             .map(|value| value.zone().greatest_start)
             .fold(until, u64::max);
-        self.retire_at = self.fewest.max(2 * self.values.len());
+        self.retire_at = self.min_retire_at.max(2 * self.values.len());
         let forgotten = forgotten.iter().filter(|value| value.is_used());
         Ok(forgotten.map(|value| value.score(first_end)).collect())
     }
 
     /// Returns the scores so far, without Γ of retired values. Fails if the budget is exceeded.
     pub fn scores(&self, budget: &mut Budget<'_>) -> Result<Scores, UnknownReason> {
-        let told = self.judge(budget)?;
-        let mut values = Vec::with_capacity(told.places.len());
-        for (index, gamma) in told.places.iter().zip(&told.spread.gammas) {
+        let current = self.compute_scores(budget)?;
+        let mut values = Vec::with_capacity(current.indices.len());
+        for (index, gamma) in current.indices.iter().zip(&current.spread.gammas) {
             let mut value = self.values[*index];
             value.gamma = value.gamma.max(*gamma);
             if value.zone().is_used() {
@@ -218,8 +236,8 @@ impl OnlineScorer {
         let impossible = self.values.iter().filter(|value| value.is_impossible());
         Ok(Scores {
             values,
-            delta: self.delta.max(told.spread.delta),
-            k: self.k.and(told.k),
+            delta: self.delta.max(current.spread.delta),
+            k: self.k.and(current.k),
             impossible: self.impossible + impossible.count() as u64,
         })
     }
@@ -227,45 +245,54 @@ impl OnlineScorer {
     /// Approximate memory in use, in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        let places = self.places.as_ref().map_or(0, |places| places.capacity());
-        self.values.capacity() * size_of::<ValueZone>() + places * BYTES_OF_A_PLACE
+        let indices = self
+            .indices
+            .as_ref()
+            .map_or(0, |indices| indices.capacity());
+        self.values.capacity() * size_of::<ValueZone>() + indices * BYTES_PER_INDEX_ENTRY
     }
 
-    fn judge(&self, budget: &mut Budget<'_>) -> Result<CachedScores, UnknownReason> {
+    /// Computes Γ, Δ and k from the values that are not retired.
+    fn compute_scores(&self, budget: &mut Budget<'_>) -> Result<CurrentScores, UnknownReason> {
         let is_used = |index: &usize| self.values[*index].is_used();
-        let mut places: Vec<usize> = (0..self.values.len()).filter(is_used).collect();
-        budget.sort(&mut places, |index| {
+        let mut indices: Vec<usize> = (0..self.values.len()).filter(is_used).collect();
+        budget.sort(&mut indices, |index| {
             let value = self.values[*index];
             (value.least_finish, value.number)
         })?;
-        let zones: Vec<Zone> = (places.iter())
+        let zones: Vec<Zone> = (indices.iter())
             .map(|index| self.values[*index].zone())
             .collect();
-        Ok(CachedScores {
+        Ok(CurrentScores {
             spread: spread(&zones, budget)?,
             k: smallest_k(&zones, SearchPolicy::Never, budget)?,
-            places,
+            indices,
         })
     }
 
-    /// Counts a read that found nothing for a delete, or else for the initial value. Its times are one later than reported, which leaves
-    /// time 0 for the write of the initial value.
+    /// Attributes a read that found nothing to a delete, or else to the initial value. `start` and `end` are already one later than
+    /// reported, as all stored times are.
     fn on_empty_read(&mut self, start: u64, end: u64) {
         let best = self.best_delete(end);
-        let delete = best.filter(|_| self.first_end < start);
+
+        // If no operation on any value had ended when the read began, the initial value explains the read.
+        let delete = if self.first_end < start { best } else { None };
         self.value(delete).read(start, end);
         if delete.is_none() {
             return;
         }
         self.first_end = self.first_end.min(end);
-        let best = self.best_shown();
+
+        // Of the deletes that have a first end, only the latest can be the best for a later read.
+        let best = self.last_ended_delete();
         let values = std::mem::take(&mut self.deletes);
         self.deletes = (values.into_iter())
-            .filter(|delete| Some(*delete) == best || self.end(*delete) == u64::MAX)
+            .filter(|delete| Some(*delete) == best || self.first_end_of(*delete) == u64::MAX)
             .collect();
     }
 
-    /// Of the deletes that began by `until`, the one with the last first end; of several, the one that began last.
+    /// The delete that best explains a read that found nothing and ended at `until`. Among the deletes that had begun by then, it is the
+    /// one whose first end is the latest. Ties go to the one that began last.
     fn best_delete(&self, until: u64) -> Option<u64> {
         let deletes = self.deletes.iter().filter_map(|delete| {
             let value = self.values[self.find(*delete)?];
@@ -274,25 +301,28 @@ impl OnlineScorer {
         deletes.max().map(|(_, _, delete)| delete)
     }
 
-    /// The delete with the last first end, if any has one.
-    fn best_shown(&self) -> Option<u64> {
-        let shown = self.deletes.iter().copied();
-        let shown = shown.filter(|delete| self.end(*delete) < u64::MAX);
-        shown.max_by_key(|delete| self.end(*delete))
+    /// Among the deletes on which an operation has ended, the one for which that happened last.
+    fn last_ended_delete(&self) -> Option<u64> {
+        let deletes = self.deletes.iter().copied();
+        let ended = deletes.filter(|delete| self.first_end_of(*delete) < u64::MAX);
+        ended.max_by_key(|delete| self.first_end_of(*delete))
     }
 
-    fn end(&self, number: u64) -> u64 {
+    /// When the first operation on the value with this number ended; [`u64::MAX`] if none has.
+    fn first_end_of(&self, number: u64) -> u64 {
         self.find(number)
             .map_or(u64::MAX, |index| self.values[index].least_finish)
     }
 
+    /// The index in `values` of the value with this number.
     fn find(&self, number: u64) -> Option<usize> {
-        match &self.places {
-            Some(places) => places.get(&number).map(|index| *index as usize),
+        match &self.indices {
+            Some(indices) => indices.get(&number).map(|index| *index as usize),
             None => (self.values.iter()).rposition(|value| value.number == Some(number)),
         }
     }
 
+    /// The zone of the value with this number, which is added if it is new. `None` stands for the initial value.
     fn value(&mut self, number: Option<u64>) -> &mut ValueZone {
         if self.values.is_empty() {
             self.values.reserve_exact(2);
@@ -306,20 +336,21 @@ impl OnlineScorer {
         }
         let index = self.values.len();
         self.values.push(ValueZone::of(number));
-        if let Some(places) = &mut self.places {
-            places.insert(number, index as u32);
-        } else if index > FEW {
-            let places = (0..).zip(&self.values);
-            let places = places.filter_map(|(index, value)| Some((value.number?, index)));
-            self.places = Some(places.collect());
+        if let Some(indices) = &mut self.indices {
+            indices.insert(number, index as u32);
+        } else if index > FEW_VALUES {
+            let indices = (0..).zip(&self.values);
+            let indices = indices.filter_map(|(index, value)| Some((value.number?, index)));
+            self.indices = Some(indices.collect());
         }
         &mut self.values[index]
     }
 }
 
-struct CachedScores {
-    /// Indices of the values, sorted by `least_finish`.
-    places: Vec<usize>,
+/// The scores of the values that are not retired.
+struct CurrentScores {
+    /// The indices of the scored values, sorted by `least_finish`. `spread.gammas` has the same order.
+    indices: Vec<usize>,
     spread: GammaDelta,
     k: SmallestK,
 }
@@ -333,6 +364,7 @@ impl ValueZone {
         gamma: 0,
     };
 
+    /// A value that has been neither written nor read yet.
     fn of(number: u64) -> Self {
         Self {
             number: Some(number),
@@ -343,6 +375,7 @@ impl ValueZone {
         }
     }
 
+    /// Records a read that returned this value.
     fn read(&mut self, start: u64, end: u64) {
         self.last_read = self.last_read.max(start);
         self.least_finish = self.least_finish.min(end);
@@ -357,6 +390,7 @@ impl ValueZone {
         }
     }
 
+    /// True if a read returned the value before its write began, or although no write of it is known.
     fn is_impossible(&self) -> bool {
         self.least_finish < self.write_start
     }
@@ -366,12 +400,13 @@ impl ValueZone {
         self.least_finish < u64::MAX && !self.is_impossible()
     }
 
-    /// Whether the value's zone may still grow. The initial value is always kept, so it counts only if it was read after `since`.
+    /// True if the value's zone may still grow. The initial value is never retired, so it counts only if it was read after `since`.
     fn is_in_use(&self, since: u64) -> bool {
         self.least_finish < u64::MAX && (self.number.is_some() || self.last_read > since)
     }
 
-    /// The value's score. `first_end` is the earliest first end of a zone that may still grow.
+    /// The value's score. `first_end` is the earliest end of an operation on any value that is still in use. If that lies before this
+    /// zone's end, Γ may still grow and is marked as a lower bound.
     fn score(&self, first_end: Option<u64>) -> Score {
         let until = self.zone().greatest_start;
         Score {
@@ -383,6 +418,7 @@ impl ValueZone {
     }
 }
 
-/// Up to this many values, a linear search replaces the map.
-const FEW: usize = 32;
-const BYTES_OF_A_PLACE: usize = size_of::<(u64, u32)>() + 1;
+/// Up to this many values, a linear search replaces the map of indices. It is also the default size for the first retirement.
+const FEW_VALUES: usize = 32;
+/// The size of an entry in the map from numbers to indices, with the hash table's control byte.
+const BYTES_PER_INDEX_ENTRY: usize = size_of::<(u64, u32)>() + 1;

@@ -3,27 +3,31 @@
 use super::Search;
 use super::events::CompletedOperation;
 
+/// The longest linearizable prefix that a search has found.
 #[derive(Default)]
 pub(super) struct LongestPrefix {
     /// The operation at whose return the search was stuck.
     failing: Option<u32>,
+    /// The operations that had taken effect then, as indices in the recording.
     path: Vec<usize>,
-    /// The length of the prefix that `path` still shares with the search's path.
+    /// The number of leading operations that `path` has in common with the search's current path.
     pub(super) shared: usize,
 }
 
 impl Search {
-    /// Records how far the search came before it was stuck at the return of an operation.
+    /// Notes that the search cannot get past the return of operation `failing`. Keeps the current path if no path got further.
     pub(super) fn stuck(&mut self, failing: u32) {
         let place = |number| self.events.place_of_return(number);
         if self
             .best
             .failing
-            .is_some_and(|best| place(best) >= place(failing))
+            .is_some_and(|furthest| place(furthest) >= place(failing))
         {
             return;
         }
         self.best.failing = Some(failing);
+
+        // Copy only the part in which the two paths differ.
         self.best.path.truncate(self.best.shared);
         self.best
             .path
@@ -31,19 +35,23 @@ impl Search {
         self.best.shared = self.path.len();
     }
 
+    /// The operation with the latest return at which the search was stuck, if it ever was.
     pub(super) fn failing(&self) -> Option<&CompletedOperation> {
         self.best
             .failing
             .map(|number| &self.definite[number as usize])
     }
 
-    /// The best path, followed by everything else that returned before the search was stuck, which is possible in any state.
+    /// The longest linearizable prefix found, as indices in the recording, in the order of a linearization.
     pub(crate) fn prefix(&self) -> Vec<usize> {
         let mut path = self.best.path.clone();
         let Some(failing) = self.best.failing else {
             path.extend_from_slice(&self.path[self.best.shared..]);
             return path;
         };
+
+        // The search leaves a state as soon as it cannot lead to the next read, so the path may lack operations that return before that
+        // read. They are possible in any state, and are appended in order of their returns.
         let place = |number: &u32| self.events.place_of_return(*number);
         let mut placed = path.clone();
         placed.sort_by(Ord::cmp);

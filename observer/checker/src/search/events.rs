@@ -5,7 +5,9 @@ use crate::budget::{Budget, UnknownReason};
 /// An operation that certainly took effect.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CompletedOperation {
+    /// The operation's index in the recording.
     pub(super) index: usize,
+    /// The number of its call among the key's distinct calls.
     pub(super) call: u32,
     pub(super) start: u64,
     pub(super) end: u64,
@@ -18,13 +20,23 @@ pub(super) enum Event {
     Return(u32),
 }
 
+/// The calls and returns of the operations that have not taken effect yet, in order of time. A *place* is an event's position in the full
+/// order, counted from 1.
 pub(super) struct Events {
     events: Vec<Event>,
-    /// Links the places of the events, which count from 1.
-    line: LinkedList,
+    /// Links the places of the events that are left.
+    list: LinkedList,
     /// The places of each operation's call and return.
-    places: Vec<(u32, u32)>,
+    places: Vec<EventPlaces>,
+    /// The number of operations that have not been taken out.
     left: usize,
+}
+
+/// The places of one operation's call and return.
+#[derive(Clone, Copy, Default)]
+struct EventPlaces {
+    of_call: u32,
+    of_return: u32,
 }
 
 /// A doubly linked list of the places 1, 2, …; 0 stands for both ends.
@@ -34,27 +46,36 @@ pub(super) struct LinkedList {
 }
 
 impl Events {
-    /// Takes operations sorted by start. An operation that starts when another returns is concurrent with it.
+    /// Builds the list from operations that are sorted by start. An operation that starts when another returns is concurrent with it.
     pub(super) fn new(
         operations: &[CompletedOperation],
         budget: &mut Budget<'_>,
     ) -> Result<Self, UnknownReason> {
         let numbered = || (0_u32..).zip(operations);
-        let calls = numbered().map(|(number, of)| (of.start, false, number));
-        let returns = numbered().map(|(number, of)| (of.end, true, number));
+
+        // Events sort by time, and at equal times calls come before returns.
+        let calls = numbered().map(|(number, operation)| (operation.start, false, number));
+        let returns = numbered().map(|(number, operation)| (operation.end, true, number));
         let mut order: Vec<_> = calls.chain(returns).collect();
         budget.sort(&mut order, |event| *event)?;
-        let mut places = vec![(0, 0); operations.len()];
-        for (index, (_, is_return, number)) in (1..).zip(&order) {
-            let of = &mut places[*number as usize];
-            *(if *is_return { &mut of.1 } else { &mut of.0 }) = index;
+        let mut places = vec![EventPlaces::default(); operations.len()];
+        for (place, (_, is_return, number)) in (1..).zip(&order) {
+            let event_places = &mut places[*number as usize];
+            if *is_return {
+                event_places.of_return = place;
+            } else {
+                event_places.of_call = place;
+            }
         }
-        let event = |(_, is_return, number)| match is_return {
-            true => Event::Return(number),
-            false => Event::Call(number),
+        let event = |(_, is_return, number)| {
+            if is_return {
+                Event::Return(number)
+            } else {
+                Event::Call(number)
+            }
         };
         Ok(Self {
-            line: LinkedList::all(order.len()),
+            list: LinkedList::all(order.len()),
             events: order.into_iter().map(event).collect(),
             places,
             left: operations.len(),
@@ -63,54 +84,57 @@ impl Events {
 
     /// The place of the first event left, or 0.
     pub(super) fn first(&self) -> u32 {
-        self.line.after(0)
+        self.list.after(0)
     }
 
-    pub(super) fn after(&self, index: u32) -> u32 {
-        self.line.after(index)
+    /// The place of the next event left after `place`, or 0.
+    pub(super) fn after(&self, place: u32) -> u32 {
+        self.list.after(place)
     }
 
     /// The event at `place`, which must not be 0.
-    pub(super) fn at(&self, index: u32) -> Event {
-        self.events[index as usize - 1]
+    pub(super) fn at(&self, place: u32) -> Event {
+        self.events[place as usize - 1]
     }
 
     pub(super) fn place_of_call(&self, number: u32) -> u32 {
-        self.places[number as usize].0
+        self.places[number as usize].of_call
     }
 
-    /// Later returns have greater places.
+    /// The place of an operation's return. A later return has a greater place.
     pub(super) fn place_of_return(&self, number: u32) -> u32 {
-        self.places[number as usize].1
+        self.places[number as usize].of_return
     }
 
+    /// The number of operations that have not been taken out.
     pub(super) fn left(&self) -> usize {
         self.left
     }
 
-    /// The first operation to return, looking from `place` on.
-    pub(super) fn first_return(&self, mut index: u32) -> Option<u32> {
-        while index != 0 {
-            if let Event::Return(number) = self.at(index) {
+    /// The number of the first operation to return, among the events left from `place` on.
+    pub(super) fn first_return(&self, mut place: u32) -> Option<u32> {
+        while place != 0 {
+            if let Event::Return(number) = self.at(place) {
                 return Some(number);
             }
-            index = self.line.after(index);
+            place = self.list.after(place);
         }
         None
     }
 
+    /// Removes an operation's call and return from the list.
     pub(super) fn take_out(&mut self, number: u32) {
-        let (call, r#return) = self.places[number as usize];
-        self.line.take_out(call);
-        self.line.take_out(r#return);
+        let places = self.places[number as usize];
+        self.list.take_out(places.of_call);
+        self.list.take_out(places.of_return);
         self.left -= 1;
     }
 
-    /// Operations must be put back in reverse order.
+    /// Undoes [`Self::take_out`]. Operations must be put back in reverse order.
     pub(super) fn put_back(&mut self, number: u32) {
-        let (call, r#return) = self.places[number as usize];
-        self.line.put_back(r#return);
-        self.line.put_back(call);
+        let places = self.places[number as usize];
+        self.list.put_back(places.of_return);
+        self.list.put_back(places.of_call);
         self.left += 1;
     }
 
@@ -120,6 +144,7 @@ impl Events {
 }
 
 impl LinkedList {
+    /// A list of all places from 1 to `count`.
     pub(super) fn all(count: usize) -> Self {
         let count = count as u32;
         Self {
@@ -128,19 +153,23 @@ impl LinkedList {
         }
     }
 
-    pub(super) fn after(&self, index: u32) -> u32 {
-        self.next[index as usize]
+    pub(super) fn after(&self, place: u32) -> u32 {
+        self.next[place as usize]
     }
 
-    pub(super) fn take_out(&mut self, index: u32) {
-        let (previous, next) = (self.previous[index as usize], self.next[index as usize]);
+    /// Unlinks a place. It keeps its own links, so that it can be put back.
+    pub(super) fn take_out(&mut self, place: u32) {
+        let previous = self.previous[place as usize];
+        let next = self.next[place as usize];
         self.next[previous as usize] = next;
         self.previous[next as usize] = previous;
     }
 
-    pub(super) fn put_back(&mut self, index: u32) {
-        let (previous, next) = (self.previous[index as usize], self.next[index as usize]);
-        self.next[previous as usize] = index;
-        self.previous[next as usize] = index;
+    /// Links a place in again between its former neighbours. Places must be put back in reverse order.
+    pub(super) fn put_back(&mut self, place: u32) {
+        let previous = self.previous[place as usize];
+        let next = self.next[place as usize];
+        self.next[previous as usize] = place;
+        self.previous[next as usize] = place;
     }
 }

@@ -33,7 +33,7 @@ use pending::PendingOperations;
 use smallvec::SmallVec;
 use std::collections::HashMap;
 use tidemark_core::event::Outcome;
-use visited::{BitSet, Configuration, VisitedCache, share};
+use visited::{BitSet, Configuration, VisitedCache, operation_hash};
 
 /// Searches for a linearization of one key's operations, given as indices in the recording. The model must support all of them.
 pub fn search(
@@ -48,78 +48,87 @@ pub fn search(
     };
     match Search::of(recording, operations, model, budget) {
         Ok(mut search) => search.resume(endless, budget).expect("its turn never ends"),
-        Err(doubt) => SearchResult::unknown(doubt, Vec::new()),
+        Err(reason) => SearchResult::unknown(reason, Vec::new()),
     }
 }
 
-/// A search pauses once it has spent this many steps since it began, or holds more than this many bytes.
+/// The limits of one turn: a search pauses once it has spent `steps` steps since it began, or holds more than `bytes` bytes.
 #[derive(Clone, Copy)]
 pub(super) struct StepQuota {
     pub(super) steps: u64,
     pub(super) bytes: usize,
 }
 
+/// Gives each distinct call a number, which is its index in `distinct`.
 #[derive(Default)]
 struct DistinctCalls<'a> {
     numbers: HashMap<&'a Call, u32, FixedState>,
     distinct: Vec<&'a Call>,
 }
 
+/// A backtracking search for a linearization of one key's operations. It can be paused and resumed.
 pub(super) struct Search {
+    /// The operations that certainly took effect. An operation's *number* is its index here.
     definite: Vec<CompletedOperation>,
     events: Events,
-    /// The reads, sorted by return, and the operations that overwrite, sorted by start.
+    /// The reads that have not taken effect yet, sorted by return.
     reads: Order,
+    /// The operations that replace the whole object and have not taken effect yet, sorted by start.
     overwrites: Order,
-    unknowns: PendingOperations,
+    pending_operations: PendingOperations,
     object: Box<dyn SequentialObject>,
     pending: PendingPolicy,
+    /// The object's state after the operations in `path`.
     state: u32,
+    /// The numbers of the operations in `definite` that have taken effect.
     done: BitSet,
+    /// The hash of `done`.
     hash: u64,
     /// No operation from this number on has taken effect.
     until: u32,
-    seen: VisitedCache,
+    visited: VisitedCache,
     steps: Vec<Step>,
     /// The operations that have taken effect, as indices in the recording.
     path: Vec<usize>,
     best: LongestPrefix,
-    /// `None` if the last step must be taken back.
+    /// Where to look for the next operation to try; `None` if the last step must be taken back.
     cursor: Option<Cursor>,
     /// The steps counted against the budget.
     spent: u64,
 }
 
-/// A step of the search, with the values it replaced.
+/// A step of the search. It keeps the earlier values of `state` and `until`, so that it can be undone.
 struct Step {
-    what: CandidateKind,
+    kind: CandidateKind,
     state: u32,
     until: u32,
-    /// The groups of the operations of unknown outcome that took effect with it.
+    /// The groups whose next operation of unknown outcome took effect in this step.
     groups: SmallVec<[u32; 1]>,
 }
 
+/// Which operation took effect in a step of the search.
 #[derive(Clone, Copy)]
 enum CandidateKind {
-    /// A read that was possible without help, so there is no better moment for it.
+    /// The read with this number, which was possible in the current state. No later moment is better, so the step has no alternative.
     Read(u32),
-    /// Another operation of known outcome, or a read with the operations it needed.
+    /// The operation of known outcome with this number: a change, or a read that needed operations of unknown outcome first.
     Definite(u32),
+    /// The next operation of unknown outcome in the group with this number.
     Unknown(u32),
 }
 
 /// Where to look for the next candidate.
 #[derive(Clone, Copy)]
 enum Cursor {
+    /// At the event with this place.
     Event(u32),
-    /// In this group of operations of unknown outcome. Groups come after all events before the return of `returning`.
-    Group {
-        group: u32,
-        returning: u32,
-    },
+    /// In this group of operations of unknown outcome. The groups are tried after all calls that precede the next return, which is that
+    /// of operation `returning`.
+    Group { group: u32, returning: u32 },
 }
 
 impl<'a> DistinctCalls<'a> {
+    /// The number of a call. A new call gets the next free number.
     fn number(&mut self, call: &'a Call) -> u32 {
         let next = self.distinct.len() as u32;
         let number = *self.numbers.entry(call).or_insert(next);
@@ -131,7 +140,7 @@ impl<'a> DistinctCalls<'a> {
 }
 
 impl Search {
-    /// Prepares what [`search`] does.
+    /// Prepares a search over one key's operations, given as indices in the recording. [`Self::resume`] runs it.
     pub(super) fn of(
         recording: &Recording,
         operations: &[usize],
@@ -146,9 +155,9 @@ impl Search {
             let operation = &recording.operations[index];
             let only_reads = matches!(operation.call, Call::Read(_));
             // A read of unknown value fits any state.
-            let tells = operation.call != Call::Read(None);
+            let is_informative = operation.call != Call::Read(None);
             match operation.outcome {
-                Outcome::Ok if tells => definite.push(CompletedOperation {
+                Outcome::Ok if is_informative => definite.push(CompletedOperation {
                     index,
                     call: calls.number(&operation.call),
                     start: operation.start,
@@ -162,16 +171,18 @@ impl Search {
         }
         let entry = model.entry();
         let object = (entry.object)(model.initial(), &calls.distinct);
+
+        // If no operation could tell that a call took effect, it can be assumed never to have.
         unknown.retain(|(call, ..)| object.is_noticed(*call));
-        let unknowns = PendingOperations::new(unknown);
-        let mut search = Self::new(definite, unknowns, object, entry.pending, budget)?;
+        let pending_operations = PendingOperations::new(unknown);
+        let mut search = Self::new(definite, pending_operations, object, entry.pending, budget)?;
         search.cursor = search.enter();
         Ok(search)
     }
 
     fn new(
         definite: Vec<CompletedOperation>,
-        unknowns: PendingOperations,
+        pending_operations: PendingOperations,
         object: Box<dyn SequentialObject>,
         pending: PendingPolicy,
         budget: &mut Budget<'_>,
@@ -190,13 +201,13 @@ impl Search {
             done: BitSet::new(definite.len()),
             definite,
             events,
-            unknowns,
+            pending_operations,
             object,
             pending,
             state: 0,
             hash: 0,
             until: 0,
-            seen: VisitedCache::new(),
+            visited: VisitedCache::new(),
             steps: Vec::new(),
             path: Vec::new(),
             best: LongestPrefix::default(),
@@ -205,7 +216,7 @@ impl Search {
         })
     }
 
-    /// Searches on from where it paused. `None` if the turn ends first.
+    /// Continues the search from where it paused. `None` if the turn ends before there is a result.
     pub(super) fn resume(
         &mut self,
         turn: StepQuota,
@@ -218,29 +229,34 @@ impl Search {
                 failing: self.failing().map(|failing| failing.index),
                 prefix: self.prefix(),
             },
-            Err(doubt) => SearchResult::unknown(doubt, self.prefix()),
+            Err(reason) => SearchResult::unknown(reason, self.prefix()),
         })
     }
 
+    /// The steps that this search has counted against the budget.
     pub(super) fn spent(&self) -> u64 {
         self.spent
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.seen.bytes() + self.object.bytes() + self.events.bytes()
+        self.visited.bytes() + self.object.bytes() + self.events.bytes()
     }
 
+    /// Runs the search loop. Returns whether a linearization exists; `None` if the turn ends first.
     fn find(
         &mut self,
         turn: StepQuota,
         budget: &mut Budget<'_>,
     ) -> Result<Option<bool>, UnknownReason> {
         loop {
-            let steps = 1 + std::mem::take(&mut self.seen.compared);
+            let steps = 1 + std::mem::take(&mut self.visited.compared);
             budget.spend(steps)?;
             self.spent += steps as u64;
+            if self.events.left() == 0 {
+                return Ok(Some(true));
+            }
             self.cursor = match self.cursor {
-                _ if self.events.left() == 0 => return Ok(Some(true)),
+                // Any operation that is called before the next return may take effect next.
                 Some(Cursor::Event(index)) => match self.events.at(index) {
                     Event::Call(number) if self.take(number) => self.enter(),
                     Event::Call(_) => Some(Cursor::Event(self.events.after(index))),
@@ -249,6 +265,7 @@ impl Search {
                         returning,
                     }),
                 },
+                // After those, try the operations of unknown outcome.
                 Some(Cursor::Group { group, returning }) if group < self.groups() => {
                     if self.take_unknown(group, returning) {
                         self.enter()
@@ -257,6 +274,7 @@ impl Search {
                         Some(Cursor::Group { group, returning })
                     }
                 }
+                // Nothing is left to try, and `returning` would return without having taken effect.
                 Some(Cursor::Group { returning, .. }) => {
                     self.stuck(returning);
                     None
@@ -274,31 +292,34 @@ impl Search {
         }
     }
 
-    /// The first candidate in the current configuration; `None` if the search has been here before or cannot succeed from here.
+    /// Enters the configuration that the last step led to, and returns where to look for the first candidate. `None` if no operation is
+    /// left, the configuration was visited before, or the search cannot succeed from it.
     fn enter(&mut self) -> Option<Cursor> {
-        self.take_reads();
+        self.take_possible_reads();
         let first = match self.events.first() {
             0 => return None,
             index => self.events.at(index),
         };
         let (Event::Call(from) | Event::Return(from)) = first;
-        let is_new = self.seen.insert(&Configuration {
+        let is_new = self.visited.insert(&Configuration {
             state: self.state,
             done: &self.done,
             hash: self.hash,
             from,
             until: self.until,
-            used: self.unknowns.used(),
+            used: self.pending_operations.used(),
         });
         if !is_new {
             return None;
         }
+
+        // Give up early if the next read to return cannot be explained from this state, and nothing can overwrite the state before it.
         if let Some(read) = self.reads.first() {
             let CompletedOperation { call, end, .. } = self.definite[read as usize];
             let overwrite = self.overwrites.first();
             let may_be_overwritten = overwrite
                 .is_some_and(|number| self.definite[number as usize].start <= end)
-                || self.unknowns.may_overwrite(end, &*self.object);
+                || self.pending_operations.may_overwrite(end, &*self.object);
             let is_possible = self.object.is_possible(call)
                 && (may_be_overwritten || self.object.may_lead(self.state, call));
             if !is_possible {
@@ -310,7 +331,7 @@ impl Search {
     }
 
     /// Lets every possible read take effect. Waiting gains nothing, and reads change nothing.
-    fn take_reads(&mut self) {
+    fn take_possible_reads(&mut self) {
         let mut index = self.events.first();
         while index != 0 {
             let Event::Call(number) = self.events.at(index) else {
@@ -324,11 +345,11 @@ impl Search {
         }
     }
 
-    /// The number of groups to try on their own.
+    /// The number of groups of operations of unknown outcome to try as steps of their own. It is 0 if they take effect only with a read.
     fn groups(&self) -> u32 {
         match self.pending {
             PendingPolicy::WhenRead => 0,
-            PendingPolicy::Anywhere => self.unknowns.groups(),
+            PendingPolicy::Anywhere => self.pending_operations.groups(),
         }
     }
 
@@ -336,9 +357,7 @@ impl Search {
     fn take(&mut self, number: u32) -> bool {
         let call = self.definite[number as usize].call;
         // An operation of unknown outcome that is overwritten unseen need not have taken effect.
-        if matches!(self.steps.last(), Some(step) if matches!(step.what, CandidateKind::Unknown(_)))
-            && self.object.overwrites(call)
-        {
+        if self.last_step_is_unknown() && self.object.overwrites(call) {
             return false;
         }
         let mut groups = SmallVec::new();
@@ -356,31 +375,34 @@ impl Search {
         true
     }
 
-    /// The state after a read that is possible only with help, and the groups of the operations that must take effect just before it.
+    /// Tries to make the read `number` possible by letting operations of unknown outcome take effect just before it. Returns the state
+    /// afterwards and the groups of those operations; `None` if they cannot explain the read.
     fn help(&mut self, number: u32) -> Option<(u32, SmallVec<[u32; 1]>)> {
-        if self.pending != PendingPolicy::WhenRead || self.unknowns.groups() == 0 {
+        if self.pending != PendingPolicy::WhenRead || self.pending_operations.groups() == 0 {
             return None;
         }
         let call = self.definite[number as usize].call;
         let first_return = self.events.first_return(self.events.first());
-        let by = self.definite[first_return? as usize].end;
+        let deadline = self.definite[first_return? as usize].end;
         let mut groups = SmallVec::new();
         let mut state = self.state;
         for helper in self.object.help(self.state, call) {
-            groups.push(self.unknowns.available(helper, by)?);
+            groups.push(self.pending_operations.available(helper, deadline)?);
             state = self.object.step(state, helper)?;
         }
         Some((self.object.step(state, call)?, groups))
     }
 
-    /// Lets the next operation of a group take effect. False if it cannot or would change nothing.
+    /// Lets the next operation of a group take effect before operation `returning` returns. False if it cannot, or would change nothing.
     fn take_unknown(&mut self, group: u32, returning: u32) -> bool {
-        let by = self.definite[returning as usize].end;
-        let call = self.unknowns.call(group);
-        let follows_another = matches!(self.steps.last(), Some(step) if matches!(step.what, CandidateKind::Unknown(_)));
-        if self.unknowns.available(call, by).is_none()
-            || follows_another && self.object.overwrites(call)
-        {
+        let deadline = self.definite[returning as usize].end;
+        let call = self.pending_operations.call(group);
+        if self.pending_operations.available(call, deadline).is_none() {
+            return false;
+        }
+
+        // An operation of unknown outcome that is overwritten unseen need not have taken effect.
+        if self.last_step_is_unknown() && self.object.overwrites(call) {
             return false;
         }
         match self.object.step(self.state, call) {
@@ -396,29 +418,37 @@ impl Search {
         }
     }
 
-    fn advance(&mut self, what: CandidateKind, state: u32, groups: SmallVec<[u32; 1]>) {
+    /// True if the last step let an operation of unknown outcome take effect on its own.
+    fn last_step_is_unknown(&self) -> bool {
+        self.steps
+            .last()
+            .is_some_and(|step| matches!(step.kind, CandidateKind::Unknown(_)))
+    }
+
+    /// Takes a step that leads to `state`. The next operation of each of `groups` takes effect first.
+    fn advance(&mut self, kind: CandidateKind, state: u32, groups: SmallVec<[u32; 1]>) {
         let step = Step {
-            what,
+            kind,
             state: std::mem::replace(&mut self.state, state),
             until: self.until,
             groups,
         };
         for group in &step.groups {
-            self.path.push(self.unknowns.take_out(*group));
+            self.path.push(self.pending_operations.take_out(*group));
         }
-        if let CandidateKind::Definite(number) | CandidateKind::Read(number) = what {
+        if let CandidateKind::Definite(number) | CandidateKind::Read(number) = kind {
             self.events.take_out(number);
             self.reads.take_out(number);
             self.overwrites.take_out(number);
             self.done.flip(number);
-            self.hash ^= share(number);
+            self.hash ^= operation_hash(number);
             self.until = self.until.max(number + 1);
             self.path.push(self.definite[number as usize].index);
         }
         self.steps.push(step);
     }
 
-    /// Takes back steps up to the last one with an alternative, and returns where to look for that. `None` if there is none.
+    /// Undoes steps up to the last one that may have an alternative, and returns where to look for it. `None` if no step is left.
     fn take_back(&mut self) -> Option<Cursor> {
         loop {
             let step = self.steps.pop()?;
@@ -432,16 +462,16 @@ impl Search {
     fn undo(&mut self, step: Step) -> Option<Cursor> {
         self.state = step.state;
         self.until = step.until;
-        let cursor = match step.what {
+        let cursor = match step.kind {
             CandidateKind::Definite(number) | CandidateKind::Read(number) => {
                 self.path.pop();
-                self.hash ^= share(number);
+                self.hash ^= operation_hash(number);
                 self.done.flip(number);
                 self.overwrites.put_back(number);
                 self.reads.put_back(number);
                 self.events.put_back(number);
                 let next = self.events.after(self.events.place_of_call(number));
-                matches!(step.what, CandidateKind::Definite(_)).then_some(Cursor::Event(next))
+                matches!(step.kind, CandidateKind::Definite(_)).then_some(Cursor::Event(next))
             }
             CandidateKind::Unknown(group) => Some(Cursor::Group {
                 group: group + 1,
@@ -453,7 +483,7 @@ impl Search {
         };
         for group in step.groups.iter().rev() {
             self.path.pop();
-            self.unknowns.put_back(*group);
+            self.pending_operations.put_back(*group);
         }
         self.best.shared = self.best.shared.min(self.path.len());
         cursor

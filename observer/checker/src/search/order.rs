@@ -2,44 +2,48 @@
 
 use super::LinkedList;
 
+/// A subset of a key's operations in a fixed order. Operations can be taken out and put back in constant time.
 pub(super) struct Order {
-    line: LinkedList,
+    list: LinkedList,
+    /// The numbers of the operations, in order.
     numbers: Vec<u32>,
     /// The place of each operation, from 1; 0 if it is not in this order.
     places: Vec<u32>,
 }
 
 impl Order {
-    /// Takes the sorted numbers of some of `count` operations.
+    /// Builds the order from `numbers`, which lists a subset of the key's `count` operations in the order wanted.
     pub(super) fn new(count: usize, numbers: Vec<u32>) -> Self {
         let mut places = vec![0; count];
-        for (index, number) in (1..).zip(&numbers) {
-            places[*number as usize] = index;
+        for (place, number) in (1..).zip(&numbers) {
+            places[*number as usize] = place;
         }
         Self {
-            line: LinkedList::all(numbers.len()),
+            list: LinkedList::all(numbers.len()),
             numbers,
             places,
         }
     }
 
+    /// The number of the first operation that has not been taken out.
     pub(super) fn first(&self) -> Option<u32> {
-        let index = self.line.after(0) as usize;
-        (index > 0).then(|| self.numbers[index - 1])
+        let place = self.list.after(0) as usize;
+        (place > 0).then(|| self.numbers[place - 1])
     }
 
+    /// Removes an operation, if it belongs to this order.
     pub(super) fn take_out(&mut self, number: u32) {
-        let index = self.places[number as usize];
-        if index > 0 {
-            self.line.take_out(index);
+        let place = self.places[number as usize];
+        if place > 0 {
+            self.list.take_out(place);
         }
     }
 
-    /// Operations must be put back in reverse order.
+    /// Undoes [`Self::take_out`]. Operations must be put back in reverse order.
     pub(super) fn put_back(&mut self, number: u32) {
-        let index = self.places[number as usize];
-        if index > 0 {
-            self.line.put_back(index);
+        let place = self.places[number as usize];
+        if place > 0 {
+            self.list.put_back(place);
         }
     }
 }

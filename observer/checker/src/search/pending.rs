@@ -4,24 +4,35 @@ use super::BitSet;
 use crate::model::SequentialObject;
 use std::collections::BTreeMap;
 
+/// A key's operations of unknown outcome, and which of them the search has *used*, that is, let take effect.
 pub(super) struct PendingOperations {
     groups: Vec<PendingGroup>,
+    /// The index in `groups` of each call.
     numbers: BTreeMap<u32, u32>,
-    /// The operations used, group after group.
+    /// One bit for each operation, group after group, which is set if the operation is used.
     used: BitSet,
 }
 
+/// The operations of unknown outcome that make the same call.
 struct PendingGroup {
     call: u32,
-    /// The index of its first operation in `PendingOperations::used`.
+    /// The index of the group's first operation in `PendingOperations::used`.
     offset: u32,
-    /// Start and index in the recording, sorted by start.
-    operations: Vec<(u64, usize)>,
+    /// Sorted by start.
+    operations: Vec<GroupMember>,
+    /// How many of `operations`, from the first on, are used.
     used: usize,
 }
 
+/// An operation of unknown outcome within its group.
+struct GroupMember {
+    start: u64,
+    /// The operation's index in the recording.
+    index: usize,
+}
+
 impl PendingOperations {
-    /// Takes the call, the start and the index in the recording of each operation.
+    /// Groups operations, each given as its call's number, its start, and its index in the recording.
     pub(super) fn new(mut operations: Vec<(u32, u64, usize)>) -> Self {
         operations.sort_unstable();
         let mut groups: Vec<PendingGroup> = Vec::new();
@@ -35,7 +46,10 @@ impl PendingOperations {
                 });
             }
             let group = groups.last_mut().expect("one was pushed");
-            group.operations.push((*start, *index));
+            group.operations.push(GroupMember {
+                start: *start,
+                index: *index,
+            });
         }
         let calls = groups.iter().map(|group| group.call);
         Self {
@@ -45,6 +59,7 @@ impl PendingOperations {
         }
     }
 
+    /// The number of groups.
     pub(super) fn groups(&self) -> u32 {
         self.groups.len() as u32
     }
@@ -57,23 +72,23 @@ impl PendingOperations {
         &self.used
     }
 
-    /// The group of `call`, if one of its unused operations started by then.
-    pub(super) fn available(&self, call: u32, by: u64) -> Option<u32> {
+    /// The group of `call`, if it has an unused operation that started at or before `deadline`.
+    pub(super) fn available(&self, call: u32, deadline: u64) -> Option<u32> {
         let group = *self.numbers.get(&call)?;
         let PendingGroup {
             operations, used, ..
         } = &self.groups[group as usize];
         operations
             .get(*used)
-            .is_some_and(|(start, _)| *start <= by)
+            .is_some_and(|operation| operation.start <= deadline)
             .then_some(group)
     }
 
-    /// Whether any operation that started by then overwrites, used or not.
-    pub(super) fn may_overwrite(&self, by: u64, object: &dyn SequentialObject) -> bool {
+    /// True if any operation, used or not, started at or before `deadline` and replaces the whole object.
+    pub(super) fn may_overwrite(&self, deadline: u64, object: &dyn SequentialObject) -> bool {
         self.groups
             .iter()
-            .any(|group| group.operations[0].0 <= by && object.overwrites(group.call))
+            .any(|group| group.operations[0].start <= deadline && object.overwrites(group.call))
     }
 
     /// Uses the next operation of a group, and returns its index in the recording.
@@ -81,9 +96,10 @@ impl PendingOperations {
         let group = &mut self.groups[group as usize];
         self.used.flip(group.offset + group.used as u32);
         group.used += 1;
-        group.operations[group.used - 1].1
+        group.operations[group.used - 1].index
     }
 
+    /// Undoes the last [`Self::take_out`] of a group.
     pub(super) fn put_back(&mut self, group: u32) {
         let group = &mut self.groups[group as usize];
         group.used -= 1;

@@ -8,35 +8,43 @@ use foldhash::fast::FixedState;
 use smallvec::SmallVec;
 use std::collections::HashMap;
 
+/// A set of small numbers, with one bit for each.
 #[derive(Clone, Debug, Default)]
 pub(super) struct BitSet {
     words: Vec<u64>,
 }
 
+/// The configurations that a search has visited.
 pub(super) struct VisitedCache {
-    /// Indices in `kept`, by hash, in several maps: the time is not checked while a map grows, so each should be small.
-    places: Vec<HashMap<u64, OperationIndices, FixedState>>,
-    kept: Vec<CacheEntry>,
+    /// The indices in `entries`, by hash. They are split over several maps, because the time cannot be checked while one map grows.
+    shards: Vec<HashMap<u64, EntryIndices, FixedState>>,
+    entries: Vec<CacheEntry>,
+    /// The words of the bit sets of all entries.
     words: Vec<u64>,
-    /// How many configurations were compared since this was last reset. Many can share a hash, so they count as steps.
+    /// How many entries were compared since the search last reset this counter. Many entries can share a hash, so comparisons are counted
+    /// against the budget.
     pub(super) compared: usize,
 }
 
-type OperationIndices = SmallVec<[u32; 2]>;
+type EntryIndices = SmallVec<[u32; 2]>;
 
+/// A point in a search: which operations have taken effect, and the state that they left.
 pub(super) struct Configuration<'a> {
     pub(super) state: u32,
+    /// The operations of known outcome that have taken effect.
     pub(super) done: &'a BitSet,
+    /// The hash of `done`.
     pub(super) hash: u64,
-    /// All operations before this one have taken effect.
+    /// All operations with a lower number than this have taken effect.
     pub(super) from: u32,
-    /// No operation from this one on has taken effect.
+    /// No operation with this number or a higher one has taken effect.
     pub(super) until: u32,
     /// The operations of unknown outcome that have taken effect.
     pub(super) used: &'a BitSet,
 }
 
-/// A visited configuration. Its words of `done`, from word `first` on, are stored at `offset`, followed by its words of `used`.
+/// A visited configuration. Its bit sets are stored in [`VisitedCache::words`] at `offset`: first `done` words of the operations of known
+/// outcome, beginning with word number `first`, and then `used` words of those of unknown outcome.
 struct CacheEntry {
     state: u32,
     first: u32,
@@ -66,40 +74,43 @@ impl BitSet {
 impl VisitedCache {
     pub(super) fn new() -> Self {
         Self {
-            places: vec![HashMap::default(); PARTS],
-            kept: Vec::new(),
+            shards: vec![HashMap::default(); SHARDS],
+            entries: Vec::new(),
             words: Vec::new(),
             compared: 0,
         }
     }
 
-    /// Records a configuration. False if the search has visited it, or one that can do as much.
-    pub(super) fn insert(&mut self, of: &Configuration<'_>) -> bool {
-        let first = of.from / 64;
-        let done = &of.done.words[first as usize..of.until.div_ceil(64).max(first) as usize];
-        let used = of.used.trimmed();
-        let hash = of.hash ^ mixed(u64::from(of.state) << 32);
-        let part = &mut self.places[(hash >> (u64::BITS - PARTS.ilog2())) as usize];
-        let places = part.entry(hash).or_default();
+    /// Records a configuration and returns true, unless the search has visited it, or one that differs only by having used fewer
+    /// operations of unknown outcome.
+    pub(super) fn insert(&mut self, configuration: &Configuration<'_>) -> bool {
+        // Words before `from` are all ones and words after `until` all zeros, so only those in between are stored.
+        let first = configuration.from / 64;
+        let done = &configuration.done.words
+            [first as usize..configuration.until.div_ceil(64).max(first) as usize];
+        let used = configuration.used.trimmed();
+        let hash = configuration.hash ^ mixed(u64::from(configuration.state) << 32);
+        let shard = &mut self.shards[(hash >> (u64::BITS - SHARDS.ilog2())) as usize];
+        let indices = shard.entry(hash).or_default();
         let covers = |index: &u32| {
-            let kept = &self.kept[*index as usize];
-            let words = &self.words[kept.offset..][..(kept.done + kept.used) as usize];
-            let (kept_done, kept_used) = words.split_at(kept.done as usize);
-            (kept.state, kept.first, kept_done) == (of.state, first, done)
-                && kept_used.len() <= used.len()
-                && kept_used
+            let entry = &self.entries[*index as usize];
+            let words = &self.words[entry.offset..][..(entry.done + entry.used) as usize];
+            let (entry_done, entry_used) = words.split_at(entry.done as usize);
+            (entry.state, entry.first, entry_done) == (configuration.state, first, done)
+                && entry_used.len() <= used.len()
+                && entry_used
                     .iter()
                     .zip(used)
-                    .all(|(kept, used)| kept & !used == 0)
+                    .all(|(entry_word, word)| entry_word & !word == 0)
         };
-        let found = places.iter().rev().position(covers);
-        self.compared += found.unwrap_or(places.len());
-        if found.is_some() {
+        let position = indices.iter().rev().position(covers);
+        self.compared += position.unwrap_or(indices.len());
+        if position.is_some() {
             return false;
         }
-        places.push(self.kept.len() as u32);
-        self.kept.push(CacheEntry {
-            state: of.state,
+        indices.push(self.entries.len() as u32);
+        self.entries.push(CacheEntry {
+            state: configuration.state,
             first,
             done: done.len() as u32,
             used: used.len() as u32,
@@ -112,16 +123,18 @@ impl VisitedCache {
 
     pub(super) fn bytes(&self) -> usize {
         self.words.capacity() * size_of::<u64>()
-            + self.kept.capacity() * size_of::<CacheEntry>()
-            + self.kept.len() * 2 * size_of::<(u64, OperationIndices)>()
+            + self.entries.capacity() * size_of::<CacheEntry>()
+            + self.entries.len() * 2 * size_of::<(u64, EntryIndices)>()
     }
 }
 
-/// An operation's part in the hash of a set; the parts are combined by exclusive or.
-pub(super) fn share(number: u32) -> u64 {
+/// The hash of one operation. A set's hash is the exclusive or of those of its operations, so it can be updated at each step.
+pub(super) fn operation_hash(number: u32) -> u64 {
     mixed(u64::from(number) + 1)
 }
 
+/// Scrambles the bits of a number.
+///
 /// Reference: Steele, Lea and Flood, Fast splittable pseudorandom number generators, 2014 (SplitMix64).
 fn mixed(number: u64) -> u64 {
     let mut z = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
@@ -130,4 +143,5 @@ fn mixed(number: u64) -> u64 {
     z ^ (z >> 31)
 }
 
-const PARTS: usize = 64;
+/// The number of maps in a [`VisitedCache`]. It is a power of two, because the top bits of a hash select the map.
+const SHARDS: usize = 64;

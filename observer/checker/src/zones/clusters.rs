@@ -7,20 +7,31 @@ use foldhash::fast::FixedState;
 use std::collections::HashMap;
 use tidemark_core::event::Outcome;
 
+/// The clusters of a register, or why its reads cannot be matched with writes.
 pub(crate) enum ClusteringResult {
     Clusters(Clusters),
+    /// A value was written twice, or the initial value was written.
     ValuesRepeat,
     /// The read on this line returned several values.
     Siblings(u64),
 }
 
-/// The clusters of one register, and its operations sorted by return.
+/// One register's operations, grouped by value. A *cluster* is a write together with the reads that returned its value.
 pub(crate) struct Clusters {
-    /// The write of each cluster and its start. The first cluster is that of the initial value, with start 0.
-    pub(super) writes: Vec<(Option<usize>, u64)>,
+    /// The write of each cluster. The first cluster is that of the initial value.
+    pub(super) writes: Vec<ClusterWrite>,
+    /// The operations that succeeded, sorted by the time of their return.
     pub(super) returns: Vec<Return>,
     /// The index in `returns` of the first read of a value that nobody had written when it returned.
     pub(super) impossible: Option<usize>,
+}
+
+/// The write that a cluster's value comes from.
+pub(super) struct ClusterWrite {
+    /// The write's index in the recording; `None` for the initial value.
+    pub(super) index: Option<usize>,
+    /// One later than the write's start in the recording; 0 for the initial value.
+    start: u64,
 }
 
 /// An operation that returned. Times are one later than in the recording, so that 0 is before all of them.
@@ -40,7 +51,7 @@ impl Clusters {
         initial: &Value,
         budget: &mut Budget<'_>,
     ) -> Result<ClusteringResult, UnknownReason> {
-        let all = || {
+        let indexed_operations = || {
             operations
                 .iter()
                 .map(|index| (*index, &recording.operations[*index]))
@@ -49,21 +60,31 @@ impl Clusters {
             HashMap::with_capacity_and_hasher(operations.len() / 2, FixedState::default());
         clusters.insert(initial, INITIAL);
         let mut values_repeat = false;
-        let mut writes = vec![(None, 0)];
+        let mut writes = vec![ClusterWrite {
+            index: None,
+            start: 0,
+        }];
         let mut returns = Vec::with_capacity(operations.len());
-        for (index, operation) in all() {
+
+        // Every write begins a cluster.
+        for (index, operation) in indexed_operations() {
             budget.spend(1)?;
             let Some(value) = operation.written() else {
                 continue;
             };
             let cluster = writes.len() as u32;
             values_repeat |= clusters.insert(value, cluster).is_some();
-            writes.push((Some(index), after_zero(operation.start)));
+            writes.push(ClusterWrite {
+                index: Some(index),
+                start: after_zero(operation.start),
+            });
             if operation.outcome == Outcome::Ok {
                 returns.push(Return::new(index, operation, cluster));
             }
         }
-        for (index, operation) in all() {
+
+        // Every read joins the cluster of the value that it returned.
+        for (index, operation) in indexed_operations() {
             budget.spend(1)?;
             let Some(value) = operation.returned() else {
                 continue;
@@ -80,7 +101,7 @@ impl Clusters {
         budget.sort(&mut returns, |operation| (operation.end, operation.index))?;
         let is_impossible = |read: &Return| {
             let write = writes.get(read.cluster as usize);
-            write.is_none_or(|(_, start)| read.end < *start)
+            write.is_none_or(|write| read.end < write.start)
         };
         Ok(ClusteringResult::Clusters(Self {
             impossible: returns.iter().position(is_impossible),
@@ -89,27 +110,29 @@ impl Clusters {
         }))
     }
 
-    /// The clusters with a return among the first `returns`, and their zones, sorted by `least_finish`.
+    /// The zones of the history that ends after its first `returns` returns, each with its cluster, sorted by `least_finish`.
     pub(super) fn zones(
         &self,
         returns: usize,
         budget: &mut Budget<'_>,
     ) -> Result<Vec<(u32, Zone)>, UnknownReason> {
-        let mut places = vec![u32::MAX; self.writes.len()];
-        places[INITIAL as usize] = 0;
+        let mut zone_of_cluster = vec![u32::MAX; self.writes.len()];
+        zone_of_cluster[INITIAL as usize] = 0;
         let mut zones = Vec::with_capacity(self.writes.len());
         zones.push((INITIAL, Zone::INITIAL));
         for part in self.returns[..returns].chunks(STEPS_AT_ONCE) {
             budget.spend(part.len())?;
             for operation in part {
                 let cluster = operation.cluster;
-                let index = &mut places[cluster as usize];
+                let index = &mut zone_of_cluster[cluster as usize];
+
+                // The operations are sorted by return, so a cluster's first one gives its `least_finish`, and the zones come out sorted.
                 if *index == u32::MAX {
                     *index = zones.len() as u32;
-                    let (_, start) = self.writes[cluster as usize];
+                    let start = self.writes[cluster as usize].start;
                     zones.push((cluster, Zone::new(start, operation.end)));
                 }
-                let zone = &mut zones[*index as usize].1;
+                let (_, zone) = &mut zones[*index as usize];
                 zone.greatest_start = zone.greatest_start.max(operation.start);
             }
         }
@@ -118,11 +141,13 @@ impl Clusters {
 }
 
 impl Clusters {
+    /// The zones of the whole history, sorted by `least_finish`.
     pub(crate) fn all_zones(&self, budget: &mut Budget<'_>) -> Result<Vec<Zone>, UnknownReason> {
         let zones = self.zones(self.returns.len(), budget)?;
         Ok(zones.into_iter().map(|(_, zone)| zone).collect())
     }
 
+    /// The index in the recording of the first read of a value that nobody had written when the read returned.
     pub(crate) fn impossible_read(&self) -> Option<usize> {
         self.impossible.map(|index| self.returns[index].index)
     }
@@ -139,10 +164,14 @@ impl Return {
     }
 }
 
+/// Shifts a time by one, which leaves time 0 for the write of the initial value.
 fn after_zero(time: u64) -> u64 {
     time.saturating_add(1)
 }
 
+/// The cluster of the initial value.
 pub(super) const INITIAL: u32 = 0;
+/// Stands for the cluster of a read whose value nobody wrote.
 const NO_CLUSTER: u32 = u32::MAX;
+/// The number of operations that are counted against the budget together.
 const STEPS_AT_ONCE: usize = 1 << 12;

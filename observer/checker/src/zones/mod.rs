@@ -19,9 +19,10 @@ use crate::recording::Recording;
 use crate::verdict::{SearchResult, Verdict};
 use std::collections::BTreeMap;
 
-/// When a value was there. Times are one later than in the recording, so that 0 is before all of them.
+/// The times that bound when a register held one value. They are one later than in the recording, so that 0 is before all of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Zone {
+    /// The start of the value's write.
     pub(crate) write_start: u64,
     /// The first end of an operation with the value.
     pub(crate) least_finish: u64,
@@ -49,21 +50,23 @@ impl Zone {
         self.greatest_start > 0
     }
 
-    /// Whether the value was there for more than a moment.
+    /// True if one operation on the value ended before another began, so that the register must have held the value in between.
     pub(crate) fn is_forward(&self) -> bool {
         self.least_finish < self.greatest_start
     }
 }
 
+/// Checks by its zones whether a register with unique values is linearizable. The verdict is unknown if the budget runs out.
 pub(crate) fn check(
     recording: &Recording,
     clusters: &Clusters,
     budget: &mut Budget<'_>,
 ) -> SearchResult {
     find(recording, clusters, budget)
-        .unwrap_or_else(|doubt| SearchResult::unknown(doubt, Vec::new()))
+        .unwrap_or_else(|reason| SearchResult::unknown(reason, Vec::new()))
 }
 
+/// Decides whether a register is linearizable. If it is not, finds the first return that cannot be explained by a binary search.
 fn find(
     recording: &Recording,
     clusters: &Clusters,
@@ -71,7 +74,7 @@ fn find(
 ) -> Result<SearchResult, UnknownReason> {
     let mut is_explained = |returns: usize| -> Result<bool, UnknownReason> {
         let zones = clusters.zones(returns, budget)?;
-        Ok(!conflict(&zones, budget)?)
+        Ok(!has_conflict(&zones, budget)?)
     };
     // The history is linearizable up to the return `good`, and not up to `bad`.
     let mut bad = match clusters.impossible {
@@ -80,16 +83,18 @@ fn find(
         None => clusters.returns.len(),
     };
     let mut good = 0;
+
+    // If everything before the impossible read is linearizable, that read is the answer and the binary search is skipped.
     if clusters.impossible.is_some() && is_explained(bad - 1)? {
         good = bad - 1;
     }
     while good + 1 < bad {
         let middle = good.midpoint(bad);
-        *(if is_explained(middle)? {
-            &mut good
+        if is_explained(middle)? {
+            good = middle;
         } else {
-            &mut bad
-        }) = middle;
+            bad = middle;
+        }
     }
     Ok(SearchResult {
         linearizable: Verdict::False,
@@ -98,22 +103,22 @@ fn find(
     })
 }
 
-/// Whether any zones conflict. They must be sorted by `least_finish`.
-fn conflict(zones: &[(u32, Zone)], budget: &mut Budget<'_>) -> Result<bool, UnknownReason> {
-    let mut there_until = 0;
+/// True if two forward zones overlap, or a backward zone lies inside a forward one. The zones must be sorted by `least_finish`.
+fn has_conflict(zones: &[(u32, Zone)], budget: &mut Budget<'_>) -> Result<bool, UnknownReason> {
+    let mut occupied_until = 0;
     let mut forward = Vec::new();
     for (_, zone) in zones.iter().filter(|(_, zone)| zone.is_forward()) {
         budget.spend(1)?;
-        if zone.least_finish < there_until {
+        if zone.least_finish < occupied_until {
             return Ok(true);
         }
-        there_until = there_until.max(zone.greatest_start);
+        occupied_until = occupied_until.max(zone.greatest_start);
         forward.push(zone);
     }
     // Forward zones do not overlap here, so only the last one to begin before a backward zone can reach beyond its end.
     for (_, zone) in zones.iter().filter(|(_, zone)| !zone.is_forward()) {
         budget.spend(1)?;
-        let outer = around(&forward, zone.greatest_start);
+        let outer = last_begun_before(&forward, zone.greatest_start);
         if outer.is_some_and(|outer| zone.least_finish < outer.greatest_start) {
             return Ok(true);
         }
@@ -122,7 +127,7 @@ fn conflict(zones: &[(u32, Zone)], budget: &mut Budget<'_>) -> Result<bool, Unkn
 }
 
 /// The last forward zone that began before `time`.
-fn around<'a>(forward: &[&'a Zone], time: u64) -> Option<&'a Zone> {
+fn last_begun_before<'a>(forward: &[&'a Zone], time: u64) -> Option<&'a Zone> {
     let began = forward.partition_point(|outer| outer.least_finish < time);
     forward[..began].last().copied()
 }
@@ -146,7 +151,8 @@ fn linearization(
             return (zone.least_finish, zone.greatest_start);
         }
         let begin = zone.greatest_start;
-        let point = around(&forward, begin).map_or(begin, |outer| begin.max(outer.greatest_start));
+        let point = last_begun_before(&forward, begin)
+            .map_or(begin, |outer| begin.max(outer.greatest_start));
         (point, point)
     };
     let mut order: Vec<_> = zones
@@ -157,7 +163,7 @@ fn linearization(
     let mut reads: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
     for operation in &clusters.returns[..returns] {
         budget.spend(2)?;
-        let (write, _) = clusters.writes[operation.cluster as usize];
+        let write = clusters.writes[operation.cluster as usize].index;
         if write != Some(operation.index) {
             reads
                 .entry(operation.cluster)
@@ -165,10 +171,12 @@ fn linearization(
                 .push(operation.index);
         }
     }
+
+    // Each cluster contributes its write, and then its reads in order of their starts.
     let mut linearization = Vec::with_capacity(returns);
     for (_, cluster) in order {
         budget.spend(2)?;
-        linearization.extend(clusters.writes[cluster as usize].0);
+        linearization.extend(clusters.writes[cluster as usize].index);
         let mut reads = reads.remove(&cluster).unwrap_or_default();
         reads.sort_unstable_by_key(|index| (recording.operations[*index].start, *index));
         linearization.extend(reads);
