@@ -12,7 +12,7 @@ pub use text::describe;
 
 use crate::record::RunFolder;
 use anyhow::Context as _;
-use source::{HistorySource, at};
+use source::{HistorySource, error_at_line};
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -29,7 +29,7 @@ use tidemark_metrics::rows::rows;
 use tidemark_plan::workload::ObjectKind;
 use tidemark_stats::words::counted;
 
-/// What to check, and how.
+/// Options of `tidemark check`: the history, its model, and the limits of the search.
 #[derive(Clone, Debug)]
 pub struct CheckOptions {
     /// A history file, `-` for standard input, or the folder of a run or of a Jepsen test.
@@ -66,23 +66,24 @@ pub struct CheckResult {
     report: Report,
     /// Why the history is not called valid, although every key is linearizable.
     withheld: Option<String>,
-    /// `None` unless the model is a register.
+    /// The result of the check for causal consistency; `None` unless the model is a register.
     causal: Option<CausalReport>,
     metrics: Vec<SummaryRow>,
-    /// Whether it was the first broken key that ended the check, and not its time limit.
+    /// True if the check stopped at the first broken key (`--fail-fast`) before it reached its time limit.
     stopped_early: bool,
 }
 
 /// Reads a history and checks it.
-pub fn execute(question: &CheckOptions) -> anyhow::Result<CheckResult> {
-    carry_out_and_tell(question, Options::default(), &mut |_| {
+pub fn execute(request: &CheckOptions) -> anyhow::Result<CheckResult> {
+    carry_out_and_tell(request, Options::default(), &mut |_| {
         ControlFlow::Continue(())
     })
 }
 
-/// Does the same, and tells `first_broken` of the first broken key as soon as it is found. If that breaks, the rest is not checked.
+/// Like [`execute`], but calls `first_broken` with a description of the first non-linearizable key as soon as it is found. If that call
+/// returns `Break`, the remaining keys are not checked.
 pub fn carry_out_and_tell(
-    question: &CheckOptions,
+    request: &CheckOptions,
     options: Options,
     first_broken: &mut dyn FnMut(&str) -> ControlFlow<()>,
 ) -> anyhow::Result<CheckResult> {
@@ -91,12 +92,12 @@ pub fn carry_out_and_tell(
         mut reading,
         format,
         run,
-    } = source::read(&question.path, question.format.as_deref(), options)?;
-    let name = question
+    } = source::read(&request.path, request.format.as_deref(), options)?;
+    let name = request
         .model
         .as_deref()
         .unwrap_or_else(|| reading.model(format.model));
-    let initial = question.initial.as_deref().map(format::value).transpose();
+    let initial = request.initial.as_deref().map(format::value).transpose();
     let initial = initial.map_err(|error| anyhow::anyhow!("--initial: {}", error.what))?;
     let model = Model::new(name, initial)?;
     // A counter, a set or a text that is not found is empty.
@@ -104,13 +105,13 @@ pub fn carry_out_and_tell(
         reading.replace_not_found(&(model.entry().initial)());
     }
     let recording = &reading.recording;
-    let began = Instant::now();
+    let started = Instant::now();
     let mut timed_out = false;
     let mut is_over = || {
-        timed_out = began.elapsed() >= question.timeout;
+        timed_out = started.elapsed() >= request.timeout;
         timed_out
     };
-    let mut budget = Budget::new(question.memory, &mut is_over);
+    let mut budget = Budget::new(request.memory, &mut is_over);
     let mut answer = None;
     let mut broken = |key: &str, finding: &SearchResult| {
         *answer.get_or_insert_with(|| first_broken(&text::broken(recording, key, finding)))
@@ -123,30 +124,38 @@ pub fn carry_out_and_tell(
         &mut broken,
     );
     let report = report.map_err(|error| match error.line() {
-        Some(line) => at(&path, line, error),
+        Some(line) => error_at_line(&path, line, error),
         None => error.into(),
     })?;
     let is_linearizable = report.valid == Verdict::True;
-    let emptiness = reading
-        .emptiness()
-        .or_else(|| {
-            evidence::missing_evidence(&reading, format, &(model.entry().initial)())
-                .map(str::to_owned)
-        })
-        .filter(|_| is_linearizable);
-    let causal = (model.is_register() && emptiness.is_none())
+    // A history can be linearizable merely because nothing in it could have shown a violation. It is then not called valid.
+    let lack_of_evidence = reading.emptiness().or_else(|| {
+        evidence::missing_evidence(&reading, format, &(model.entry().initial)()).map(str::to_owned)
+    });
+    let lack_of_evidence = if is_linearizable {
+        lack_of_evidence
+    } else {
+        None
+    };
+    let causal = (model.is_register() && lack_of_evidence.is_none())
         .then(|| causal::check(recording, model.initial(), &mut budget));
+    // Linearizability implies causal consistency. If only the former holds, it rests on operations of one process that have equal times
+    // and were taken as concurrent.
     let is_contradicted = is_linearizable
         && reading.open_ties > 0
         && causal
             .as_ref()
             .is_some_and(|causal| causal.cc.verdict == Verdict::False);
-    let withheld = emptiness
-        .or_else(|| {
-            is_contradicted.then(|| "the times are too coarse to order the operations".to_owned())
-        })
-        .or_else(|| unseen_losses(run.as_ref().filter(|_| is_linearizable)?));
-    let metrics = match question.figures {
+    let withheld = if lack_of_evidence.is_some() {
+        lack_of_evidence
+    } else if is_contradicted {
+        Some("the times are too coarse to order the operations".to_owned())
+    } else if is_linearizable && let Some((folder, record)) = &run {
+        unseen_losses(folder, record)
+    } else {
+        None
+    };
+    let metrics = match request.figures {
         ExtraMetrics::Scores => Vec::new(),
         ExtraMetrics::Metrics => {
             let metrics = metrics(run, recording, &model);
@@ -166,9 +175,11 @@ pub fn carry_out_and_tell(
     })
 }
 
-/// Says so if a set or a compare-and-set register has lost writes after its last read in the history.
-fn unseen_losses((folder, record): &(RunFolder, RunManifest)) -> Option<String> {
-    (record.plan.object() != ObjectKind::Register).then_some(())?;
+/// Describes the writes that a set or a compare-and-set register lost after its last read in the history; `None` if it lost none.
+fn unseen_losses(folder: &RunFolder, record: &RunManifest) -> Option<String> {
+    if record.plan.object() == ObjectKind::Register {
+        return None;
+    }
     let lost = folder.figures().ok()?.lost_writes.known()?.lost.count;
     (lost > 0).then(|| {
         let writes = counted(lost, "acknowledged writes");
@@ -176,7 +187,7 @@ fn unseen_losses((folder, record): &(RunFolder, RunManifest)) -> Option<String> 
     })
 }
 
-/// Every metric with observations. Unlike a run's folder, other histories only give metrics of operations.
+/// Computes every metric that has observations. A history that is not from a Tidemark run gives only the metrics of operations.
 fn metrics(
     run: Option<(RunFolder, RunManifest)>,
     recording: &Recording,

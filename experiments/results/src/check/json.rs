@@ -52,8 +52,8 @@ impl CheckResult {
         if let Some(SmallestK::AtLeast(k)) = report.k {
             key["k_at_least"] = k.into();
         }
-        if let Verdict::Unknown(doubt) = report.linearizable {
-            key["unknown"] = self.doubt(doubt).into();
+        if let Verdict::Unknown(reason) = report.linearizable {
+            key["unknown"] = self.unknown_reason_text(reason).into();
         }
         if report.linearizable != Verdict::True {
             let prefix = report.prefix.iter();
@@ -119,7 +119,7 @@ impl CheckResult {
     }
 }
 
-/// As in Jepsen: true, false or "unknown".
+/// Converts a verdict to the JSON that Jepsen uses: `true`, `false` or `"unknown"`.
 fn verdict_json(verdict: Verdict) -> Json {
     match verdict {
         Verdict::True => true.into(),

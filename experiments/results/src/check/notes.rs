@@ -8,32 +8,34 @@ use tidemark_checker::recording::{Call, Value};
 use tidemark_stats::words::{count, counted};
 
 impl CheckResult {
+    /// The caveats of the verdict, one sentence each: operations that were not judged, ties in time, and ignored input.
     pub(super) fn notes(&self) -> Vec<String> {
         let reading = &self.reading;
-        let (counts, valueless) = (reading.counts(), reading.ignored.reads_without_value());
-        let of_reads = |some| {
+        let counts = reading.counts();
+        let reads_without_value = reading.ignored.reads_without_value();
+        let of_reads = |reads| {
             format!(
                 "{} of {}",
-                count(some),
+                count(reads),
                 counted(counts.reads, "successful reads")
             )
         };
         let mut notes = Vec::new();
-        if counts.not_judged > valueless {
+        if counts.not_judged > reads_without_value {
             notes.push(format!(
                 "not judged: {}, which returned nil; if nil means “not found”, use --nil not-found",
-                of_reads(counts.not_judged - valueless)
+                of_reads(counts.not_judged - reads_without_value)
             ));
         }
-        if valueless > 0 {
-            let reads = of_reads(valueless);
+        if reads_without_value > 0 {
+            let reads = of_reads(reads_without_value);
             notes.push(format!("not judged: {reads}, which had no field “value”"));
         }
-        let never = reading.never_succeeded();
-        if counts.ok > 0 && !never.is_empty() {
+        let never_succeeded = reading.never_succeeded();
+        if counts.ok > 0 && !never_succeeded.is_empty() {
             notes.push(format!(
                 "no {} succeeded; Jepsen's check of statistics fails such a test",
-                never.join(" and no ")
+                never_succeeded.join(" and no ")
             ));
         }
         if self.valid() == Verdict::True && !could_be_stale(reading) {
@@ -42,7 +44,8 @@ impl CheckResult {
                     .to_owned(),
             );
         }
-        if let tied @ 1.. = tied_reads(reading, self.format) {
+        let tied = tied_reads(reading, self.format);
+        if tied > 0 {
             let reads = counted(tied, "reads");
             notes.push(format!(
                 "taken as concurrent with a write because of equal times: {reads}"
@@ -50,7 +53,9 @@ impl CheckResult {
         }
         let operations = reading.recording.operations.iter();
         if self.model.entry().name == "set"
-            && let reads @ 1.. = operations.filter(|it| has_duplicates(&it.call)).count()
+            && let reads @ 1.. = operations
+                .filter(|operation| has_duplicates(&operation.call))
+                .count()
         {
             notes.push(format!(
                 "duplicates: {} returned an element more than once",
@@ -84,6 +89,7 @@ impl CheckResult {
     }
 }
 
+/// True if the call is a read that returned a list with a repeated element.
 fn has_duplicates(call: &Call) -> bool {
-    matches!(call, Call::Read(Some(Value::List(all))) if BTreeSet::from_iter(all).len() < all.len())
+    matches!(call, Call::Read(Some(Value::List(elements))) if BTreeSet::from_iter(elements).len() < elements.len())
 }

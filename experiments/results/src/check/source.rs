@@ -9,23 +9,27 @@ use std::path::{Path, PathBuf};
 use tidemark_checker::recording::format::{self, Format, Options, ParsedHistory};
 use tidemark_harness::run_dir::RunManifest;
 
+/// A parsed history, and where it came from.
 pub(super) struct HistorySource {
-    /// What was read, as it is shown.
+    /// The path to show in messages, or `standard input`.
     pub(super) path: PathBuf,
     pub(super) reading: ParsedHistory,
     pub(super) format: &'static Format,
+    /// The run that recorded the history; `None` if it is not from the folder of a Tidemark run.
     pub(super) run: Option<(RunFolder, RunManifest)>,
 }
 
+/// Reads the history at `path`: a file, `-` for standard input, or the folder of a run or a test. Without a `format`, it is detected.
 pub(super) fn read(
     path: &Path,
     format: Option<&str>,
     options: Options,
 ) -> anyhow::Result<HistorySource> {
-    let format = format.map(named).transpose()?;
-    let text = |input: &mut dyn BufRead, path: PathBuf| {
+    let format = format.map(format_named).transpose()?;
+    let parse = |input: &mut dyn BufRead, path: PathBuf| {
         let read = format::read_with(input, format, options);
-        let (reading, format) = read.map_err(|error| at(&path, error.line, error.what))?;
+        let (reading, format) =
+            read.map_err(|error| error_at_line(&path, error.line, error.what))?;
         Ok(HistorySource {
             path,
             reading,
@@ -34,41 +38,45 @@ pub(super) fn read(
         })
     };
     if path == Path::new("-") {
-        return text(&mut io::stdin().lock(), "standard input".into());
+        return parse(&mut io::stdin().lock(), "standard input".into());
     }
     let latest = path.join("latest");
-    let folder = if latest.is_dir() && !is_run(path) && history(path).is_none() {
+    // A folder of many results stands for the one that its link `latest` points to.
+    let folder = if latest.is_dir() && !is_run(path) && find_history_file(path).is_none() {
         &latest
     } else {
         path
     };
-    let path = match path.is_dir() {
-        true if is_run(folder) => return run(folder, format, options),
-        true => history(folder).with_context(|| no_history(folder))?,
-        false => path.to_owned(),
+    let path = if !path.is_dir() {
+        path.to_owned()
+    } else if is_run(folder) {
+        return read_run(folder, format, options);
+    } else {
+        find_history_file(folder).with_context(|| no_history_message(folder))?
     };
     let file = File::open(&path).with_context(|| path.display().to_string())?;
-    text(&mut BufReader::new(file), path)
+    parse(&mut BufReader::new(file), path)
 }
 
+/// True if `folder` is that of a Tidemark run, and not that of a Jepsen test.
 fn is_run(folder: &Path) -> bool {
     let has = |name| folder.join(name).exists();
     has("ops.csv") || has("manifest.json") && !has("jepsen.log")
 }
 
-/// A run's folder also shows which operations were in flight when the run ended.
-fn run(
+/// Reads the history from the folder of a run, including the operations that were in flight when the run ended.
+fn read_run(
     path: &Path,
     format: Option<&'static Format>,
     options: Options,
 ) -> anyhow::Result<HistorySource> {
-    let of_runs = named("ops-csv")?;
-    if let Some(format) = format.filter(|format| format.name != of_runs.name) {
+    let run_format = format_named("ops-csv")?;
+    if let Some(format) = format.filter(|format| format.name != run_format.name) {
         bail!(
             "--format is {}, but {} is the folder of a run; leave --format out, or choose {}",
             format.name,
             path.display(),
-            of_runs.name
+            run_format.name
         );
     }
     options.fit_a_run().map_err(anyhow::Error::msg)?;
@@ -76,21 +84,21 @@ fn run(
     Ok(HistorySource {
         path: path.to_owned(),
         reading: ParsedHistory::of(folder.run_operations(&record)?.recording_with_refusals()),
-        format: of_runs,
+        format: run_format,
         run: Some((folder, record)),
     })
 }
 
-/// The file of a test's folder that tells most.
-fn history(folder: &Path) -> Option<PathBuf> {
-    let names = HISTORIES
+/// The most informative history file in a test's folder that is not empty. It may be gzipped.
+fn find_history_file(folder: &Path) -> Option<PathBuf> {
+    let names = HISTORY_FILES
         .iter()
         .flat_map(|name| [(*name).to_owned(), format!("{name}.gz")]);
     let mut paths = names.map(|name| folder.join(name));
     paths.find(|path| path.metadata().is_ok_and(|file| file.len() > 0))
 }
 
-fn no_history(folder: &Path) -> String {
+fn no_history_message(folder: &Path) -> String {
     let inside = fs::read_dir(folder).into_iter().flatten().flatten();
     let last = inside
         .map(|entry| entry.path())
@@ -100,12 +108,12 @@ fn no_history(folder: &Path) -> String {
     format!(
         "{} is not the folder of a run or a test: it has none of manifest.json, {}{}",
         folder.display(),
-        HISTORIES.join(", "),
+        HISTORY_FILES.join(", "),
         hint.unwrap_or_default()
     )
 }
 
-fn named(name: &str) -> anyhow::Result<&'static Format> {
+fn format_named(name: &str) -> anyhow::Result<&'static Format> {
     let Some(format) = format::ENTRIES.iter().find(|format| format.name == name) else {
         let names = format::names().collect::<Vec<_>>().join(", ");
         bail!("there is no format {name:?}; choose one of: {names}");
@@ -113,12 +121,12 @@ fn named(name: &str) -> anyhow::Result<&'static Format> {
     Ok(format)
 }
 
-pub(super) fn at(path: &Path, line: u64, what: impl Display) -> anyhow::Error {
+pub(super) fn error_at_line(path: &Path, line: u64, what: impl Display) -> anyhow::Error {
     anyhow::anyhow!("{}:{line}: {what}", path.display())
 }
 
-/// A test that was stopped has only its log.
-const HISTORIES: [&str; 5] = [
+/// The files in which a Jepsen or Maelstrom test keeps its history, the best first. A test that was stopped has only its log.
+const HISTORY_FILES: [&str; 5] = [
     "history.edn",
     "history.json",
     "history.jsonl",

@@ -15,12 +15,12 @@ impl CheckResult {
     pub fn text(&self) -> String {
         let mut text = String::new();
         let keys = &self.report.keys;
-        let mut say = |line: String| {
+        let mut add_line = |line: String| {
             text.push_str(&line);
             text.push('\n');
         };
         let counts = self.reading.counts();
-        say(format!(
+        add_line(format!(
             "{}: {} on {}, read as {}, checked as {}; {} ok, {} failed, {} unknown",
             self.path.display(),
             counted(self.reading.recording.operations.len() as u64, "operations"),
@@ -31,30 +31,29 @@ impl CheckResult {
             count(counts.failed),
             count(counts.unknown),
         ));
-        say(self.verdict());
+        add_line(self.verdict());
         if let Some(causal) = &self.causal {
-            self.tell_causal(causal, &mut say);
+            self.print_causal(causal, &mut add_line);
         }
         for note in self.notes() {
-            say(format!("note     {note}"));
+            add_line(format!("note     {note}"));
         }
-        let mut worth: Vec<_> = keys.iter().collect();
-        worth.retain(|(_, report)| match report.linearizable {
+        let mut keys_to_show: Vec<_> = keys.iter().collect();
+        keys_to_show.retain(|(_, report)| match report.linearizable {
             Verdict::True => false,
             Verdict::False => true,
             Verdict::Unknown(doubt) => !self.is_skipped(doubt),
         });
         // Broken keys come first, so that unknown ones cannot hide them.
-        worth.sort_by_key(|(_, report)| report.linearizable != Verdict::False);
-        for (key, report) in worth.iter().take(KEYS_TOLD) {
-            self.print_key(key, report, &mut say);
+        keys_to_show.sort_by_key(|(_, report)| report.linearizable != Verdict::False);
+        for (key, report) in keys_to_show.iter().take(MAX_KEYS_SHOWN) {
+            self.print_key(key, report, &mut add_line);
         }
-        match worth.len() {
-            told if told > KEYS_TOLD => say(format!(
+        if keys_to_show.len() > MAX_KEYS_SHOWN {
+            add_line(format!(
                 "… and {} more keys; --json has them all",
-                told - KEYS_TOLD
-            )),
-            _ => {}
+                keys_to_show.len() - MAX_KEYS_SHOWN
+            ));
         }
         let metrics = self.metrics.iter().map(|row| {
             let interval = row.low.zip(row.high);
@@ -73,15 +72,19 @@ impl CheckResult {
         text
     }
 
+    /// The verdict in one line, with the number of keys that are broken or undecided.
     fn verdict(&self) -> String {
         if let Some(why) = self.withheld() {
             return format!("unknown  {why}");
         }
-        let (mut bad, mut unjudged, mut unknown, mut skipped) = (0, 0, 0, 0);
+        let mut broken = 0;
+        let mut unjudged = 0;
+        let mut unknown = 0;
+        let mut skipped = 0;
         for key in self.report.keys.values() {
             match key.linearizable {
                 Verdict::True => {}
-                Verdict::False => bad += 1,
+                Verdict::False => broken += 1,
                 Verdict::Unknown(UnknownReason::Siblings(_)) => unjudged += 1,
                 Verdict::Unknown(doubt) if self.is_skipped(doubt) => skipped += 1,
                 Verdict::Unknown(_) => unknown += 1,
@@ -97,7 +100,7 @@ impl CheckResult {
             Verdict::Unknown(_) => ("unknown", "; all others are linearizable"),
         };
         let counts = [
-            (bad, "not linearizable"),
+            (broken, "not linearizable"),
             (unjudged, "not judged, because reads returned siblings"),
             (unknown, "unknown"),
             (skipped, "not checked, because of --fail-fast"),
@@ -108,58 +111,67 @@ impl CheckResult {
     }
 
     /// Reports which kinds of causal consistency hold, and the operations of the first violation.
-    fn tell_causal(&self, causal: &CausalReport, say: &mut impl FnMut(String)) {
+    fn print_causal(&self, causal: &CausalReport, add_line: &mut impl FnMut(String)) {
         let verdicts = causal
             .kinds()
             .map(|(name, consistency)| match consistency.verdict {
                 Verdict::True => format!("{name} yes"),
                 Verdict::False => format!("{name} no"),
-                Verdict::Unknown(doubt) => format!("{name} unknown: {}", self.doubt(doubt)),
+                Verdict::Unknown(doubt) => {
+                    format!("{name} unknown: {}", self.unknown_reason_text(doubt))
+                }
             });
-        say(match causal.cc.verdict {
-            Verdict::Unknown(doubt) => format!("causal   unknown: {}", self.doubt(doubt)),
+        add_line(match causal.cc.verdict {
+            Verdict::Unknown(doubt) => {
+                format!("causal   unknown: {}", self.unknown_reason_text(doubt))
+            }
             Verdict::True | Verdict::False => format!("causal   {}", verdicts.join(", ")),
         });
         let mut violations = causal.kinds().into_iter();
         let violation = violations.find_map(|(_, consistency)| consistency.violation.as_ref());
         if let Some(violation) = violation {
-            say(format!("         {}:", violation.pattern.name()));
-            for index in violation.witness.iter().take(OPERATIONS_TOLD) {
+            add_line(format!("         {}:", violation.pattern.name()));
+            for index in violation.witness.iter().take(MAX_OPERATIONS_SHOWN) {
                 let key = &self.reading.recording.operations[*index].key;
-                say(format!("           {key} {}", self.operation(*index)));
+                add_line(format!("           {key} {}", self.operation(*index)));
             }
         }
     }
 
-    fn print_key(&self, key: &str, report: &KeyReport, say: &mut impl FnMut(String)) {
-        say(String::new());
+    /// Reports a key that is broken or undecided: the failing operation, the end of the longest linearizable prefix, and the scores.
+    fn print_key(&self, key: &str, report: &KeyReport, add_line: &mut impl FnMut(String)) {
+        add_line(String::new());
         let key = match key {
             "" => String::new(),
             key => format!("key {key}: "),
         };
         match (report.linearizable, report.failing) {
-            (Verdict::Unknown(doubt), _) => say(format!("{key}unknown: {doubt}")),
+            (Verdict::Unknown(doubt), _) => add_line(format!("{key}unknown: {doubt}")),
             (_, Some(failing)) => {
-                say(format!(
+                add_line(format!(
                     "{key}no linearizable order includes this operation:"
                 ));
-                say(format!("  {}", self.operation(failing)));
+                add_line(format!("  {}", self.operation(failing)));
             }
-            (_, None) => say(format!("{key}not linearizable")),
+            (_, None) => add_line(format!("{key}not linearizable")),
         }
         if !report.prefix.is_empty() {
             let operations = count(report.prefix.len() as u64);
-            say(format!(
+            add_line(format!(
                 "  the longest linearizable prefix has length {operations} and ends with"
             ));
         }
-        let begin = report.prefix.len().saturating_sub(OPERATIONS_TOLD);
+        let begin = report.prefix.len().saturating_sub(MAX_OPERATIONS_SHOWN);
         for index in &report.prefix[begin..] {
-            say(format!("    {}", self.operation(*index)));
+            add_line(format!("    {}", self.operation(*index)));
         }
         let mut scores = Vec::new();
         if let (Some(gamma), Some(delta)) = (report.gamma, report.delta) {
-            scores.push(format!("Γ {}, Δ {}", ms(gamma), ms(delta)));
+            scores.push(format!(
+                "Γ {}, Δ {}",
+                format_time(gamma),
+                format_time(delta)
+            ));
         }
         if let Some(k) = report.k {
             scores.push(format!("k {k}"));
@@ -167,7 +179,7 @@ impl CheckResult {
         if let Some(unscored) = report.unscored {
             scores.push(self.unscored(unscored));
         }
-        say(format!("  {}", scores.join("; ")));
+        add_line(format!("  {}", scores.join("; ")));
     }
 
     fn operation(&self, index: usize) -> String {
@@ -177,6 +189,7 @@ impl CheckResult {
         )
     }
 
+    /// Explains why a key has no staleness scores.
     pub(super) fn unscored(&self, unscored: MissingScoreReason) -> String {
         match unscored {
             MissingScoreReason::NoRegister => "the staleness scores Γ, Δ and k are defined for registers only".to_owned(),
@@ -188,24 +201,26 @@ impl CheckResult {
                 self.operation(read)
             ),
             MissingScoreReason::NoTimes => "no staleness scores in time (Γ, Δ): the file has no timestamps".to_owned(),
-            MissingScoreReason::Doubt(doubt) => format!("no staleness scores (Γ, Δ, k): {}", self.doubt(doubt)),
+            MissingScoreReason::Doubt(doubt) => format!("no staleness scores (Γ, Δ, k): {}", self.unknown_reason_text(doubt)),
         }
     }
 
-    pub(super) fn doubt(&self, doubt: UnknownReason) -> String {
-        match self.is_skipped(doubt) {
-            true => "the check stopped at the first broken key".to_owned(),
-            false => doubt.to_string(),
+    /// Explains why a result is unknown.
+    pub(super) fn unknown_reason_text(&self, doubt: UnknownReason) -> String {
+        if self.is_skipped(doubt) {
+            "the check stopped at the first broken key".to_owned()
+        } else {
+            doubt.to_string()
         }
     }
 
-    /// The checker knows only that its time was up, also if it was told to stop.
+    /// True if a result is unknown because `--fail-fast` stopped the check. The checker reports that as running out of time.
     fn is_skipped(&self, doubt: UnknownReason) -> bool {
         self.stopped_early && doubt == UnknownReason::Time
     }
 }
 
-/// Names a broken key, and where its operation is that cannot be placed.
+/// Says that `key` is not linearizable, and names the operation that fits into no order, if it is known.
 pub(super) fn broken(recording: &Recording, key: &str, finding: &SearchResult) -> String {
     let what = match key {
         "" => "the history".to_owned(),
@@ -219,11 +234,11 @@ pub(super) fn broken(recording: &Recording, key: &str, finding: &SearchResult) -
     format!("{what} is not linearizable{}", place.unwrap_or_default())
 }
 
-/// An operation in one line.
+/// Describes an operation in one line: its name or its line in the file, its call, and its times.
 pub fn describe(operation: &RecordedOperation, times: TimeBase) -> String {
     let call = &operation.call;
     let mut text = match &operation.name {
-        // It begins with the client.
+        // The name begins with the client, so the process is left out.
         Some(name) => format!("{name:<12} {call}"),
         None => {
             let place = format!("line {}", operation.line);
@@ -231,12 +246,13 @@ pub fn describe(operation: &RecordedOperation, times: TimeBase) -> String {
         }
     };
     if times == TimeBase::Nanoseconds {
-        let (start, end) = (operation.start, operation.end);
-        write!(text, "  from {}", ms(start)).expect("memory takes every write");
+        let start = operation.start;
+        let end = operation.end;
+        write!(text, "  from {}", format_time(start)).expect("memory takes every write");
         match operation.outcome {
             Outcome::Unknown => text.push_str(", outcome unknown"),
             Outcome::Ok | Outcome::Failed => {
-                write!(text, " to {}", ms(end)).expect("memory takes every write");
+                write!(text, " to {}", format_time(end)).expect("memory takes every write");
             }
         }
     } else if operation.outcome == Outcome::Unknown {
@@ -245,12 +261,12 @@ pub fn describe(operation: &RecordedOperation, times: TimeBase) -> String {
     text
 }
 
-fn ms(nanoseconds: u64) -> String {
+fn format_time(nanoseconds: u64) -> String {
     match nanoseconds {
         1..1_000 => format!("{nanoseconds} ns"),
         _ => format!("{:.3} ms", nanoseconds as f64 / 1e6),
     }
 }
 
-const KEYS_TOLD: usize = 5;
-const OPERATIONS_TOLD: usize = 5;
+const MAX_KEYS_SHOWN: usize = 5;
+const MAX_OPERATIONS_SHOWN: usize = 5;
