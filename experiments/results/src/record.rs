@@ -13,6 +13,7 @@ mod recordings;
 mod renamed;
 pub mod replay;
 mod report;
+mod sample;
 mod shards;
 mod showdown;
 pub mod simulated;
@@ -90,6 +91,7 @@ impl RunFolder {
         Ok((Self::begin(path, &record)?, record))
     }
 
+    /// Writes the manifest into the new folder `path`, and lists the claims that the run will be judged by.
     fn begin(path: PathBuf, record: &RunManifest) -> anyhow::Result<Self> {
         let folder = Self::at(path);
         folder.write_json("manifest.json", record)?;
@@ -144,7 +146,8 @@ impl RunFolder {
     pub fn figures(&self) -> anyhow::Result<Figures> {
         let path = self.path().display().to_string();
         let advice = || {
-            let (program, folder) = (program(), quoted(&path));
+            let program = program();
+            let folder = quoted(&path);
             format!(
                 "{path} has no figures computed by this version; to compute them, run {program} observe {folder}"
             )
@@ -157,7 +160,7 @@ impl RunFolder {
         self.read(hlog::FILE)
     }
 
-    /// How long each operation took. The run's times were stretched by `scale`.
+    /// Reads the latency of each operation from the history. `scale` is the factor by which the run's times were stretched.
     pub(crate) fn times(
         &self,
         figures: &Figures,
@@ -169,7 +172,7 @@ impl RunFolder {
         OperationLatencies::of_run(figures, table, scale).with_context(name)
     }
 
-    /// Removes those of the files that are there.
+    /// Removes the named files from the folder. Files that do not exist are skipped.
     fn remove_files(&self, names: impl IntoIterator<Item = &'static str>) -> anyhow::Result<()> {
         let paths = names.into_iter().map(|name| self.path().join(name));
         for path in paths.filter(|path| path.exists()) {
@@ -201,16 +204,17 @@ fn manifest(path: &Path, started_utc: String, plan_toml: String, replay: String)
     }
 }
 
-/// Creates the folder for results that are no run of a plan, and names it as a run's.
+/// Creates a folder below `parent` for results that are not a run of a plan. Like a run's folder, it is named after the time and the
+/// seed.
 pub fn fresh_folder(parent: &Path, seed: u64) -> anyhow::Result<PathBuf> {
     fresh(parent, &utc_now(), seed)
 }
 
-/// Creates a new folder. If another run started in the same second, the name gets a number.
+/// Creates the folder `<UTC time>-<seed>` below `parent`. If another run started in the same second, the name gets a number.
 fn fresh(parent: &Path, started_utc: &str, seed: u64) -> anyhow::Result<PathBuf> {
     fs::create_dir_all(parent).with_context(|| parent.display().to_string())?;
     let stem = format!("{}-{seed}", started_utc.replace(':', "-"));
-    for number in 1..=MOST_PER_SECOND {
+    for number in 1..=MAX_RUNS_PER_SECOND {
         let path = match number {
             1 => parent.join(&stem),
             _ => parent.join(format!("{stem}.{number}")),
@@ -222,7 +226,7 @@ fn fresh(parent: &Path, started_utc: &str, seed: u64) -> anyhow::Result<PathBuf>
         }
     }
     bail!(
-        "{} already has {MOST_PER_SECOND} runs that started in the same second",
+        "{} already has {MAX_RUNS_PER_SECOND} runs that started in the same second",
         parent.display()
     )
 }
@@ -237,4 +241,4 @@ fn utc_now() -> String {
 
 /// The version of the file formats. It rises when programs that read the old files would fail on the new ones.
 const FORMAT: u32 = 2;
-const MOST_PER_SECOND: u32 = 1_000;
+const MAX_RUNS_PER_SECOND: u32 = 1_000;

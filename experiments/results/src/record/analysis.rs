@@ -44,7 +44,8 @@ impl RunFolder {
         Ok((analysis.figures, analysis.prediction))
     }
 
-    /// What follows every single run: analyse, verify, render.
+    /// Finishes a single run: computes its figures, compares them with the model, checks its promises, and writes its plots and report.
+    /// `computed` has the results that were already computed during the run.
     pub fn conclude(
         &self,
         record: &RunManifest,
@@ -92,7 +93,7 @@ impl RunFolder {
         record: &RunManifest,
         mut computed: OnlineResults,
     ) -> anyhow::Result<Analysis> {
-        // Simulating is faster than reading.
+        // A run with online results was simulated. Simulating it again is faster than reading its history.
         let replay = computed
             .observed
             .is_some()
@@ -162,12 +163,13 @@ impl RunFolder {
             time_step: record
                 .plan
                 .time_step
-                .map(|it| it.scaled(record.plan.time_scale).0),
+                .map(|step| step.scaled(record.plan.time_scale).0),
         })
     }
 }
 
-/// The operations of a run. A replay goes on where the run was interrupted.
+/// The operations that returned during a run. A replay would go on past the point where the run was interrupted, so only as many are
+/// taken as `figures` counts.
 fn returned(
     events: RunEvents,
     figures: &Figures,

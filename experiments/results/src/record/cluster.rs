@@ -16,7 +16,7 @@ use tidemark_support::program::{program, quoted};
 /// The content of `cluster.json` while a cluster is up for work by hand.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterRecord {
-    /// The process that keeps it up.
+    /// The id of the process that runs the cluster.
     pub pid: u32,
     /// The address of its control service.
     pub control: SocketAddr,
@@ -26,7 +26,7 @@ pub struct ClusterRecord {
     pub plan: String,
     /// The address of each node and gateway for clients.
     pub nodes: BTreeMap<NodeId, String>,
-    /// The addresses of their front ends.
+    /// For each protocol, the address of each node's front end.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub fronts: BTreeMap<Protocol, BTreeMap<NodeId, String>>,
     /// The run's epoch on `CLOCK_MONOTONIC`, in nanoseconds.
@@ -34,10 +34,10 @@ pub struct ClusterRecord {
 }
 
 impl ClusterRecord {
-    /// Reads which cluster is up with its results in `out`.
+    /// Reads the record of the running cluster whose results go to `out`. Fails if no such cluster is running.
     pub fn read(out: &Path) -> anyhow::Result<Self> {
         let path = out.join(CLUSTER);
-        let none = || {
+        let no_cluster = || {
             let folder = absolute(out).unwrap_or_else(|_| out.to_owned());
             format!(
                 "no cluster is up with its results in {}; start one with `{} cluster up quickstart`, or name the results folder of a \
@@ -47,28 +47,32 @@ impl ClusterRecord {
             )
         };
         let Ok(text) = fs::read_to_string(&path) else {
-            bail!(none());
+            bail!(no_cluster());
         };
-        ensure!(!text.is_empty(), "{}, or wait until it has started", none());
+        ensure!(
+            !text.is_empty(),
+            "{}, or wait until it has started",
+            no_cluster()
+        );
         let record: Self =
             serde_json::from_str(&text).with_context(|| path.display().to_string())?;
-        let lives = i32::try_from(record.pid).ok().and_then(Pid::from_raw);
+        let owner = i32::try_from(record.pid).ok().and_then(Pid::from_raw);
         ensure!(
-            lives.is_some_and(|pid| test_kill_process(pid).is_ok()),
-            none()
+            owner.is_some_and(|pid| test_kill_process(pid).is_ok()),
+            no_cluster()
         );
         Ok(record)
     }
 }
 
-/// The right to keep a cluster up with its results in a folder. Dropping it removes `cluster.json`.
+/// A lock on a results folder, so that only one cluster runs with it. Dropping the lock removes `cluster.json`.
 pub struct ClusterLock {
     path: PathBuf,
     file: File,
 }
 
 impl ClusterLock {
-    /// Claims the folder, unless a living process has done so.
+    /// Locks the results folder `out`. Fails if another running process holds the lock.
     pub fn take(out: &Path) -> anyhow::Result<Self> {
         fs::create_dir_all(out).with_context(|| out.display().to_string())?;
         let path = out.join(CLUSTER);
@@ -79,13 +83,13 @@ impl ClusterLock {
             .with_context(|| path.display().to_string())?;
         // The process that keeps a cluster up holds this lock, and loses it even if killed.
         if file.try_lock().is_err() {
-            let who = ClusterRecord::read(out)?;
+            let running = ClusterRecord::read(out)?;
             bail!(
                 "a cluster of {} is already up, with its results in {}, run by process {}; \
                  end it with `{} cluster down --out {}`, or give another folder with --out",
-                who.plan,
+                running.plan,
                 out.display(),
-                who.pid,
+                running.pid,
                 program(),
                 quoted(&out.to_string_lossy())
             );
@@ -94,7 +98,7 @@ impl ClusterLock {
         Ok(Self { path, file })
     }
 
-    /// Writes where the cluster is.
+    /// Writes `record` to `cluster.json`, so that other commands can find the cluster.
     pub fn say(&self, record: &ClusterRecord) -> anyhow::Result<()> {
         let text = serde_json::to_string_pretty(record)? + "\n";
         (&self.file)

@@ -1,4 +1,4 @@
-//! Whether a sweep has all its runs, what those that it has have tested, and which sweep a command resumes.
+//! Whether a sweep has all its runs, what its complete runs have tested, and which sweep a command resumes.
 
 use super::verdict::of_cell;
 use super::{RunFolder, SweepFolder, SweepManifest, results};
@@ -11,7 +11,7 @@ use tidemark_sweep::RunSummary;
 use tidemark_verdict::{Incident, Verdict};
 
 impl SweepFolder {
-    /// Marks the sweep as unfinished. Nobody else can resume it until the result is dropped.
+    /// Marks the sweep as unfinished, and locks the mark. No other process can resume the sweep until the returned file is dropped.
     pub fn start(&self) -> anyhow::Result<File> {
         let path = self.path().display();
         let mark = File::create(self.path().join(UNFINISHED)).with_context(|| path.to_string())?;
@@ -22,41 +22,46 @@ impl SweepFolder {
         Ok(mark)
     }
 
-    /// Notes that all its runs are complete.
+    /// Removes the mark of an unfinished sweep. Call it once all runs are complete.
     pub fn finish(&self) -> anyhow::Result<()> {
         Ok(fs::remove_file(self.path().join(UNFINISHED))?)
     }
 
     /// The newest unfinished sweep below `out` that the same program began with the same plan.
     pub fn unfinished(out: &Path, like: &SweepManifest) -> Option<(Self, SweepManifest)> {
-        let identity = |it: &SweepManifest| {
-            let (facts, origin) = (&it.sweep, &it.manifest);
+        let identity = |record: &SweepManifest| {
+            let facts = &record.sweep;
+            let origin = &record.manifest;
             let sweep = (
                 &facts.plan,
                 &facts.cells,
                 &facts.oracles,
                 facts.seeds.first(),
-                it.history,
+                record.history,
             );
             serde_json::json!([sweep, origin.plan_toml, origin.version, origin.commit])
         };
         let marked = results(out)
             .ok()?
             .into_iter()
-            .filter(|it| it.join(UNFINISHED).exists());
+            .filter(|path| path.join(UNFINISHED).exists());
         marked
-            .filter_map(|it| Self::open(&it))
-            .find(|it| identity(&it.1) == identity(like))
+            .filter_map(|path| Self::open(&path))
+            .find(|(_, record)| identity(record) == identity(like))
     }
 
-    /// A run that need not be repeated: it is whole, and its plan has not changed.
+    /// The summary of the run of `cell` with `seed`, if that run need not be repeated: it is complete, and its plan has not changed.
     pub fn reusable(&self, cell: &Cell, seed: u64) -> Option<RunSummary> {
         let (folder, run) = RunFolder::open(&self.run(&cell.slug, seed)).ok()?;
         let is_same = run.manifest.plan_toml == to_toml(&cell.seeded(seed)).ok()?;
-        folder.sample(&run).ok().filter(|_| is_same)
+        if !is_same {
+            return None;
+        }
+        folder.sample(&run).ok()
     }
 
-    /// A verdict without claims for each cell. The chances are read only if there will be claims.
+    /// For each cell, a verdict with the incidents of its runs and no claims yet. The opportunities that claims had to break are read
+    /// only if `has_claims` is true.
     pub(crate) fn blank_verdicts(
         &self,
         record: &SweepManifest,
@@ -75,12 +80,16 @@ impl SweepFolder {
                     Verdict::new(RunFolder::at(path).incidents()?)
                 });
             }
+            // A sweep that adds seeds until it reaches a precision gives its cells different numbers of runs, so counting them says
+            // nothing.
             let is_cut_short = if is_adaptive {
                 self.path().join(UNFINISHED).exists()
             } else {
                 runs.len() < sweep.seeds.len()
             };
-            runs.extend(is_cut_short.then(|| Verdict::new([Incident::CutShort])));
+            if is_cut_short {
+                runs.push(Verdict::new([Incident::CutShort]));
+            }
             Ok(of_cell(&runs))
         });
         cells.collect()

@@ -13,28 +13,32 @@ use tidemark_store::system::OWN;
 use tidemark_verdict::Incident;
 
 impl RunFolder {
-    /// The first unplanned death of each node after each kind of fault, and the hangs. Only real servers have them:
-    /// a node's program that ends stops its run.
+    /// Finds the servers that died unplanned or hung, as incidents. Each node is reported once for each kind of fault that explains its
+    /// deaths. Only real servers have such incidents: if a node's program ends, its run stops.
     pub(super) fn deaths(&self, record: &RunManifest) -> anyhow::Result<Vec<Incident>> {
-        let (mut past, mut told, mut deaths) =
-            (FaultHistory::default(), BTreeSet::new(), Vec::new());
+        let mut history = FaultHistory::default();
+        let mut reported = BTreeSet::new();
+        let mut deaths = Vec::new();
         if ["sim", RUNNING].contains(&record.backend.as_str()) {
             return Ok(deaths);
         }
         for event in EventReader::new(self.history(record)?)? {
-            let Some((node, at)) = past.observe(event?) else {
+            let Some((node, at)) = history.observe(event?) else {
                 continue;
             };
-            let cause = past
-                .cause(node, at)
-                .filter(|_| record.plan.system.kind != OWN);
-            let is_first = told.iter().all(|(other, _)| *other != node);
-            if !told.insert((node, cause.map(|it| it.kind.clone()))) {
+            let cause = if record.plan.system.kind == OWN {
+                None
+            } else {
+                history.cause(node, at)
+            };
+            let is_first = reported.iter().all(|(other, _)| *other != node);
+            if !reported.insert((node, cause.map(|fault| fault.kind.clone()))) {
                 continue;
             }
-            let has_lost_power = past.power_loss(node, at).is_some();
-            let (node, at_s) = (node.to_string(), at.as_secs_f64());
-            // Only those of the first death are kept apart from the log.
+            let has_lost_power = history.power_loss(node, at).is_some();
+            let node = node.to_string();
+            let at_s = at.as_secs_f64();
+            // Only the last lines before a node's first death are kept apart from its log.
             let last_lines = if is_first {
                 last_lines(self.path(), &node)
             } else {
@@ -58,24 +62,28 @@ impl RunFolder {
         }
         if self.path().join(HANGS).exists() {
             for (node, at_s) in self.read_json::<BTreeMap<NodeId, f64>>(HANGS)? {
-                let cause = past.cause_of_hang(node, Duration::try_from_secs_f64(at_s)?);
-                deaths.extend(cause.map(|it| Incident::HangAfterFault {
-                    node: node.to_string(),
-                    at_s,
-                    fault: it.name.clone(),
-                    kind: it.kind.clone(),
-                }));
+                let cause = history.cause_of_hang(node, Duration::try_from_secs_f64(at_s)?);
+                if let Some(fault) = cause {
+                    deaths.push(Incident::HangAfterFault {
+                        node: node.to_string(),
+                        at_s,
+                        fault: fault.name.clone(),
+                        kind: fault.kind.clone(),
+                    });
+                }
             }
         }
         Ok(deaths)
     }
 }
 
+/// The faults and deaths of a run so far, from which the cause of a death is inferred.
 #[derive(Default)]
 struct FaultHistory {
     faults: Vec<FaultSpan>,
     /// When a fault last killed each node, and how.
     killed: BTreeMap<NodeId, (Duration, MachineChange)>,
+    /// When each node's disk was last wiped.
     wiped: BTreeMap<NodeId, Duration>,
     /// The nodes that have died in their first life after a wipe.
     died_empty: BTreeSet<NodeId>,
@@ -83,7 +91,7 @@ struct FaultHistory {
 }
 
 impl FaultHistory {
-    /// Returns who has died when, if the event is a death.
+    /// Records an event. If it is an unplanned death, returns the node and the time.
     fn observe(&mut self, event: Event) -> Option<(NodeId, Duration)> {
         match event {
             Event::Fault(span) => self.faults.push(*span),
@@ -94,8 +102,8 @@ impl FaultHistory {
             } => {
                 self.deaths.push((node, at));
                 if self
-                    .last_of(node, &KILLING)
-                    .is_some_and(|it| it.kind == "wipe")
+                    .last_of(node, &KILLING_FAULTS)
+                    .is_some_and(|fault| fault.kind == "wipe")
                 {
                     self.died_empty.insert(node);
                 }
@@ -103,8 +111,9 @@ impl FaultHistory {
             }
             Event::Machine { at, node, change } if change.is_death() => {
                 self.killed.insert(node, (at, change));
-                self.wiped
-                    .extend((change == MachineChange::Wiped).then_some((node, at)));
+                if change == MachineChange::Wiped {
+                    self.wiped.insert(node, at);
+                }
             }
             _ => {}
         }
@@ -113,66 +122,71 @@ impl FaultHistory {
 
     /// The fault that best explains a death. A power loss is to blame only if nothing else can be.
     fn cause(&self, node: NodeId, at: Duration) -> Option<&FaultSpan> {
-        let since = self.wiped.get(&node).copied().unwrap_or_default();
+        let last_wipe = self.wiped.get(&node).copied().unwrap_or_default();
         let last = |kinds: &[&str], is_relevant: &dyn Fn(&FaultSpan) -> bool| {
-            let mut before = self.faults.iter().filter(|it| it.from <= at);
-            before.rfind(|it| kinds.contains(&it.kind.as_str()) && is_relevant(it))
+            let mut before = self.faults.iter().filter(|fault| fault.from <= at);
+            before.rfind(|fault| kinds.contains(&fault.kind.as_str()) && is_relevant(fault))
         };
         // What has ended a server once may keep it from starting again.
-        let has_ended_it = |span: &FaultSpan| {
+        let has_caused_a_death = |span: &FaultSpan| {
             let mut deaths = self
                 .deaths
                 .iter()
-                .filter(|(who, when)| *who == node && *when >= since);
+                .filter(|(dead_node, when)| *dead_node == node && *when >= last_wipe);
             span.concerns(node)
                 && deaths.any(|(_, when)| {
                     (span.from..=span.until.saturating_add(NOTICED_WITHIN)).contains(when)
                 })
         };
         last(&["bit_rot"], &|span| {
-            span.concerns(node) && span.from >= since
+            span.concerns(node) && span.from >= last_wipe
         })
-        .or_else(|| last(&["disk_full", "clock", "slow_sync"], &has_ended_it))
+        .or_else(|| last(&["disk_full", "clock", "slow_sync"], &has_caused_a_death))
         // A command can do anything to any node.
         .or_else(|| last(&[FaultSpan::COMMAND], &|_| true))
         .or_else(|| {
-            self.last_of(node, &["wipe"])
-                .filter(|_| self.died_empty.contains(&node))
+            if self.died_empty.contains(&node) {
+                self.last_of(node, &["wipe"])
+            } else {
+                None
+            }
         })
         .or_else(|| self.power_loss(node, at))
     }
 
-    /// The same for a server that has hung since its restart at this time. A wiped one may wait until it is added again.
+    /// The fault that best explains why a server has hung since its restart at `at`. A wiped server may wait until it is added again.
     fn cause_of_hang(&self, node: NodeId, at: Duration) -> Option<&FaultSpan> {
         // Damage or a command may also have come after the restart.
         let excuse = self
             .cause(node, Duration::MAX)
-            .filter(|it| it.kind != "power_loss");
+            .filter(|fault| fault.kind != "power_loss");
         excuse
             .or_else(|| self.last_of(node, &["wipe"]))
             .or_else(|| self.power_loss(node, at))
-            .or_else(|| self.last_of(node, &KILLING))
+            .or_else(|| self.last_of(node, &KILLING_FAULTS))
     }
 
+    /// The latest fault of one of these `kinds` that concerns `node`.
     fn last_of(&self, node: NodeId, kinds: &[&str]) -> Option<&FaultSpan> {
-        let mut own = self.faults.iter().filter(|it| it.concerns(node));
-        own.rfind(|it| kinds.contains(&it.kind.as_str()))
+        let mut faults = self.faults.iter().filter(|fault| fault.concerns(node));
+        faults.rfind(|fault| kinds.contains(&fault.kind.as_str()))
     }
 
     /// The power loss from which a node has had to recover, unless another fault has killed it since.
     fn power_loss(&self, node: NodeId, at: Duration) -> Option<&FaultSpan> {
         let (killed, change) = self.killed.get(&node)?;
-        let mut own = self
+        let mut faults = self
             .faults
             .iter()
-            .filter(|it| it.from <= at && it.concerns(node));
-        own.rfind(|it| {
-            it.kind == "power_loss" && (*change == MachineChange::LostPower || it.from >= *killed)
+            .filter(|fault| fault.from <= at && fault.concerns(node));
+        faults.rfind(|fault| {
+            fault.kind == "power_loss"
+                && (*change == MachineChange::LostPower || fault.from >= *killed)
         })
     }
 }
 
-const KILLING: [&str; 3] = ["crash", "power_loss", "wipe"];
+const KILLING_FAULTS: [&str; 3] = ["crash", "power_loss", "wipe"];
 /// How long after the end of a fault a server may still end because of it.
 const NOTICED_WITHIN: Duration = Duration::from_secs(2);
 
@@ -196,13 +210,11 @@ mod tests {
             ("disk_full", &[10, 19], Some("disk_full")),
             ("disk_full power_loss", &[21], Some("power_loss")),
         ] {
-            let (mut past, node, second) = (
-                FaultHistory::default(),
-                NodeId::node(1),
-                Duration::from_secs,
-            );
+            let mut history = FaultHistory::default();
+            let node = NodeId::node(1);
+            let second = Duration::from_secs;
             for (kind, at) in faults.split(' ').zip([10, 20, 30].map(second)) {
-                past.observe(Event::Fault(Box::new(FaultSpan {
+                history.observe(Event::Fault(Box::new(FaultSpan {
                     name: kind.to_owned(),
                     kind: kind.to_owned(),
                     from: at,
@@ -213,17 +225,17 @@ mod tests {
                 })));
                 let change = MachineChange::ALL
                     .into_iter()
-                    .find(|it| it.fault() == Some(kind));
-                change.map(|change| past.observe(Event::Machine { at, node, change }));
+                    .find(|change| change.fault() == Some(kind));
+                change.map(|change| history.observe(Event::Machine { at, node, change }));
             }
             let mut found = None;
             for at in deaths.iter().copied().map(second) {
-                past.observe(Event::Machine {
+                history.observe(Event::Machine {
                     at,
                     node,
                     change: MachineChange::Died,
                 });
-                found = past.cause(node, at).map(|it| it.kind.clone());
+                found = history.cause(node, at).map(|fault| fault.kind.clone());
             }
             assert_eq!(found.as_deref(), expected, "{faults}, {deaths:?}");
         }

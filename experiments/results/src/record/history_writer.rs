@@ -10,23 +10,24 @@ use tidemark_core::event::Event;
 use tidemark_harness::run_dir::recorder::HistoryRecorder;
 use tidemark_plan::Plan;
 
+/// Writes the events of a run to its tables and, optionally, to `history.edn` and `history.jsonl`.
 pub(super) struct HistoryWriter {
     recorder: HistoryRecorder,
     export: Option<Export>,
 }
 
-/// Takes a batch of events, and may leave anything in its place.
+/// A callback that receives a batch of events. It may empty or change the vector.
 type BatchConsumer<'a> = &'a mut dyn FnMut(&mut Vec<Event>);
 
 impl HistoryWriter {
     /// Creates the tables and, if asked to, `history.edn` and `history.jsonl`.
     pub(super) fn create(folder: &RunFolder, plan: &Plan, exports: bool) -> anyhow::Result<Self> {
         let attempt = plan.client.timeout.0.saturating_add(plan.client.backoff.0);
-        let longest = attempt.max(plan.client.sends_for(plan.coordinators().len()));
+        let longest_operation = attempt.max(plan.client.sends_for(plan.coordinators().len()));
         let files = exports.then(|| folder.create_recordings()).transpose()?;
         Ok(Self {
             recorder: HistoryRecorder::create(folder)?,
-            export: files.map(|files| Export::new(files, longest)),
+            export: files.map(|files| Export::new(files, longest_operation)),
         })
     }
 
@@ -37,14 +38,14 @@ impl HistoryWriter {
         produce: impl FnOnce(BatchConsumer<'_>) -> anyhow::Result<T> + Send,
         consume: BatchConsumer<'_>,
     ) -> anyhow::Result<(T, bool)> {
-        let (to_write, unwritten) = sync_channel::<Vec<Event>>(WAITING);
-        let (to_consume, written) = sync_channel(WAITING);
+        let (to_write, unwritten) = sync_channel::<Vec<Event>>(MAX_QUEUED_BATCHES);
+        let (to_consume, written) = sync_channel(MAX_QUEUED_BATCHES);
         thread::scope(|scope| {
             let producer = scope.spawn(move || {
                 let mut batch = Vec::new();
                 let produced = produce(&mut |events| {
                     batch.append(events);
-                    if batch.len() >= BATCH {
+                    if batch.len() >= BATCH_SIZE {
                         let next = Vec::with_capacity(batch.capacity());
                         // If the writer is gone, joining it says why.
                         let _ = to_write.send(std::mem::replace(&mut batch, next));
@@ -56,7 +57,9 @@ impl HistoryWriter {
             let writer = scope.spawn(move || {
                 let mut exported = Ok(());
                 for events in unwritten {
-                    events.iter().for_each(|event| self.recorder.write(event));
+                    for event in &events {
+                        self.recorder.write(event);
+                    }
                     if let (Some(export), Ok(())) = (&mut self.export, &exported) {
                         exported = export.add(&events);
                     }
@@ -71,17 +74,17 @@ impl HistoryWriter {
             for mut events in written {
                 consume(&mut events);
             }
-            let closed = joined(writer);
-            Ok((joined(producer)?, closed?))
+            let closed = join_or_resume_panic(writer);
+            Ok((join_or_resume_panic(producer)?, closed?))
         })
     }
 }
 
-fn joined<T>(thread: thread::ScopedJoinHandle<'_, T>) -> T {
+fn join_or_resume_panic<T>(thread: thread::ScopedJoinHandle<'_, T>) -> T {
     thread.join().unwrap_or_else(|panic| resume_unwind(panic))
 }
 
-/// Enough events to be worth waking a thread for.
-const BATCH: usize = 2_048;
+/// The number of events that are sent to the next stage at once: enough to be worth waking a thread for.
+const BATCH_SIZE: usize = 2_048;
 /// How many batches may wait between two stages: enough to bridge the time in which a stage has no core.
-const WAITING: usize = 16;
+const MAX_QUEUED_BATCHES: usize = 16;

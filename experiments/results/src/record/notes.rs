@@ -13,7 +13,8 @@ use tidemark_sweep::choice::ChoiceTable;
 use tidemark_sweep::{SweepFacts, SweepFigures};
 
 impl RunFolder {
-    /// The notes that the run's back-end left, its network and faults, and whether its ring is uneven.
+    /// The notes for a run's report: those that its back-end left, a description of its network and faults, and a warning if its ring is
+    /// uneven.
     pub fn all_notes(&self, record: &RunManifest) -> anyhow::Result<Vec<String>> {
         let mut notes = self.notes()?;
         notes.extend(conditions::sentences(std::slice::from_ref(&record.plan)));
@@ -23,16 +24,20 @@ impl RunFolder {
     }
 }
 
-/// The notes of a sweep with these cells. A sweep of choices also says what its ranking rests on.
+/// The notes for the report of a sweep whose cells have these `plans`. A sweep that ranks choices also says what the ranking depends on.
 pub(super) fn of_sweep(plans: &[Plan], figures: &SweepFigures) -> Vec<String> {
     let mut notes = Vec::from_iter(uneven_ring(plans, &figures.facts.seeds));
     notes.extend(std::collections::BTreeSet::from_iter(
         plans.iter().flat_map(advice::notes),
     ));
     if ChoiceTable::of(figures).is_some() {
-        let own = || plans.iter().filter(|plan| plan.system.kind == OWN);
-        notes.extend(own().any(trusts_clocks).then(|| CLOCKS.to_owned()));
-        notes.extend(own().any(has_token_by_key).then(|| TOKEN.to_owned()));
+        let built_in = || plans.iter().filter(|plan| plan.system.kind == OWN);
+        if built_in().any(trusts_clocks) {
+            notes.push(CLOCKS_NOTE.to_owned());
+        }
+        if built_in().any(has_token_by_key) {
+            notes.push(TOKEN_NOTE.to_owned());
+        }
         notes.extend(plans.iter().find_map(late_messages));
     }
     notes
@@ -44,9 +49,9 @@ pub fn unrecorded<'a>(
     plans: impl IntoIterator<Item = &'a Plan>,
 ) -> Option<String> {
     // Other stores are read from outside.
-    let detail = |it: &Plan| {
-        if it.system.kind == OWN {
-            it.events
+    let detail = |plan: &Plan| {
+        if plan.system.kind == OWN {
+            plan.events
         } else {
             DetailLevel::All
         }
@@ -55,9 +60,9 @@ pub fn unrecorded<'a>(
     let names = facts
         .report
         .iter()
-        .chain(facts.oracles.iter().map(|it| &it.metric));
+        .chain(facts.oracles.iter().map(|oracle| &oracle.metric));
     let figure = names
-        .filter_map(|it| FigureDefinition::named(it))
+        .filter_map(|name| FigureDefinition::named(name))
         .max_by_key(FigureDefinition::detail)?;
     let [needs, has] = [figure.detail(), recorded].map(events_setting);
     (figure.detail() > recorded).then(|| {
@@ -73,9 +78,12 @@ fn trusts_clocks(plan: &Plan) -> bool {
     let clock = plan.versioning.options.get("clock");
     plan.versioning.kind == "last-write"
         && clock.is_none_or(|clock| clock == "wall")
-        && plan.quorums().is_some_and(|it| it.r + it.w > it.n)
+        && plan
+            .quorums()
+            .is_some_and(|quorums| quorums.r + quorums.w > quorums.n)
 }
 
+/// True if clients carry a session token, which has an entry for each key that they used.
 fn has_token_by_key(plan: &Plan) -> bool {
     let options = plan.replication.quorums();
     options.is_some_and(|options| options.quorums.session.is_some())
@@ -85,17 +93,18 @@ fn has_token_by_key(plan: &Plan) -> bool {
 fn late_messages(plan: &Plan) -> Option<String> {
     let mut delays = plan.network.iter().filter(|rule| rule.kind == "latency");
     delays.find_map(|rule| {
-        let share = rule.selector.probability.filter(|it| *it > 0.0 && *it < RARE)?;
-        let (name, share) = (rule.name.as_ref().unwrap_or(&rule.kind), number(100.0 * share));
+        let share = rule.selector.probability.filter(|probability| *probability > 0.0 && *probability < RARE)?;
+        let name = rule.name.as_ref().unwrap_or(&rule.kind);
+        let share = number(100.0 * share);
         Some(format!(
             "The rule “{name}” delays {share}% of its messages; p99 values and rare anomalies may rest on it."
         ))
     })
 }
 
-const CLOCKS: &str =
+const CLOCKS_NOTE: &str =
     "With “last-write”, quorum reads are fresh only while clocks are synchronised.";
-const TOKEN: &str =
+const TOKEN_NOTE: &str =
     "A session's extra bytes are mostly its token, which lists every key that the client has used.";
 /// A rule for fewer messages than this share shapes the tails, but hardly the medians.
 const RARE: f64 = 0.25;

@@ -16,8 +16,8 @@ pub fn sweep_plots(figures: &SweepFigures, samples: &RunsByCell, plan_toml: &str
 }
 
 impl SweepFolder {
-    /// Draws the plot that `asked` describes. It starts from the report's plot of that name, or from the plan's first plot if it
-    /// names nothing to show. The outer error is about files.
+    /// Draws the plot that `asked` describes. Options that it leaves open come from the report's plot of that name, or from the plan's
+    /// first plot if it names nothing to show. The outer error is for unreadable files, the inner one for invalid options.
     pub fn plot(
         &self,
         record: &SweepManifest,
@@ -32,7 +32,7 @@ impl SweepFolder {
             .chain(default_options(&facts, &samples));
         let base = match &asked.name {
             Some(name) => match known.find(|plot| plot.name == asked.name) {
-                None => return self.fixed(record, name, &asked),
+                None => return self.fixed_layout_plot(record, name, &asked),
                 found => found,
             },
             None if asked.x.is_some() || !asked.y.is_empty() || asked.distribution.is_some() => {
@@ -54,8 +54,9 @@ impl SweepFolder {
         Ok(render_chosen(&figures, &samples, &options))
     }
 
-    /// Finds a plot of the report whose layout is fixed.
-    fn fixed(
+    /// Finds the report's plot called `name`, whose layout is fixed. The inner error says that there is none, or that `asked` has other
+    /// options.
+    fn fixed_layout_plot(
         &self,
         record: &SweepManifest,
         name: &str,
@@ -83,30 +84,35 @@ impl SweepFolder {
 impl RunFolder {
     /// The plots of the run's plan, and then those that every run has.
     pub fn all_plots(&self, record: &RunManifest, figures: &Figures) -> anyhow::Result<Vec<Plot>> {
-        let (planned, mut usual) = (stored(&record.manifest.plan_toml, &[]), self.plots(figures));
+        let planned = stored(&record.manifest.plan_toml, &[]);
+        let mut plots = self.plots(figures);
         if !planned.is_empty() {
             let (figures, samples) = as_sweep(record, self.sample_of(record, figures)?);
-            usual.retain(|plot| {
+            plots.retain(|plot| {
                 planned
                     .iter()
-                    .all(|it| it.name.as_ref() != Some(&plot.name))
+                    .all(|options| options.name.as_ref() != Some(&plot.name))
             });
-            usual.splice(..0, render_planned(&figures, &samples, &planned));
+            plots.splice(..0, render_planned(&figures, &samples, &planned));
         }
-        Ok(usual)
+        Ok(plots)
     }
 
-    /// Draws figures over time, or a distribution. The outer error is about files.
+    /// Draws the plot of a single run that `asked` describes: figures over time, or a distribution. The outer error is for unreadable
+    /// files, the inner one for invalid options.
     pub fn plot(
         &self,
         record: &RunManifest,
         mut asked: PlotOptions,
     ) -> anyhow::Result<Result<Plot, PlotError>> {
-        let is_open = asked.name.is_none() && asked.y.is_empty() && asked.distribution.is_none();
+        let names_nothing =
+            asked.name.is_none() && asked.y.is_empty() && asked.distribution.is_none();
         let mut planned = stored(&record.manifest.plan_toml, &[]).into_iter();
-        match planned.find(|it| is_open || it.name == asked.name || asked.y == it.name.as_slice()) {
+        match planned.find(|plot| {
+            names_nothing || plot.name == asked.name || asked.y == plot.name.as_slice()
+        }) {
             Some(base) => {
-                asked.y.retain(|it| Some(it) != base.name.as_ref());
+                asked.y.retain(|name| Some(name) != base.name.as_ref());
                 asked = asked.or(base);
             }
             None if let Some(name) = &asked.name => {
@@ -117,7 +123,7 @@ impl RunFolder {
             }
             None => {}
         }
-        // The names of the report's plots.
+        // `y` may also be the name of one of the report's plots.
         match &Vec::from_iter(asked.y.iter().map(String::as_str))[..] {
             ["staleness"] => asked.y = vec!["stale".to_owned()],
             ["latency"] => {
@@ -125,9 +131,9 @@ impl RunFolder {
                     .map(str::to_owned)
                     .into()
             }
-            [fixed @ ("freshness" | "clock-distance")] => {
+            [name @ ("freshness" | "clock-distance")] => {
                 let reason = format!(
-                    "is {fixed:?}, but that plot has a fixed layout, and takes no other options"
+                    "is {name:?}, but that plot has a fixed layout, and takes no other options"
                 );
                 return Ok(Err(PlotError::new("y", reason)));
             }
@@ -144,7 +150,7 @@ impl RunFolder {
     }
 }
 
-/// A run as the only cell of a sweep.
+/// Presents a single run as a sweep with one cell and one seed, so that the plots of sweeps can draw it.
 fn as_sweep(record: &RunManifest, sample: RunSummary) -> (SweepFigures, RunsByCell) {
     let facts = SweepFacts {
         plan: record.name.clone(),

@@ -9,7 +9,8 @@ use tidemark_report::{claims, failures, losses};
 use tidemark_sweep::{RunSummary, RunsByCell, SweepFacts, SweepFigures};
 
 impl SweepFolder {
-    /// The goals in `figures` get the results that the verdict gives them.
+    /// Builds what a sweep's report says before its figures: the setup, the notes and the verdict. Also sets the result of each goal in
+    /// `figures` to match that verdict.
     pub fn preface(
         &self,
         record: &SweepManifest,
@@ -19,17 +20,15 @@ impl SweepFolder {
         let cells = record.sweep.cells.iter();
         let losses = cells.map(|cell| self.first_losses(&record.sweep, &cell.slug));
         let losses: Vec<_> = losses.collect::<anyhow::Result<_>>()?;
-        let has_goals = record.sweep.oracles.iter().any(|it| it.goal);
+        let has_goals = record.sweep.oracles.iter().any(|oracle| oracle.goal);
         let blank_verdicts = self.blank_verdicts(record, has_goals)?;
         let verdict = claims::of_sweep(figures, blank_verdicts, samples, &losses);
         let plans = self.plans(&record.sweep)?;
         let precision = precision::stored(&record.manifest.plan_toml, &record.sweep);
         let mut notes = Vec::new();
-        notes.extend(
-            precision
-                .iter()
-                .flat_map(|it| it.outcome(&record.sweep, samples)),
-        );
+        if let Some(precision) = &precision {
+            notes.extend(precision.outcome(&record.sweep, samples));
+        }
         notes.extend(failures::of_sweep(samples));
         let unrecorded = notes::unrecorded(&figures.facts, &plans);
         notes.extend(unrecorded.or_else(|| unknown_phase(figures, samples)));
@@ -59,14 +58,14 @@ impl SweepFolder {
     }
 }
 
-/// Names the phases if a figure without a value is about one. Its name may be mistyped.
+/// Lists the phases of the runs if a figure was asked for a phase and has no value, since the phase's name may be mistyped.
 fn unknown_phase(figures: &SweepFigures, samples: &RunsByCell) -> Option<String> {
     let mut asked = figures.facts.asked().into_iter();
     asked.find(|figure| figure.phase().is_some() && !figures.has(figure.name))?;
     let runs = samples.iter().flat_map(|cell| cell.values());
     let phases: BTreeSet<_> = runs
         .flat_map(RunSummary::phases)
-        .map(|it| format!("“{it}”"))
+        .map(|phase| format!("“{phase}”"))
         .collect();
     let phases: Vec<_> = phases.into_iter().collect();
     (!phases.is_empty()).then(|| format!("The runs have these phases: {}.", phases.join(", ")))

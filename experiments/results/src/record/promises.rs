@@ -12,12 +12,12 @@ use tidemark_report::pages::counterexample::Counterexample;
 use tidemark_report::pages::promises::Timeline;
 use tidemark_verdict::{Chance, Claim, ClaimSource, Status};
 
-/// An element of the file.
+/// One element of `promises.json`.
 #[derive(Serialize, Deserialize)]
 struct StoredPromise {
     #[serde(flatten)]
     check: PromiseCheck,
-    /// Before any incident is taken into account. Results of earlier releases lack it.
+    /// The claim as it was judged before any incident was taken into account. Results of earlier releases lack it.
     claim: Option<Claim>,
 }
 
@@ -26,7 +26,11 @@ impl StoredPromise {
         let (verdict, chances, reason) = match &claim.status {
             Status::Held { .. } => (Verdict::Holds, checks, String::new()),
             Status::Broken { evidence } => (Verdict::Fails, checks, evidence.clone()),
-            Status::NotJudged(it) => (Verdict::Unknown, 0, format!("{}; {}", it.cause, it.remedy)),
+            Status::NotJudged(gap) => (
+                Verdict::Unknown,
+                0,
+                format!("{}; {}", gap.cause, gap.remedy),
+            ),
         };
         let promise = claim.statement.clone();
         Self {
@@ -51,31 +55,9 @@ impl RunFolder {
         if !record.plan.check_promises {
             return Ok(());
         }
-        let events = || anyhow::Ok(EventReader::new(self.history(record)?)?);
         // A simulated run is checked by repeating it, and a later version of the store would behave differently.
         if record.backend != "sim" || !self.path().join(FILE).exists() {
-            let claims = fuzz::claims(
-                &record.plan,
-                &record.backend,
-                &analysis.verdict.coverage,
-                events()?,
-            )?;
-            let broken = claims
-                .iter()
-                .filter(|it| matches!(it.0.status, Status::Broken { .. }));
-            if let Some(promise) = fuzz::clearest(broken.map(|it| it.0.statement.as_str())) {
-                let found = match record.backend.as_str() {
-                    "sim" => fuzz::explain(&record.plan, &|_| {}, promise),
-                    _ => fuzz::explain_history(
-                        &record.plan,
-                        events()?.collect::<Result<_, _>>()?,
-                        promise,
-                    ),
-                };
-                self.write_json(COUNTEREXAMPLE, &found)?;
-            }
-            let stored = claims.into_iter().map(StoredPromise::new);
-            self.write_json(FILE, &Vec::from_iter(stored))?;
+            self.check_promises(record, analysis)?;
         }
         analysis.counterexample = self.counterexample()?.unwrap_or_default();
         let mut is_unexplained = false;
@@ -100,8 +82,11 @@ impl RunFolder {
         }
         // Results of earlier releases have no counterexample.
         if is_unexplained {
-            let (mut start, mut events) = (Timeline::default(), events()?);
-            while let Some(event) = events.next().filter(|_| !start.is_full()) {
+            let mut start = Timeline::default();
+            for event in EventReader::new(self.history(record)?)? {
+                if start.is_full() {
+                    break;
+                }
                 start.observe(&event?);
             }
             analysis.counterexample = start.counterexample();
@@ -109,7 +94,34 @@ impl RunFolder {
         self.write_verdict(&analysis.verdict)
     }
 
-    /// How the run broke a promise, if it did.
+    /// Checks the promises against the history, and writes the results. If any is broken, also writes a counterexample for the clearest.
+    fn check_promises(&self, record: &RunManifest, analysis: &Analysis) -> anyhow::Result<()> {
+        let events = || anyhow::Ok(EventReader::new(self.history(record)?)?);
+        let claims = fuzz::claims(
+            &record.plan,
+            &record.backend,
+            &analysis.verdict.coverage,
+            events()?,
+        )?;
+        let broken = claims
+            .iter()
+            .filter(|(claim, _)| matches!(claim.status, Status::Broken { .. }));
+        if let Some(promise) = fuzz::clearest(broken.map(|(claim, _)| claim.statement.as_str())) {
+            let counterexample = match record.backend.as_str() {
+                "sim" => fuzz::explain(&record.plan, &|_| {}, promise),
+                _ => fuzz::explain_history(
+                    &record.plan,
+                    events()?.collect::<Result<_, _>>()?,
+                    promise,
+                ),
+            };
+            self.write_json(COUNTEREXAMPLE, &counterexample)?;
+        }
+        let stored = claims.into_iter().map(StoredPromise::new);
+        self.write_json(FILE, &Vec::from_iter(stored))
+    }
+
+    /// Reads the stored counterexample, which shows how the run broke a promise; `None` if there is none.
     pub fn counterexample(&self) -> anyhow::Result<Option<Counterexample>> {
         self.path()
             .join(COUNTEREXAMPLE)

@@ -12,11 +12,12 @@ use tidemark_history::FILES;
 use tidemark_plan::workload::ObjectKind;
 
 impl RunFolder {
-    /// The operations of the run, with those in flight at its end.
+    /// The run's operations as a history for checkers, including those that were in flight when it ended.
     pub fn recording(&self, record: &RunManifest) -> anyhow::Result<Recording> {
         Ok(self.run_operations(record)?.recording())
     }
 
+    /// Reads the tables of the operations that returned and that began.
     pub(crate) fn run_operations(&self, record: &RunManifest) -> anyhow::Result<RunOperations> {
         let [returned, begun, ..] = self.history(record)?;
         let mut run = match record.plan.object() {
@@ -24,18 +25,18 @@ impl RunFolder {
             ObjectKind::CasRegister => RunOperations::of_cas_registers(),
             ObjectKind::Set => RunOperations::of_sets(),
         };
-        let at = |index: usize| {
+        let error_in_file = |index: usize| {
             move |error: RecordingError| {
                 let file = self.path().join(FILES[index]);
                 anyhow::anyhow!("{}:{error}", file.display())
             }
         };
-        run.returned(returned).map_err(at(0))?;
-        run.begun(begun).map_err(at(1))?;
+        run.returned(returned).map_err(error_in_file(0))?;
+        run.begun(begun).map_err(error_in_file(1))?;
         Ok(run)
     }
 
-    /// Writes the operations in these formats, unless some rows cannot be read.
+    /// Writes `history.edn` and `history.jsonl`. If some rows of the history cannot be read, removes both files instead.
     pub(super) fn write_recordings(&self, record: &RunManifest) -> anyhow::Result<()> {
         // With rows missing, a checker would blame the store for errors that it did not make. The report counts such rows.
         let Ok(recording) = self.recording(record) else {

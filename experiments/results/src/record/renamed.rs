@@ -3,13 +3,14 @@
 use tidemark_history::manifest::Manifest;
 use tidemark_support::program::program;
 
-/// Puts `dynamo-slot-ring` into the command of a result that this plan made under the name `dynamo`.
-/// A result of `dynamo` from before clients could fail over is repeated without failover.
+/// Updates the replay command of an older result, so that it still runs the same plan. If the plan `dynamo-slot-ring` made the result
+/// under its former name `dynamo`, the name is replaced. A result of `dynamo` from before clients could fail over is repeated without
+/// failover.
 pub(super) fn follow(manifest: &mut Manifest) {
     let command = &manifest.replay;
     let Some(start) = [" run dynamo ", " deploy "]
         .iter()
-        .find_map(|it| command.find(it))
+        .find_map(|subcommand| command.find(subcommand))
     else {
         return;
     };
@@ -20,9 +21,9 @@ pub(super) fn follow(manifest: &mut Manifest) {
             .plan_toml
             .contains(&format!("\nkind = \"{kind}\"\n"))
     };
-    let is_earlier = has("slot-ring") && !arguments.contains("partitioner")
+    let is_slot_ring_plan = has("slot-ring") && !arguments.contains("partitioner")
         || !has("read") && !arguments.replace(' ', "").contains("repair=");
-    if is_earlier && arguments.contains(" dynamo ") {
+    if is_slot_ring_plan && arguments.contains(" dynamo ") {
         manifest.replay = program() + &arguments.replacen(" dynamo ", " dynamo-slot-ring ", 1);
     } else if manifest.format < 2
         && arguments.contains(" dynamo ")

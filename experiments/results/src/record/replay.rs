@@ -26,8 +26,8 @@ struct ReplayRecord {
 }
 
 impl Replay {
-    /// Repeats a run with every event, whichever it kept. `None` unless it is a complete run of the simulator. Fails if the events
-    /// differ from those of the run.
+    /// Simulates a stored run again, with every kind of event, and checks that it goes the same way. `None` unless it is a complete run
+    /// of the simulator. Fails if the events differ from those of the original run.
     pub fn of(folder: &RunFolder, record: &RunManifest) -> anyhow::Result<Option<Self>> {
         if !folder.path().join(FILE).exists() {
             return Ok(None);
@@ -37,11 +37,13 @@ impl Replay {
             events: DetailLevel::All,
             ..record.plan.clone()
         });
-        let (mut batches, mut fingerprint) = (replay.batches()?, Fingerprint::default());
+        let mut batches = replay.batches()?;
+        let mut fingerprint = Fingerprint::default();
         while let Some(events) = batches.next()? {
             fingerprint.add(events, record.plan.events);
         }
-        let (manifest, path) = (&record.manifest, folder.path().display());
+        let manifest = &record.manifest;
+        let path = folder.path().display();
         ensure!(
             fingerprint.text() == events_hash,
             "simulating {path} again gives other events than it had: the program or a file of the plan has changed; \
@@ -53,7 +55,7 @@ impl Replay {
         Ok(Some(replay))
     }
 
-    /// Repeats a run that this process has just simulated.
+    /// The replay of a run that this process has just simulated, which therefore needs no check.
     pub(super) fn trusted(plan: &Plan) -> Self {
         Self(RunContext {
             plan: plan.clone().scaled(),
@@ -61,14 +63,16 @@ impl Replay {
         })
     }
 
+    /// Stores the hash of a run's events in its folder, so that a later replay can be checked against it.
     pub(super) fn remember(folder: &RunFolder, fingerprint: &Fingerprint) -> anyhow::Result<()> {
         let events_hash = fingerprint.text();
         folder.write_json(FILE, &ReplayRecord { events_hash })
     }
 
-    /// The events, simulated as far as they are asked for. Those of one moment come in the order that they have in files.
+    /// The run's events, simulated lazily. Events with the same time come in the order that they have in the history's files.
     pub fn events(&self) -> anyhow::Result<RunEvents> {
-        let (mut batches, mut ready) = (self.batches()?, VecDeque::new());
+        let mut batches = self.batches()?;
+        let mut ready = VecDeque::new();
         let mut moment = Vec::<Event>::new();
         Ok(Box::new(std::iter::from_fn(move || {
             while ready.is_empty() {
@@ -76,14 +80,14 @@ impl Replay {
                     Ok(Some(events)) => events,
                     Ok(None) if moment.is_empty() => return None,
                     Ok(None) => {
-                        end(&mut moment, &mut ready);
+                        flush_moment(&mut moment, &mut ready);
                         break;
                     }
                     Err(error) => return Some(Err(error)),
                 };
                 for event in events.drain(..) {
                     if moment.first().is_some_and(|first| first.at() < event.at()) {
-                        end(&mut moment, &mut ready);
+                        flush_moment(&mut moment, &mut ready);
                     }
                     moment.push(event);
                 }
@@ -115,6 +119,7 @@ impl RunFolder {
     }
 }
 
+/// A simulation that yields its events batch by batch.
 struct EventBatches {
     /// `None` once the run is over.
     simulation: Option<Simulation>,
@@ -123,6 +128,7 @@ struct EventBatches {
 }
 
 impl EventBatches {
+    /// Simulates the next batch of events; `None` once the run is over.
     fn next(&mut self) -> anyhow::Result<Option<&mut Vec<Event>>> {
         let Some(simulation) = &mut self.simulation else {
             return Ok(None);
@@ -135,7 +141,8 @@ impl EventBatches {
     }
 }
 
-fn end(moment: &mut Vec<Event>, ready: &mut VecDeque<Event>) {
+/// Moves the events of one moment to `ready`, in the order that they have in the history's files.
+fn flush_moment(moment: &mut Vec<Event>, ready: &mut VecDeque<Event>) {
     moment.sort_by_key(rank);
     ready.extend(moment.drain(..));
 }

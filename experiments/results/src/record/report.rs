@@ -53,7 +53,8 @@ impl RunFolder {
         self.write_json(SERVERS, servers)
     }
 
-    /// Keeps a read-only measurement below `out`. It is no run, and so has neither a manifest nor figures.
+    /// Creates a folder below `out` for a read-only measurement, and writes its verdict and report. Such a measurement is not a run, so
+    /// it has neither a manifest nor figures.
     pub fn of_lag(
         out: &Path,
         question: &str,
@@ -87,7 +88,7 @@ impl RunFolder {
             static WARNED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
             if WARNED
                 .lock()
-                .is_ok_and(|mut all| all.insert(warning.clone()))
+                .is_ok_and(|mut warned| warned.insert(warning.clone()))
             {
                 eprintln!("tidemark: {warning}");
             }

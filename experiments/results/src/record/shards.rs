@@ -23,11 +23,11 @@ use tidemark_support::shard::{CompletedSet, Shard};
 #[derive(Clone, Debug)]
 pub struct ShardsFolder {
     folder: RunFolder,
-    /// What they work on.
+    /// The manifest, which says what the shards work on.
     pub record: ShardsManifest,
 }
 
-/// The content of its `manifest.json`. You can pass the folder as a plan, like any result folder.
+/// The content of `manifest.json` in a folder of shards. Like any result folder, that folder can be passed as a plan.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ShardsManifest {
     /// The plan's short name.
@@ -42,7 +42,7 @@ pub struct ShardsManifest {
     pub work: ShardedWork,
 }
 
-/// What shards work on.
+/// The kind of work that is split into shards.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ShardedWork {
@@ -50,16 +50,16 @@ pub enum ShardedWork {
     Sweep(Box<super::SweepManifest>),
     /// A search by `tidemark fuzz`.
     Search {
-        /// Its first seed.
+        /// The first seed of the search.
         from: u64,
     },
 }
 
-/// The right to work on a shard. It ends with the process.
+/// A lock on one shard, so that only one process works on it. It is released when the process ends.
 pub struct ShardLock {
     #[doc(hidden)]
     pub folder: RunFolder,
-    /// The numbers of the complete runs, one a line.
+    /// The file that lists the numbers of the complete runs, one a line.
     runs: File,
 }
 
@@ -80,14 +80,14 @@ impl ShardsFolder {
         if !path.join(MANIFEST).exists() {
             fs::create_dir_all(&path).with_context(|| path.display().to_string())?;
             // Other shards may start at the same moment, and must not read half a manifest.
-            let mut new = tempfile::Builder::new();
-            new.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
-            let mut new = new
+            let mut temporary = tempfile::Builder::new();
+            temporary.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
+            let mut temporary = temporary
                 .tempfile_in(&path)
                 .with_context(|| path.display().to_string())?;
-            new.write_all((serde_json::to_string_pretty(&record)? + "\n").as_bytes())?;
-            new.as_file().sync_all()?;
-            if let Err(failed) = new.persist_noclobber(path.join(MANIFEST))
+            temporary.write_all((serde_json::to_string_pretty(&record)? + "\n").as_bytes())?;
+            temporary.as_file().sync_all()?;
+            if let Err(failed) = temporary.persist_noclobber(path.join(MANIFEST))
                 && failed.error.kind() != ErrorKind::AlreadyExists
             {
                 return Err(failed.error).with_context(|| path.display().to_string());
@@ -112,7 +112,7 @@ impl ShardsFolder {
         self.folder.path()
     }
 
-    /// Claims a shard, unless a living process has done so.
+    /// Locks a shard for this process. Fails if another running process holds the lock.
     pub fn claim(&self, shard: Shard) -> anyhow::Result<ShardLock> {
         self.allows(shard.count)?;
         let path = self.path().join(DONE).join(shard.slug());
@@ -151,20 +151,21 @@ impl ShardsFolder {
         Some(id.trim().to_owned()).filter(|id| !id.is_empty())
     }
 
-    /// Records that id, or that there is none.
+    /// Records the scheduler's id for the job that runs the shards. `None` clears it.
     pub fn set_job(&self, id: Option<&str>) -> anyhow::Result<()> {
         self.folder.write(JOB, id.unwrap_or_default())
     }
 
-    /// The folder's own copy of this program, so that a rebuild does not change shards that are waiting.
+    /// The path of the folder's own copy of this program, which is made on first use. A rebuild then does not change shards that are
+    /// waiting.
     pub fn program(&self) -> anyhow::Result<PathBuf> {
         let path = std::path::absolute(self.path().join("tidemark"))?;
         if !path.exists() {
             let new = tempfile::tempdir_in(self.path())?;
             let new = new.path().join("tidemark");
-            let own = std::env::current_exe()?;
-            fs::hard_link(&own, &new)
-                .or_else(|_| fs::copy(&own, &new).map(drop))
+            let executable = std::env::current_exe()?;
+            fs::hard_link(&executable, &new)
+                .or_else(|_| fs::copy(&executable, &new).map(drop))
                 .and_then(|()| fs::rename(&new, &path))
                 .with_context(|| path.display().to_string())?;
         }
@@ -173,11 +174,16 @@ impl ShardsFolder {
 
     /// Fails if the work cannot be split into this many shards now. A sweep can be split anew, once its earlier shards have ended.
     pub fn allows(&self, count: u32) -> anyhow::Result<()> {
-        for other in self.splits()?.into_iter().filter(|it| it.count != count) {
+        for other in self
+            .splits()?
+            .into_iter()
+            .filter(|shard| shard.count != count)
+        {
             let runs = File::open(self.path().join(DONE).join(other.slug()).join(RUNS));
-            let is_running =
-                runs.is_ok_and(|it| matches!(it.try_lock_shared(), Err(TryLockError::WouldBlock)));
-            let (path, earlier) = (self.path().display(), other.count);
+            let is_running = runs
+                .is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)));
+            let path = self.path().display();
+            let earlier = other.count;
             ensure!(
                 !is_running && matches!(self.record.work, ShardedWork::Sweep(_)),
                 "{path} already uses {earlier} shards, not {count}; choose {earlier}"
@@ -186,9 +192,10 @@ impl ShardsFolder {
         Ok(())
     }
 
-    /// The shards of a split that are not complete, or that have a damaged run.
+    /// With the work split into `count` shards, those that are not complete or have a damaged run.
     pub fn missing(&self, count: u32) -> anyhow::Result<Vec<Shard>> {
-        let (complete, folder) = (self.complete()?, SweepFolder::of(self));
+        let complete = self.complete()?;
+        let folder = SweepFolder::of(self);
         let has_files = |mut numbers: Range<u64>| match &self.record.work {
             ShardedWork::Sweep(record) => numbers.all(|number| {
                 let (cell, seed) = run_of(&record.sweep, number);
@@ -224,13 +231,16 @@ impl ShardsFolder {
     pub fn searches(&self) -> anyhow::Result<Vec<(Corpus, Vec<PathBuf>)>> {
         let search = |shard: RunFolder| {
             let files = entries(shard.path())?.into_iter().map(|entry| entry.path());
-            let found = files.filter(|path| path.extension().is_some_and(|it| it == "toml"));
+            let found = files.filter(|path| {
+                path.extension()
+                    .is_some_and(|extension| extension == "toml")
+            });
             Ok((SearchDir(RunDir::clone(&shard)).corpus()?, found.collect()))
         };
         self.begun()?.into_iter().map(search).collect()
     }
 
-    /// The shards that were begun, by the names of their folders.
+    /// The shards that have been started, as the names of their folders give them.
     pub fn splits(&self) -> anyhow::Result<Vec<Shard>> {
         let shard = |folder: RunFolder| {
             folder
@@ -253,16 +263,20 @@ impl ShardsFolder {
             .arg(incoming.path())
             .stdin(packing.stdout.take().context("it is piped")?)
             .status();
-        let (packed, unpacked) = (packing.wait()?, unpacked.context("cannot run tar")?);
+        let packed = packing.wait()?;
+        let unpacked = unpacked.context("cannot run tar")?;
         ensure!(
             packed.success() && unpacked.success(),
             "the archive is incomplete"
         );
-        // A run counts as complete once it is listed in `done`, so that moves last.
+        // A run counts as complete once it is listed in `done`, so that folder is moved last.
         for part in [RUNS, DONE] {
-            let (from, to) = (incoming.path().join(part), self.path().join(part));
-            let all = from.exists().then(|| entries(&from)).transpose()?;
-            for entry in all.into_iter().flatten() {
+            let from = incoming.path().join(part);
+            let to = self.path().join(part);
+            if !from.exists() {
+                continue;
+            }
+            for entry in entries(&from)? {
                 let path = to.join(entry.file_name());
                 remove(&path)?;
                 fs::create_dir_all(&to)
@@ -273,11 +287,16 @@ impl ShardsFolder {
         Ok(())
     }
 
+    /// The progress folder of each shard that has been started.
     fn begun(&self) -> anyhow::Result<Vec<RunFolder>> {
         let done = self.path().join(DONE);
-        let all = done.exists().then(|| entries(&done)).transpose()?;
-        let all = all.into_iter().flatten();
-        Ok(all.map(|entry| RunFolder::at(entry.path())).collect())
+        if !done.exists() {
+            return Ok(Vec::new());
+        }
+        Ok(entries(&done)?
+            .into_iter()
+            .map(|entry| RunFolder::at(entry.path()))
+            .collect())
     }
 }
 
@@ -294,7 +313,7 @@ impl ShardsManifest {
             .join(format!("shards-{}", self.fingerprint))
     }
 
-    /// What `total` counts.
+    /// The unit of `total`: `runs` for a sweep, and `seeds` for a search.
     #[must_use]
     pub fn unit(&self) -> &'static str {
         match self.work {
@@ -326,11 +345,12 @@ pub(super) fn remove(path: &Path) -> anyhow::Result<()> {
 pub(super) fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
     fs::create_dir_all(to).with_context(|| to.display().to_string())?;
     for entry in entries(from)? {
-        let (from, to) = (entry.path(), to.join(entry.file_name()));
-        match entry.file_type()?.is_dir() {
-            true => copy(&from, &to)?,
-            false if fs::hard_link(&from, &to).is_ok() => {}
-            false => drop(fs::copy(&from, &to).with_context(|| to.display().to_string())?),
+        let from = entry.path();
+        let to = to.join(entry.file_name());
+        if entry.file_type()?.is_dir() {
+            copy(&from, &to)?;
+        } else if fs::hard_link(&from, &to).is_err() {
+            fs::copy(&from, &to).with_context(|| to.display().to_string())?;
         }
     }
     Ok(())

@@ -44,7 +44,8 @@ impl ShowdownFolder {
     ) -> anyhow::Result<(SweepFolder, SweepManifest)> {
         let path = self.folder_for(&sweep.name)?.path().to_owned();
         let mut record = SweepManifest::new(sweep, HistoryRetention::Removed, replay)?;
-        (record.has_run_reports, record.manifest.folder) = (true, path.display().to_string());
+        record.has_run_reports = true;
+        record.manifest.folder = path.display().to_string();
         SweepFolder::begin(path, record)
     }
 
@@ -64,6 +65,7 @@ impl ShowdownFolder {
         Ok(())
     }
 
+    /// Creates the subfolder `name`, unless it exists.
     fn folder_for(&self, name: &str) -> anyhow::Result<RunFolder> {
         let path = self.path().join(name);
         fs::create_dir_all(&path).with_context(|| path.display().to_string())?;

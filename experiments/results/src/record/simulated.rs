@@ -19,19 +19,20 @@ use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 /// What was computed during a run, so that its history need not be read for it.
 #[derive(Default)]
 pub struct OnlineResults {
+    /// The figures; `None` if they must be computed from the history.
     pub observed: Option<RunResults>,
     pub timeline: Option<Timeline>,
-    /// Whether `history.edn` and `history.jsonl` are written.
+    /// True if `history.edn` and `history.jsonl` have already been written in full.
     pub has_recordings: bool,
 }
 
-/// What is needed of a run.
+/// Which results of a run the caller needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NeededResults {
     Figures,
     /// The figures, and the rest of its report.
     Report,
-    /// All that, and the files of its history, even if they are removed afterwards.
+    /// The report, and also the files of the history, even if they are removed afterwards.
     History,
 }
 
@@ -49,7 +50,7 @@ impl RunFolder {
         let is_in_order = MembershipAdmin::of(&run.plan).next_due().is_none();
         let is_written = is_kept || needs == NeededResults::History || !is_in_order;
         let facts = self.facts(record)?;
-        let mut live = is_in_order.then(|| OnlineObserver::new(facts));
+        let mut observer = is_in_order.then(|| OnlineObserver::new(facts));
         let mut timeline = (is_in_order && (is_kept || needs != NeededResults::Figures))
             .then(|| RunningTimeline::new(run.plan.duration.0));
         let mut on_return = |operation: &_, is_stale| {
@@ -59,33 +60,34 @@ impl RunFolder {
         };
         let mut fingerprint = Fingerprint::default();
         let mut simulate = |pass: &mut dyn FnMut(&mut Vec<Event>)| {
-            batches(run, &record.manifest.replay, &mut |events| {
+            simulate_in_batches(run, &record.manifest.replay, &mut |events| {
                 fingerprint.add(events, run.plan.events);
                 pass(events);
             })
         };
-        let mut take = |events: &mut Vec<Event>| {
-            if let Some(live) = &mut live {
-                live.observe_all(events, &mut on_return);
+        let mut consume = |events: &mut Vec<Event>| {
+            if let Some(observer) = &mut observer {
+                observer.observe_all(events, &mut on_return);
             }
         };
-        let (ended, has_recordings) = match is_written {
-            true => {
-                let writer = HistoryWriter::create(self, &run.plan, is_kept)?;
-                writer.pipeline(simulate, &mut take)?
-            }
-            false => (simulate(&mut take)?, false),
+        let (ended, has_recordings) = if is_written {
+            let writer = HistoryWriter::create(self, &run.plan, is_kept)?;
+            writer.pipeline(simulate, &mut consume)?
+        } else {
+            (simulate(&mut consume)?, false)
         };
-        let observed = live.and_then(|live| live.report_with(&mut on_return));
+        let observed = observer.and_then(|observer| observer.report_with(&mut on_return));
+        // The figures could not be computed during the run, and there are no files to compute them from. Simulate again, and write them.
         if observed.is_none() && !is_written {
             return self.simulate(run, record, NeededResults::History);
         }
-        let is_whole = ended == Milestone::Ended;
-        if is_whole {
+        let is_complete = ended == Milestone::Ended;
+        if is_complete {
             Replay::remember(self, &fingerprint)?;
         }
         // The bins of a run that was cut short are wider than they need be.
-        let timeline = timeline.filter(|_| observed.is_some() && (is_whole || !is_written));
+        let keeps_timeline = observed.is_some() && (is_complete || !is_written);
+        let timeline = if keeps_timeline { timeline } else { None };
         let computed = OnlineResults {
             observed,
             timeline: timeline.and_then(RunningTimeline::end),
@@ -95,26 +97,29 @@ impl RunFolder {
     }
 }
 
-/// Simulates a run, and hands on its events in batches, also those before an error. `replay` is the command that repeats it.
-fn batches(
+/// Simulates a run, and passes its events to `consume` in batches, including those before an error. `replay` is the command that repeats
+/// the run, for the message if a node panics.
+fn simulate_in_batches(
     run: &RunContext,
     replay: &str,
-    take: &mut dyn FnMut(&mut Vec<Event>),
+    consume: &mut dyn FnMut(&mut Vec<Event>),
 ) -> anyhow::Result<Milestone> {
     let mut simulation = Simulation::new(run, MessageFilter::All)?;
-    let (mut pace, mut events) = (EventCount::default(), Vec::new());
+    let mut pace = EventCount::default();
+    let mut events = Vec::new();
     loop {
         let ended = catch_unwind(AssertUnwindSafe(|| {
             simulation.advance(&mut pace, &mut events)
         }));
         let ended = ended.unwrap_or_else(|panic| {
-            let (seed, reason) = (run.plan.seed, panic_message(&*panic));
+            let seed = run.plan.seed;
+            let reason = panic_message(&*panic);
             Err(anyhow!(
                 "a node panicked with seed {seed}: {reason}\nreplay  {replay}"
             ))
             .class(ErrorClass::Process)
         });
-        take(&mut events);
+        consume(&mut events);
         if let Some(ended) = ended? {
             return Ok(ended);
         }

@@ -9,27 +9,28 @@ use std::path::{Path, PathBuf};
 use tidemark_harness::run_dir::HistoryRetention;
 use tidemark_history::FILES;
 
-/// What one command left behind: a run, a sweep or an overlay.
+/// The folder that one command left behind, with its size on disk. It holds a run, a sweep or an overlay.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResultFolder {
-    /// Its folder.
+    /// The folder's path.
     pub path: PathBuf,
     /// Bytes on disk, with the histories.
     pub bytes: u64,
     /// Bytes of the histories alone.
     pub history_bytes: u64,
-    /// The runs in it that still have their history.
+    /// The runs in the folder that still have their history.
     runs: Vec<PathBuf>,
 }
 
 impl ResultFolder {
     /// All results below `out`, the newest first. Runs still in progress are left out.
     pub fn all(out: &Path) -> anyhow::Result<Vec<Self>> {
-        let all = results(out)?.into_iter();
-        let complete = all.filter(|path| path.join("report.html").exists());
+        let paths = results(out)?.into_iter();
+        let complete = paths.filter(|path| path.join("report.html").exists());
         complete.map(Self::read).collect()
     }
 
+    /// Walks the folder at `path` to add up its size and find the runs that have a history.
     fn read(path: PathBuf) -> anyhow::Result<Self> {
         let mut stored = Self {
             path: path.clone(),
@@ -40,15 +41,15 @@ impl ResultFolder {
         let mut unread = vec![path];
         while let Some(folder) = unread.pop() {
             for entry in entries(&folder)? {
-                let about = entry.metadata()?;
-                if about.is_dir() {
+                let metadata = entry.metadata()?;
+                if metadata.is_dir() {
                     unread.push(entry.path());
                     continue;
                 }
-                stored.bytes += about.len();
+                stored.bytes += metadata.len();
                 let name = entry.file_name();
                 if RunFolder::history_files().any(|file| name == file) {
-                    stored.history_bytes += about.len();
+                    stored.history_bytes += metadata.len();
                 }
                 if name == FILES[0] {
                     stored.runs.push(folder.clone());
@@ -72,8 +73,9 @@ impl ResultFolder {
 
 /// The folders below `out` that have a manifest, the newest first.
 pub fn results(out: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let (mut all, mut level) = (Vec::new(), folders(out)?);
-    // The name of a plan may have a slash in it.
+    let mut results = Vec::new();
+    let mut level = folders(out)?;
+    // Results are two levels below `out`, or three if the name of their plan has a slash in it.
     for _ in 0..2 {
         let below = level.iter().map(|plan| folders(plan));
         let below = below.collect::<anyhow::Result<Vec<_>>>()?.concat();
@@ -81,11 +83,11 @@ pub fn results(out: &Path) -> anyhow::Result<Vec<PathBuf>> {
         (found, level) = below
             .into_iter()
             .partition(|path| path.join("manifest.json").exists());
-        all.extend(found);
+        results.extend(found);
     }
     // The name begins with the time.
-    all.sort_by(|one, other| other.file_name().cmp(&one.file_name()));
-    Ok(all)
+    results.sort_by(|left, right| right.file_name().cmp(&left.file_name()));
+    Ok(results)
 }
 
 /// Makes the link `latest` in `out` point to a result. Errors are ignored, since the link is only a convenience.
@@ -94,13 +96,13 @@ pub fn point_latest(out: &Path, result: &Path) {
         return;
     };
     let latest = out.join(LATEST);
-    let is_ours = fs::symlink_metadata(&latest).map_or_else(
+    let may_replace = fs::symlink_metadata(&latest).map_or_else(
         |error| error.kind() == ErrorKind::NotFound,
-        |about| about.is_symlink(),
+        |metadata| metadata.is_symlink(),
     );
     // Renaming replaces the old link at once, so that it is never missing.
     let new = out.join(format!(".{LATEST}-{}", std::process::id()));
-    if is_ours && symlink(target, &new).is_ok() && fs::rename(&new, &latest).is_err() {
+    if may_replace && symlink(target, &new).is_ok() && fs::rename(&new, &latest).is_err() {
         let _ = fs::remove_file(&new);
     }
 }

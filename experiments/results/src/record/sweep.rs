@@ -3,7 +3,6 @@
 use super::shards::{copy, remove};
 use super::simulated::{NeededResults, OnlineResults};
 use super::{RunFolder, ShardsFolder, fresh, manifest, renamed, sweep_plots, utc_now};
-use crate::layout::{replication_name, store_traits};
 use crate::prediction::{broken, plan_prediction};
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
@@ -12,8 +11,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use tidemark_harness::run_dir::{HistoryRetention, RunManifest};
 use tidemark_history::manifest::Manifest;
-use tidemark_metrics::figures::Figures;
-use tidemark_metrics::{hlog, timeline};
+use tidemark_metrics::hlog;
 use tidemark_plan::mended;
 use tidemark_plan::setting::varies_settings;
 use tidemark_plan::sources::ProtocolSources;
@@ -27,20 +25,20 @@ use tidemark_sweep::{RunSummary, RunsByCell, SweepFacts, SweepFigures, overlay, 
 #[derive(Clone, Debug)]
 pub struct SweepFolder(RunFolder);
 
-/// The content of its `manifest.json`.
+/// The content of a sweep's `manifest.json`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SweepManifest {
-    /// Its axes, cells, seeds and oracles.
+    /// The sweep's axes, cells, seeds and oracles.
     pub sweep: SweepFacts,
-    /// Whether its runs keep their histories.
+    /// Whether the sweep's runs keep their histories.
     pub history: HistoryRetention,
     /// Whether each run gets a report even if its history is removed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_run_reports: bool,
-    /// The sources of its protocols in Python.
+    /// The sources of the sweep's protocols in Python.
     #[serde(default, skip_serializing_if = "ProtocolSources::is_empty")]
     pub sources: ProtocolSources,
-    /// Its origin, as the report shows it.
+    /// The plan, program version and replay command that the report shows.
     #[serde(flatten)]
     pub manifest: Manifest,
 }
@@ -57,13 +55,13 @@ impl SweepManifest {
         })
     }
 
-    /// Corrects what an earlier release wrote.
+    /// Updates a manifest that an earlier release wrote: its plan, and its replay command.
     fn upgrade(&mut self) {
         self.manifest.plan_toml = mended(&self.manifest.plan_toml);
         renamed::follow(&mut self.manifest);
     }
 
-    /// What the sweep needs of one of its runs. Back-ends are compared by the operations of their first runs.
+    /// Which results the sweep needs of `run`. A sweep that compares back-ends needs the history of each run with the first seed.
     #[must_use]
     pub fn needs(&self, run: &RunManifest) -> NeededResults {
         if self.sweep.by_backend && self.sweep.seeds.first() == Some(&run.plan.seed) {
@@ -101,7 +99,7 @@ impl SweepFolder {
         Self::begin(path, record)
     }
 
-    /// The folder of shards, which holds runs as that of a sweep does.
+    /// Views a folder of shards as the folder of a sweep. Both keep their runs in the same places.
     #[must_use]
     pub fn of(shards: &ShardsFolder) -> Self {
         Self(RunFolder::at(shards.path().to_owned()))
@@ -119,12 +117,14 @@ impl SweepFolder {
         copy(&from.run(cell, seed), &path)?;
         // The old command names the shards' folder, or a path inside a pod.
         let (folder, mut run) = RunFolder::open(&path)?;
-        (run.manifest.folder, run.manifest.replay) = (path.display().to_string(), replay(&path));
+        run.manifest.folder = path.display().to_string();
+        run.manifest.replay = replay(&path);
+        // The copy may be a hard link, so writing to it would also change the original.
         fs::remove_file(path.join("manifest.json"))?;
         folder.write_json("manifest.json", &run)
     }
 
-    /// The sample of a run. Fails if its files are missing or damaged.
+    /// Reads the summary of the run of `cell` with `seed`. Fails if its files are missing or damaged.
     pub fn sample(&self, cell: &str, seed: u64) -> anyhow::Result<RunSummary> {
         let (folder, run) = RunFolder::open(&self.run(cell, seed))?;
         folder.sample(&run)
@@ -140,7 +140,7 @@ impl SweepFolder {
         Ok((Self(folder), record))
     }
 
-    /// Adds seeds to the sweep until it has this many, and writes its manifest again.
+    /// Adds seeds to the sweep until it has `count` of them, and writes its manifest again.
     pub fn extend(&self, record: &mut SweepManifest, count: usize) -> anyhow::Result<()> {
         let seeds = &mut record.sweep.seeds;
         let next = seeds.last().map_or(0, |last| last.saturating_add(1));
@@ -169,14 +169,15 @@ impl SweepFolder {
         self.0.path()
     }
 
-    /// The folder of its first run, if its runs keep no histories.
+    /// The folder of the sweep's first run, if its runs keep no histories.
     #[must_use]
     pub fn first_removed(&self, record: &SweepManifest) -> Option<PathBuf> {
-        let (cell, seed) = (record.sweep.cells.first()?, record.sweep.seeds.first()?);
+        let cell = record.sweep.cells.first()?;
+        let seed = record.sweep.seeds.first()?;
         (record.history == HistoryRetention::Removed).then(|| self.run(&cell.slug, *seed))
     }
 
-    /// Creates the folder of one of its runs.
+    /// Creates the folder of the run of `cell` with `seed`, and writes its manifest.
     pub fn begin_run(
         &self,
         record: &SweepManifest,
@@ -201,7 +202,8 @@ impl SweepFolder {
         Ok((RunFolder::begin(path, &run)?, run))
     }
 
-    /// Computes what the sweep needs of a complete run, then removes its history if asked to. The prediction is of `predicted`.
+    /// Computes what the sweep needs of a complete run, then removes its history if asked to. `predicted` is the plan whose prediction
+    /// the run is compared with.
     pub fn end_run(
         &self,
         record: &SweepManifest,
@@ -226,7 +228,10 @@ impl SweepFolder {
                 folder.write_page(run, &analysis)?;
                 analysis.figures
             }
-            HistoryRetention::Removed => folder.compute(run, computed)?.0,
+            HistoryRetention::Removed => {
+                let (figures, _verdict) = folder.compute(run, computed)?;
+                figures
+            }
         };
         if record.needs(run) == NeededResults::History {
             let scale = run.plan.time_scale;
@@ -242,7 +247,8 @@ impl SweepFolder {
         folder.sample_of(run, &figures)
     }
 
-    /// Predicts a cell. `real` is the plan for real processes, if they carry it out too.
+    /// Computes the model's prediction for a cell and a seed, and stores it like a run. `real` is the plan for real processes, if the
+    /// sweep also runs on them.
     pub fn predict(
         &self,
         record: &SweepManifest,
@@ -267,7 +273,7 @@ impl SweepFolder {
 
     /// The samples of all complete runs. Where a history was kept, the figures are computed again.
     pub fn samples(&self, record: &SweepManifest) -> anyhow::Result<RunsByCell> {
-        self.each(record, |folder, run| {
+        self.read_complete_runs(record, |folder, run| {
             if folder.has_history() {
                 folder.compute(run, OnlineResults::default())?;
             }
@@ -277,10 +283,11 @@ impl SweepFolder {
 
     /// The samples of all complete runs, as last computed.
     pub fn stored(&self, record: &SweepManifest) -> anyhow::Result<RunsByCell> {
-        self.each(record, RunFolder::sample)
+        self.read_complete_runs(record, RunFolder::sample)
     }
 
-    fn each(
+    /// Calls `read` for every complete run, and returns the results by cell and seed.
+    fn read_complete_runs(
         &self,
         record: &SweepManifest,
         read: impl Fn(&RunFolder, &RunManifest) -> anyhow::Result<RunSummary>,
@@ -305,10 +312,11 @@ impl SweepFolder {
         record: &SweepManifest,
         samples: &RunsByCell,
     ) -> anyhow::Result<SweepFigures> {
-        Ok(self.conclude(record, samples)?.0)
+        let (figures, _preface) = self.conclude(record, samples)?;
+        Ok(figures)
     }
 
-    /// Like [`Self::analyse`], with the verdict and all else that a summary says.
+    /// Like [`Self::analyse`], but also returns the preface of the report, which has the verdict.
     pub fn conclude(
         &self,
         record: &SweepManifest,
@@ -335,7 +343,8 @@ impl SweepFolder {
             folder.write_csv("overlay.csv", overlay::rows(&figures.overlays))?;
             folder.write_csv("quantiles.csv", overlay::quantiles(&figures.overlays))?;
         }
-        let (manifest, plots) = (&record.manifest, sweep_plots(&figures, samples, plan));
+        let manifest = &record.manifest;
+        let plots = sweep_plots(&figures, samples, plan);
         folder.write_plots(&plots)?;
         folder.write(
             "report.md",
@@ -355,16 +364,23 @@ impl SweepFolder {
             let mut runs = sweep.seeds.iter().map(|seed| self.run(&cell.slug, *seed));
             if let Some(path) = runs.find(|path| path.join(hlog::FILE).exists()) {
                 let (_, run) = RunFolder::open(&path)?;
-                plans.extend((run.backend != PREDICT).then_some(run.plan));
+                if run.backend != PREDICT {
+                    plans.push(run.plan);
+                }
             }
         }
         Ok(plans)
     }
 
-    /// The complete results of each cell with the first seed, from all back-ends.
+    /// For each cell, the results of all back-ends with the first seed, to be plotted together. Empty unless the sweep compares
+    /// back-ends.
     pub(super) fn overlays(&self, sweep: &SweepFacts) -> anyhow::Result<Vec<PredictionOverlay>> {
+        if !sweep.by_backend {
+            return Ok(Vec::new());
+        }
         let mut overlays: Vec<(&[usize], PredictionOverlay)> = Vec::new();
-        for cell in sweep.cells.iter().filter(|_| sweep.by_backend) {
+        for cell in &sweep.cells {
+            // The last axis is the back-end. Cells that agree on all other axes share an overlay.
             let Some((_, cases)) = cell.cases.split_last() else {
                 continue;
             };
@@ -373,7 +389,10 @@ impl SweepFolder {
                 continue;
             }
             let source: OverlaySeries = RunFolder::at(path).read_json(SOURCE)?;
-            if let Some((_, overlay)) = overlays.iter_mut().find(|(of, _)| *of == cases) {
+            if let Some((_, overlay)) = overlays
+                .iter_mut()
+                .find(|(overlay_cases, _)| *overlay_cases == cases)
+            {
                 overlay.sources.push(source);
                 continue;
             }
@@ -405,62 +424,14 @@ impl SweepFolder {
     }
 }
 
-impl RunFolder {
-    /// What sweeps and comparisons need of a run, as last computed.
-    pub fn sample(&self, record: &RunManifest) -> anyhow::Result<RunSummary> {
-        let histograms = self.histograms()?;
-        let path = || self.path().join(hlog::FILE).display().to_string();
-        let sample = if record.backend == PREDICT {
-            RunSummary::predicted(&histograms)
-        } else if record.manifest.format == 0 {
-            RunSummary::of_rows(self.summary()?, &histograms, record.plan.time_scale)
-        } else {
-            let mut figures = self.figures()?;
-            // Earlier releases did not record these with the figures.
-            figures
-                .store
-                .get_or_insert_with(|| store_traits(&record.plan));
-            RunSummary::of_run(&figures, &histograms, record.plan.time_scale)
-        };
-        self.with_timeline(
-            sample
-                .with_context(path)?
-                .with_replication(replication_name(&record.plan)),
-        )
-    }
-
-    /// The runs of earlier releases have no such file.
-    fn with_timeline(&self, sample: RunSummary) -> anyhow::Result<RunSummary> {
-        if !self.path().join(timeline::FILE).exists() {
-            return Ok(sample);
-        }
-        let bins: timeline::Timeline = self.read_json(timeline::FILE)?;
-        anyhow::ensure!(
-            bins.format <= timeline::FORMAT,
-            "{} has a {} of a newer version",
-            self.path().display(),
-            timeline::FILE
-        );
-        Ok(sample.with_timeline(bins))
-    }
-
-    /// Like [`Self::sample`], with the figures that were just computed.
-    pub(super) fn sample_of(
-        &self,
-        record: &RunManifest,
-        figures: &Figures,
-    ) -> anyhow::Result<RunSummary> {
-        let sample = RunSummary::of_run(figures, &self.histograms()?, record.plan.time_scale)?;
-        self.with_timeline(sample.with_replication(replication_name(&record.plan)))
-    }
-}
-
-/// The result of one back-end for a cell, to be shown beside those of others.
+/// The file with one back-end's result for a cell, which is plotted beside those of other back-ends.
 const SOURCE: &str = "source.json";
 
-/// The cell and the seed of a run. Runs are numbered seed by seed, so that any stretch of them has about as many of every cell.
+/// The index of the cell and the seed of the run with this `number`. Runs are numbered seed by seed, so that any range of numbers has
+/// about equally many runs of every cell.
 #[must_use]
 pub fn run_of(sweep: &SweepFacts, number: u64) -> (usize, u64) {
-    let (number, cells) = (number as usize, sweep.cells.len());
+    let number = number as usize;
+    let cells = sweep.cells.len();
     (number % cells, sweep.seeds[number / cells])
 }

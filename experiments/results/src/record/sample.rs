@@ -1,0 +1,60 @@
+//! The summary of a run that sweeps and comparisons work with.
+
+use super::RunFolder;
+use crate::layout::{replication_name, store_traits};
+use anyhow::Context as _;
+use tidemark_harness::run_dir::RunManifest;
+use tidemark_metrics::figures::Figures;
+use tidemark_metrics::{hlog, timeline};
+use tidemark_sweep::RunSummary;
+use tidemark_sweep::overlay::PREDICT;
+
+impl RunFolder {
+    /// Reads the summary of the run that sweeps and comparisons need, from its figures as last computed.
+    pub fn sample(&self, record: &RunManifest) -> anyhow::Result<RunSummary> {
+        let histograms = self.histograms()?;
+        let path = || self.path().join(hlog::FILE).display().to_string();
+        let sample = if record.backend == PREDICT {
+            RunSummary::predicted(&histograms)
+        } else if record.manifest.format == 0 {
+            RunSummary::of_rows(self.summary()?, &histograms, record.plan.time_scale)
+        } else {
+            let mut figures = self.figures()?;
+            // Earlier releases did not record these with the figures.
+            figures
+                .store
+                .get_or_insert_with(|| store_traits(&record.plan));
+            RunSummary::of_run(&figures, &histograms, record.plan.time_scale)
+        };
+        self.with_timeline(
+            sample
+                .with_context(path)?
+                .with_replication(replication_name(&record.plan)),
+        )
+    }
+
+    /// Adds the run's stored timeline to `sample`. The runs of earlier releases have none.
+    fn with_timeline(&self, sample: RunSummary) -> anyhow::Result<RunSummary> {
+        if !self.path().join(timeline::FILE).exists() {
+            return Ok(sample);
+        }
+        let bins: timeline::Timeline = self.read_json(timeline::FILE)?;
+        anyhow::ensure!(
+            bins.format <= timeline::FORMAT,
+            "{} has a {} of a newer version",
+            self.path().display(),
+            timeline::FILE
+        );
+        Ok(sample.with_timeline(bins))
+    }
+
+    /// Like [`Self::sample`], with the figures that were just computed.
+    pub(super) fn sample_of(
+        &self,
+        record: &RunManifest,
+        figures: &Figures,
+    ) -> anyhow::Result<RunSummary> {
+        let sample = RunSummary::of_run(figures, &self.histograms()?, record.plan.time_scale)?;
+        self.with_timeline(sample.with_replication(replication_name(&record.plan)))
+    }
+}
