@@ -18,7 +18,8 @@ use tidemark_harness::run_dir::RunManifest;
 use tidemark_history::EventReader;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 
-/// Returns the table as text. The folder must have a run on real processes that kept every message.
+/// Measures the service times of the run at `path`, and returns them as the TOML table `sim.service`. The run must have used real
+/// processes, and kept every message.
 pub fn calibrate(path: &Path) -> anyhow::Result<String> {
     let (folder, record) = RunFolder::open(path).class(ErrorClass::File)?;
     ensure!(
@@ -32,10 +33,10 @@ pub fn calibrate(path: &Path) -> anyhow::Result<String> {
         "{} did not keep every message; run the plan again with --set events=all",
         path.display()
     );
-    let mut times = times(&folder, &record)?;
+    let mut times = service_times(&folder, &record)?;
     ensure!(
-        times.len() >= FEWEST,
-        "{} has {} responses between nodes, but at least {FEWEST} are needed",
+        times.len() >= MIN_RESPONSES,
+        "{} has {} responses between nodes, but at least {MIN_RESPONSES} are needed",
         path.display(),
         times.len()
     );
@@ -43,8 +44,9 @@ pub fn calibrate(path: &Path) -> anyhow::Result<String> {
     Ok(table(&times, &path.display().to_string()))
 }
 
-fn times(folder: &RunFolder, record: &RunManifest) -> anyhow::Result<Vec<Duration>> {
-    let mut taken = BTreeMap::new();
+/// For each `Store` and `Fetch` in the history, the time from its arrival at a node until that node sent the reply.
+fn service_times(folder: &RunFolder, record: &RunManifest) -> anyhow::Result<Vec<Duration>> {
+    let mut received_at = BTreeMap::new();
     let mut times = Vec::new();
     for event in EventReader::new(folder.history(record)?)? {
         match event? {
@@ -55,7 +57,7 @@ fn times(folder: &RunFolder, record: &RunManifest) -> anyhow::Result<Vec<Duratio
                 to,
                 method: method @ (Method::Store | Method::Fetch),
             } => {
-                taken.insert((to, from, operation, method), at);
+                received_at.insert((to, from, operation, method), at);
             }
             Event::Sent {
                 at,
@@ -65,13 +67,16 @@ fn times(folder: &RunFolder, record: &RunManifest) -> anyhow::Result<Vec<Duratio
                 method,
                 ..
             } => {
-                let asked = match method {
+                let request_method = match method {
                     Method::StoreReply => Method::Store,
                     Method::FetchReply => Method::Fetch,
                     _ => continue,
                 };
-                let since = taken.remove(&(from, to, operation, asked));
-                times.extend(since.and_then(|since| at.checked_sub(since)));
+                if let Some(received) = received_at.remove(&(from, to, operation, request_method))
+                    && let Some(service_time) = at.checked_sub(received)
+                {
+                    times.push(service_time);
+                }
             }
             _ => {}
         }
@@ -79,7 +84,7 @@ fn times(folder: &RunFolder, record: &RunManifest) -> anyhow::Result<Vec<Duratio
     Ok(times)
 }
 
-/// The sorted times as a mixture of uniform distributions between their quantiles.
+/// Formats the sorted `times` as the table `sim.service`: a mixture of uniform distributions between their quantiles.
 fn table(times: &[Duration], run: &str) -> String {
     let quantile = |q: f64| times[(q * (times.len() - 1) as f64).round() as usize];
     let mut text = format!(
@@ -87,7 +92,7 @@ fn table(times: &[Duration], run: &str) -> String {
          response\n[sim]\nservice = {{ mixture = [\n",
         times.len()
     );
-    for [from, to] in CUTS.array_windows() {
+    for [from, to] in QUANTILES.array_windows() {
         writeln!(
             text,
             "    {{ weight = {:.2}, uniform = {{ from = \"{}\", to = \"{}\" }} }},",
@@ -101,8 +106,8 @@ fn table(times: &[Duration], run: &str) -> String {
 }
 
 /// The quantiles between which times are assumed to be uniform.
-const CUTS: [f64; 8] = [0.0, 0.1, 0.25, 0.5, 0.75, 0.9, 0.99, 1.0];
-const FEWEST: usize = 100;
+const QUANTILES: [f64; 8] = [0.0, 0.1, 0.25, 0.5, 0.75, 0.9, 0.99, 1.0];
+const MIN_RESPONSES: usize = 100;
 
 #[cfg(test)]
 mod tests {

@@ -40,14 +40,15 @@ struct StoredResult {
     folder: PathBuf,
     name: String,
     backend: String,
-    /// The commit of the program that made it.
+    /// The commit of the program that produced the result.
     commit: String,
     /// The plan's keys with their values, without the seeds.
     plan: BTreeMap<String, String>,
+    /// The names of the figures that the result is about: those that its plan reports or has oracles for.
     about: Vec<String>,
-    /// Each cell with its runs by seed. A run has one cell without a name.
+    /// The label of each cell, with its runs by seed. A single run counts as one cell with an empty label.
     cells: Vec<(String, BTreeMap<u64, RunSummary>)>,
-    /// Of each cell.
+    /// For each cell, a verdict with its incidents and no claims.
     verdicts: Vec<Verdict>,
 }
 
@@ -59,7 +60,8 @@ impl Comparison {
         report: &[MetricName],
         limits: &[RegressionLimit],
     ) -> anyhow::Result<Self> {
-        Ok(Self::with_verdict(folders, report, limits)?.0)
+        let (comparison, _verdict) = Self::with_verdict(folders, report, limits)?;
+        Ok(comparison)
     }
 
     /// Like [`Self::of`], with the verdict on the limits.
@@ -69,41 +71,30 @@ impl Comparison {
         report: &[MetricName],
         limits: &[RegressionLimit],
     ) -> anyhow::Result<(Self, Verdict)> {
-        let all = folders.iter().map(|folder| StoredResult::read(folder));
-        let all = without_sweeps(all.collect::<anyhow::Result<Vec<_>>>()?);
-        let mut places = BTreeSet::new();
+        let results = folders.iter().map(|folder| StoredResult::read(folder));
+        let results = without_sweeps(results.collect::<anyhow::Result<Vec<_>>>()?);
+        let mut canonical_folders = BTreeSet::new();
         for folder in folders {
-            let is_new = places.insert(folder.canonicalize()?);
+            let is_new = canonical_folders.insert(folder.canonicalize()?);
             ensure!(is_new, "{} is given twice", folder.display());
         }
-        let plans = differing(&all);
-        let labels = labels(&all, &plans);
-        let names = report.iter().map(|figure| figure.name().to_owned());
-        let mut about: Vec<String> = names.collect();
-        if about.is_empty() {
-            let mut named = all.iter().map(|stored| &stored.about);
-            let first = named.find(|about| !about.is_empty());
-            about.extend(first.into_iter().flatten().cloned());
-        }
-        if about.is_empty() && !limits.is_empty() {
-            about.extend(HEADLINES.map(str::to_owned));
-        }
-        let limited = limits.iter().map(RegressionLimit::figure);
-        let limited: Vec<_> = limited.filter(|name| !about.contains(name)).collect();
-        about.extend(limited.into_iter().cloned());
-        let common = common(&all)?;
+        let plans = differing_keys(&results);
+        let labels = labels(&results, &plans);
+        let about = figures_to_compare(&results, report, limits);
+        let common = common_cells(&results)?;
         let mut pairs = common.iter().flat_map(|(_, samples)| samples.windows(2));
         let is_identical = pairs.all(|pair| pair[0] == pair[1]);
         let names: Vec<_> = common.iter().map(|(name, _)| name.clone()).collect();
         let cells = common.into_iter().map(|(cell, samples)| {
-            let title = all.iter().map(|stored| stored.name.as_str());
+            let title = results.iter().map(|stored| stored.name.as_str());
             let title: BTreeSet<_> = title.collect();
             let mut title = title.into_iter().collect::<Vec<_>>().join(" and ");
             if !cell.is_empty() {
                 title = format!("{title} · {cell}");
             }
-            let facts = facts(title, &all, &labels, &about, &samples)?;
+            let facts = facts(title, &results, &labels, &about, &samples)?;
             let mut figures = SweepFigures::new(facts, &samples);
+            // A price is what a setting pays for fresher reads, so there is none unless the plans differ only in settings.
             if plans.is_empty() || !plans.keys().all(|path| is_setting(path)) {
                 figures.prices.clear();
             }
@@ -111,24 +102,25 @@ impl Comparison {
         });
         let comparison = Self {
             cells: cells.collect::<anyhow::Result<_>>()?,
-            folders: all.iter().map(|stored| stored.folder.clone()).collect(),
+            folders: results.iter().map(|stored| stored.folder.clone()).collect(),
             labels,
             plans,
             is_identical,
         };
-        let verdict = verdict::of(&comparison, &all, &names, limits);
+        let verdict = verdict::of(&comparison, &results, &names, limits);
         Ok((comparison, verdict))
     }
 }
 
 impl StoredResult {
+    /// Reads the sweep or the single run at `path`.
     fn read(path: &Path) -> anyhow::Result<Self> {
         let folder = path.to_owned();
         if let Some((sweep, record)) = SweepFolder::open(path) {
             let samples = sweep.stored(&record)?;
             let cells = record.sweep.cells.iter().map(|cell| cell.label.clone());
             return Ok(Self {
-                about: asked(&record),
+                about: asked_figures(&record),
                 verdicts: sweep.blank_verdicts(&record, true)?,
                 cells: cells.zip(samples).collect(),
                 name: record.sweep.plan,
@@ -147,7 +139,7 @@ impl StoredResult {
         let oracles = record.oracles.into_iter();
         Ok(Self {
             about: match sweep {
-                Some((_, sweep)) => asked(&sweep),
+                Some((_, sweep)) => asked_figures(&sweep),
                 None => oracles.map(|oracle| oracle.metric).collect(),
             },
             verdicts,
@@ -166,16 +158,42 @@ impl StoredResult {
     }
 }
 
+/// The names of the figures to compare: those in `report`, or else those of the first result that names any, and all with a limit.
+fn figures_to_compare(
+    results: &[StoredResult],
+    report: &[MetricName],
+    limits: &[RegressionLimit],
+) -> Vec<String> {
+    let mut names: Vec<String> = report
+        .iter()
+        .map(|figure| figure.name().to_owned())
+        .collect();
+    if names.is_empty()
+        && let Some(first) = results.iter().find(|stored| !stored.about.is_empty())
+    {
+        names.clone_from(&first.about);
+    }
+    if names.is_empty() && !limits.is_empty() {
+        names.extend(HEADLINES.map(str::to_owned));
+    }
+    let limited = limits.iter().map(RegressionLimit::figure);
+    let limited: Vec<_> = limited.filter(|name| !names.contains(name)).collect();
+    names.extend(limited.into_iter().cloned());
+    names
+}
+
 /// The figures that a sweep is about.
-fn asked(record: &SweepManifest) -> Vec<String> {
+fn asked_figures(record: &SweepManifest) -> Vec<String> {
     let figures = record.sweep.asked().into_iter();
     figures.map(|figure| figure.name.to_owned()).collect()
 }
 
-/// Leaves out sweeps of several cells if at least two other results remain. `results/quickstart/*` can name both.
-fn without_sweeps(all: Vec<StoredResult>) -> Vec<StoredResult> {
-    let (single, sweeps): (Vec<_>, Vec<_>) =
-        all.into_iter().partition(|stored| stored.cells.len() == 1);
+/// Leaves out the sweeps with several cells if at least two other results remain. A pattern like `results/quickstart/*` can match both
+/// sweeps and single runs.
+fn without_sweeps(results: Vec<StoredResult>) -> Vec<StoredResult> {
+    let (single, sweeps): (Vec<_>, Vec<_>) = results
+        .into_iter()
+        .partition(|stored| stored.cells.len() == 1);
     if single.len() < 2 {
         return single.into_iter().chain(sweeps).collect();
     }
@@ -202,6 +220,7 @@ fn keys(plan: &str) -> anyhow::Result<BTreeMap<String, String>> {
     Ok(keys)
 }
 
+/// Adds every leaf of `value` to `keys`, under its dotted path, such as `fault[0].at`.
 fn flatten(path: &str, value: &Value, keys: &mut BTreeMap<String, String>) {
     match value {
         // The counts of a trace follow from its hash and the options.
@@ -220,35 +239,47 @@ fn flatten(path: &str, value: &Value, keys: &mut BTreeMap<String, String>) {
         Value::String(kind) if path.ends_with(".kind") => {
             keys.insert(path.to_owned(), current_name(kind).to_owned());
         }
-        Value::String(text) => drop(keys.insert(path.to_owned(), text.clone())),
-        other => drop(keys.insert(path.to_owned(), other.to_string())),
+        Value::String(text) => {
+            keys.insert(path.to_owned(), text.clone());
+        }
+        other => {
+            keys.insert(path.to_owned(), other.to_string());
+        }
     }
 }
 
 /// The keys in which the plans differ. The back-end counts as a key.
-fn differing(all: &[StoredResult]) -> BTreeMap<String, Vec<Option<String>>> {
-    let names: BTreeSet<_> = all.iter().flat_map(|stored| stored.plan.keys()).collect();
+fn differing_keys(results: &[StoredResult]) -> BTreeMap<String, Vec<Option<String>>> {
+    let names: BTreeSet<_> = results
+        .iter()
+        .flat_map(|stored| stored.plan.keys())
+        .collect();
     let plans = names.into_iter().map(|name| {
-        let values = all.iter().map(|stored| stored.plan.get(name).cloned());
+        let values = results.iter().map(|stored| stored.plan.get(name).cloned());
         (name.clone(), values.collect::<Vec<_>>())
     });
-    let backends = all.iter().map(|stored| Some(stored.backend.clone()));
+    let backends = results.iter().map(|stored| Some(stored.backend.clone()));
     let backends = ("backend".to_owned(), backends.collect());
     let differs = |(_, values): &(String, Vec<_>)| values.windows(2).any(|pair| pair[0] != pair[1]);
     plans.chain([backends]).filter(differs).collect()
 }
 
 /// A label for each result, as short as possible: the settings that differ, its name, its seeds, or else its folder.
-fn labels(all: &[StoredResult], plans: &BTreeMap<String, Vec<Option<String>>>) -> Vec<String> {
+fn labels(results: &[StoredResult], plans: &BTreeMap<String, Vec<Option<String>>>) -> Vec<String> {
     // Versions of the program know different keys, so across versions only the keys that all plans have tell them apart.
-    let is_one_program = all.iter().all(|stored| stored.commit == all[0].commit);
+    let is_same_commit = results
+        .iter()
+        .all(|stored| stored.commit == results[0].commit);
     let mut plans = plans.clone();
-    plans.retain(|_, values| is_one_program || values.iter().all(Option::is_some));
-    let last = |key: &str| key.rsplit('.').next().unwrap_or_default().to_owned();
-    let name = |key: &String| {
-        let alike = plans.keys().filter(|other| last(other) == last(key));
+    plans.retain(|_, values| is_same_commit || values.iter().all(Option::is_some));
+    let last_segment = |key: &str| key.rsplit('.').next().unwrap_or_default().to_owned();
+    // A key is shortened to its last segment, unless another key ends in the same way.
+    let short_key = |key: &String| {
+        let alike = plans
+            .keys()
+            .filter(|other| last_segment(other) == last_segment(key));
         if alike.count() == 1 {
-            last(key)
+            last_segment(key)
         } else {
             key.clone()
         }
@@ -256,18 +287,24 @@ fn labels(all: &[StoredResult], plans: &BTreeMap<String, Vec<Option<String>>>) -
     let by_plan = |index: usize| {
         let settings = plans.iter().map(|(key, values)| {
             let value = values[index].as_deref().unwrap_or("none");
-            format!("{} = {value}", name(key))
+            format!("{} = {value}", short_key(key))
         });
         settings.collect::<Vec<_>>().join(", ")
     };
-    let places = 0..all.len();
+    let places = 0..results.len();
     let by_plan: Vec<_> = places.map(by_plan).collect();
-    let by_seeds: Vec<_> = all.iter().map(|stored| seeds(&stored.seeds())).collect();
-    let tell_apart = |labels: &Vec<String>| {
+    let by_seeds: Vec<_> = results
+        .iter()
+        .map(|stored| seeds(&stored.seeds()))
+        .collect();
+    let are_distinct_and_short = |labels: &Vec<String>| {
         let different: BTreeSet<_> = labels.iter().collect();
-        different.len() == all.len() && labels.iter().all(|label| label.chars().count() <= LONGEST)
+        different.len() == results.len()
+            && labels
+                .iter()
+                .all(|label| label.chars().count() <= MAX_LABEL_CHARS)
     };
-    let by_name = all.iter().map(|stored| stored.name.clone()).collect();
+    let by_name = results.iter().map(|stored| stored.name.clone()).collect();
     // If the plans differ, seeds say little.
     let by_seeds = if plans.is_empty() {
         by_seeds
@@ -280,53 +317,58 @@ fn labels(all: &[StoredResult], plans: &BTreeMap<String, Vec<Option<String>>>) -
             .iter()
             .map(|value| value.as_deref().unwrap_or("none"));
         values
-            .map(|value| format!("{} = {value}", name(key)))
+            .map(|value| format!("{} = {value}", short_key(key)))
             .collect()
     });
     let choices = [by_plan, by_name].into_iter().chain(by_setting);
     let choices = choices.chain([by_seeds]);
     choices
         .into_iter()
-        .find(tell_apart)
-        .unwrap_or_else(|| by_folder(all))
+        .find(are_distinct_and_short)
+        .unwrap_or_else(|| labels_by_folder(results))
 }
 
-/// The folders without their common prefix.
-fn by_folder(all: &[StoredResult]) -> Vec<String> {
+/// Labels each result with its folder, without the prefix that all folders share.
+fn labels_by_folder(results: &[StoredResult]) -> Vec<String> {
     let parts = |stored: &StoredResult| stored.folder.iter().map(PathBuf::from).collect::<Vec<_>>();
-    let all: Vec<_> = all.iter().map(parts).collect();
+    let paths: Vec<_> = results.iter().map(parts).collect();
     let is_common = |index: &usize| {
-        let mut parts = all.iter().map(|parts| parts.get(*index));
+        let mut parts = paths.iter().map(|parts| parts.get(*index));
         let first = parts.next().flatten();
         first.is_some() && parts.all(|part| part == first)
     };
     let common = (0..).take_while(is_common).count();
-    let own = all
+    let suffixes = paths
         .iter()
         .map(|parts| parts[common..].iter().collect::<PathBuf>());
-    own.map(|folder| folder.display().to_string()).collect()
+    suffixes
+        .map(|folder| folder.display().to_string())
+        .collect()
 }
 
 /// The cells that all results have, each with its runs in every result. If every result has one cell, their names may differ.
-fn common(all: &[StoredResult]) -> anyhow::Result<Vec<(String, RunsByCell)>> {
-    if all.iter().all(|stored| stored.cells.len() == 1) {
-        let samples = all.iter().map(|stored| stored.cells[0].1.clone());
+fn common_cells(results: &[StoredResult]) -> anyhow::Result<Vec<(String, RunsByCell)>> {
+    if results.iter().all(|stored| stored.cells.len() == 1) {
+        let samples = results.iter().map(|stored| {
+            let (_label, runs) = &stored.cells[0];
+            runs.clone()
+        });
         return Ok(vec![(String::new(), samples.collect())]);
     }
-    let names = all[0].cells.iter().map(|(name, _)| name);
+    let names = results[0].cells.iter().map(|(name, _)| name);
     let cells = names.filter_map(|name| {
-        let of = |stored: &StoredResult| {
+        let runs_in = |stored: &StoredResult| {
             let mut cells = stored.cells.iter();
             cells
                 .find(|(other, _)| other == name)
                 .map(|(_, runs)| runs.clone())
         };
-        let samples: Option<Vec<_>> = all.iter().map(of).collect();
+        let samples: Option<Vec<_>> = results.iter().map(runs_in).collect();
         Some((name.clone(), samples?))
     });
     let cells: Vec<_> = cells.collect();
     if cells.is_empty() {
-        let listed = all.iter().map(|stored| {
+        let listed = results.iter().map(|stored| {
             let names: Vec<_> = stored
                 .cells
                 .iter()
@@ -343,19 +385,22 @@ fn common(all: &[StoredResult]) -> anyhow::Result<Vec<(String, RunsByCell)>> {
 /// Describes the comparison as a sweep with the results as its only axis.
 fn facts(
     plan: String,
-    all: &[StoredResult],
+    results: &[StoredResult],
     labels: &[String],
     about: &[String],
     samples: &[BTreeMap<u64, RunSummary>],
 ) -> anyhow::Result<SweepFacts> {
-    for (stored, runs) in all.iter().zip(samples) {
+    for (stored, runs) in results.iter().zip(samples) {
         ensure!(
             !runs.is_empty(),
             "{} has no complete run of {plan}",
             stored.folder.display()
         );
     }
-    let backends: BTreeSet<_> = all.iter().map(|stored| stored.backend.as_str()).collect();
+    let backends: BTreeSet<_> = results
+        .iter()
+        .map(|stored| stored.backend.as_str())
+        .collect();
     let seeds: BTreeSet<u64> = samples
         .iter()
         .flat_map(|runs| runs.keys().copied())
@@ -383,7 +428,7 @@ fn facts(
 }
 
 /// The longest label in characters, so that tables have room for it.
-const LONGEST: usize = 28;
+const MAX_LABEL_CHARS: usize = 28;
 /// Figures to show beside those with a limit.
 const HEADLINES: [&str; 3] = ["stale", "availability", "latency_get_ok_p99_ms"];
 
@@ -407,7 +452,7 @@ mod tests {
 
     #[test]
     fn results_are_called_by_what_tells_them_apart() {
-        let called = |all: &[StoredResult]| labels(all, &differing(all));
+        let called = |all: &[StoredResult]| labels(all, &differing_keys(all));
         let one = "seed = 1\n[replication]\nr = 1\nw = 1\n";
         let two = "seed = 2\n[replication]\nr = 2\nw = 1\n";
         let by_setting = [stored(one, &[1]), stored(two, &[2])];
@@ -421,7 +466,7 @@ mod tests {
             3\n[handover]\nrate = 4\n";
         let other = [stored(many, &[1]), stored("", &[2])];
         assert_eq!(called(&other), ["client.rate = 3", "client.rate = none"]);
-        let keys: Vec<_> = differing(&other).into_keys().collect();
+        let keys: Vec<_> = differing_keys(&other).into_keys().collect();
         assert_eq!(
             keys,
             ["client.rate", "fault[0].at", "fault[1].at", "handover.rate"]

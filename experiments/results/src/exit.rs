@@ -5,7 +5,8 @@ use serde::Serialize;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_verdict::{Outcome, Verdict};
 
-/// Fails with the class of the verdict's outcome, unless every claim has held.
+/// Returns `Ok` if every claim held, or there was none. Otherwise returns an error whose class sets the exit code for the verdict's
+/// outcome.
 pub fn of(verdict: &Verdict) -> anyhow::Result<()> {
     let class = match verdict.outcome() {
         Outcome::NoClaims | Outcome::Held => return Ok(()),
@@ -16,7 +17,7 @@ pub fn of(verdict: &Verdict) -> anyhow::Result<()> {
     Err(anyhow!(verdict.complaint().unwrap_or_default())).class(class)
 }
 
-/// The fields of a result, and then those of its verdict.
+/// Wraps `result` and `verdict`, so that they serialize as one object with the fields of both.
 pub fn beside<T: Serialize>(result: T, verdict: &Verdict) -> impl Serialize + use<'_, T> {
     #[derive(Serialize)]
     struct Both<'a, T> {
@@ -28,7 +29,7 @@ pub fn beside<T: Serialize>(result: T, verdict: &Verdict) -> impl Serialize + us
     Both { result, verdict }
 }
 
-/// The same as a text.
+/// Formats `result` and `verdict` as one JSON object, with a final newline.
 pub fn json(result: &impl Serialize, verdict: &Verdict) -> anyhow::Result<String> {
     Ok(serde_json::to_string_pretty(&beside(result, verdict))? + "\n")
 }

@@ -6,7 +6,7 @@ pub use file::warn_of;
 
 use crate::prediction::legs::latencies;
 use crate::record::RunFolder;
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -24,7 +24,7 @@ pub struct LatencyFit {
     pub legs: WarsDelays,
     /// Where extrapolation begins; `None` if no latency was given as percentiles.
     pub known: Option<HighestPercentile>,
-    /// What was read from files, with a line for each column.
+    /// A description of the files that were read, with a line for each column.
     pub files: String,
 }
 
@@ -41,11 +41,19 @@ pub struct HighestPercentile {
     pub w_ms: f64,
 }
 
+/// The latencies that the user gave for one part of the round trip.
 #[derive(Clone, Debug)]
 struct InputLatencies {
     latencies: Latencies,
-    /// The highest given percentile, 0 to 100, and its time in milliseconds.
-    highest: Option<(f64, f64)>,
+    /// The highest given percentile; `None` if the latencies were not given as percentiles.
+    highest: Option<Percentile>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Percentile {
+    /// From 0 to 100.
+    percent: f64,
+    ms: f64,
 }
 
 impl InputLatencies {
@@ -53,30 +61,38 @@ impl InputLatencies {
         let highest = distribution.highest_percentile();
         Self {
             latencies: latencies(distribution),
-            highest: highest.map(|(percent, at)| (percent, at.as_f64() / 1e6)),
+            highest: highest.map(|(percent, at)| Percentile {
+                percent,
+                ms: at.as_f64() / 1e6,
+            }),
         }
     }
 }
 
-/// Reads latencies: one text for all of them, or one for each part, which begins with the part's name.
+/// Reads latencies: either one text for the whole round trip, or one for each part of it, like `write:p50=2ms,p99=40ms`.
 ///
 /// # Errors
 /// A text names no latencies, or a part is missing or given twice (class `Usage`), or a file cannot be read (class `File`).
 pub fn fit(texts: &[String]) -> anyhow::Result<LatencyFit> {
     for text in texts {
-        if let Some(legs) = whole(text)? {
-            let is_alone = texts.len() == 1;
-            let (known, files) = (None, String::new());
-            return is_alone
-                .then_some(LatencyFit { legs, known, files })
-                .with_context(|| {
-                    format!("{text} sets the latencies of all parts; use it on its own")
-                })
+        if let Some(legs) = complete_delays(text)? {
+            if texts.len() > 1 {
+                return Err(anyhow!(
+                    "{text} sets the latencies of all parts; use it on its own"
+                ))
                 .class(ErrorClass::Usage);
+            }
+            return Ok(LatencyFit {
+                legs,
+                known: None,
+                files: String::new(),
+            });
         }
     }
-    let (mut parts, mut files) = (BTreeMap::new(), String::new());
+    let mut parts = BTreeMap::new();
+    let mut files = String::new();
     for text in texts {
+        // The empty name stands for the whole round trip.
         let named = text.split_once(':');
         let named = named.filter(|(name, _)| PARTS.iter().any(|(part, _)| part == name));
         let (part, text) = named.unwrap_or(("", text));
@@ -94,39 +110,40 @@ pub fn fit(texts: &[String]) -> anyhow::Result<LatencyFit> {
             } else {
                 part.to_owned()
             };
-            let twice = parts.insert(part.clone(), given).is_some();
-            let part = if part.is_empty() {
-                "the latency"
-            } else {
-                &part
-            };
-            (!twice)
-                .then_some(())
-                .with_context(|| format!("{part} is given twice; give it once"))
-                .class(ErrorClass::Usage)?;
+            if parts.insert(part.clone(), given).is_some() {
+                let part = if part.is_empty() {
+                    "the latency"
+                } else {
+                    &part
+                };
+                return Err(anyhow!("{part} is given twice; give it once"))
+                    .class(ErrorClass::Usage);
+            }
         }
     }
-    let (legs, known) = assembled(parts).class(ErrorClass::Usage)?;
+    let (legs, known) = assemble_legs(parts).class(ErrorClass::Usage)?;
     Ok(LatencyFit { legs, known, files })
 }
 
-/// Reads latencies that come as a whole: published ones, exponential ones, and those that a run measured.
-fn whole(text: &str) -> anyhow::Result<Option<WarsDelays>> {
+/// Reads a form that sets all four legs at once: the name of a published fit, `exp:…` or `run:…`. `None` if `text` has another form.
+fn complete_delays(text: &str) -> anyhow::Result<Option<WarsDelays>> {
     if let Some(published) = PUBLISHED.iter().find(|published| published.name == text) {
         return published.legs().map(Some);
     }
     match text.split_once(':') {
-        Some(("exp", means)) => exponentials(text, means).class(ErrorClass::Usage).map(Some),
+        Some(("exp", means)) => parse_exponentials(text, means)
+            .class(ErrorClass::Usage)
+            .map(Some),
         Some(("run", path)) => measured(Path::new(path)).map(Some),
         _ => Ok(None),
     }
 }
 
-fn exponentials(text: &str, means: &str) -> anyhow::Result<WarsDelays> {
-    let means = means.split_once(',').and_then(|(w, ars)| {
-        let means = [w, ars].map(|mean| mean.trim().parse().ok());
-        Some((means[0]?, means[1]?))
-    });
+/// Parses the two means in milliseconds that follow `exp:`. `text` is the whole argument, for the error message.
+fn parse_exponentials(text: &str, means: &str) -> anyhow::Result<WarsDelays> {
+    let means = means
+        .split_once(',')
+        .and_then(|(w, ars)| Some((w.trim().parse().ok()?, ars.trim().parse().ok()?)));
     let is_mean = |mean: &f64| (0.0..=LONGEST_MS).contains(mean);
     let means = means.filter(|(w, ars)| is_mean(w) && is_mean(ars));
     let (w, ars) = means.with_context(|| {
@@ -138,6 +155,7 @@ fn exponentials(text: &str, means: &str) -> anyhow::Result<WarsDelays> {
     Ok(WarsDelays::exponential(w, ars))
 }
 
+/// Reads the latencies between nodes that the run at `path` measured.
 fn measured(path: &Path) -> anyhow::Result<WarsDelays> {
     let figures = RunFolder::open(path)
         .and_then(|(folder, _)| folder.figures())
@@ -180,35 +198,37 @@ fn distribution(text: &str) -> anyhow::Result<InputLatencies> {
         Ok(InputLatencies::of(&serde_json::from_value(written)?))
     };
     written
-        .with_context(|| unknown(text))
+        .with_context(|| unknown_latency_message(text))
         .and_then(|written| read(written).with_context(|| format!("the latency is {text:?}")))
         .class(ErrorClass::Usage)
 }
 
-fn assembled(
+/// Combines the latencies of the parts into the round trips of writes and of reads. Also returns where extrapolation begins.
+fn assemble_legs(
     mut parts: BTreeMap<String, InputLatencies>,
 ) -> anyhow::Result<(WarsDelays, Option<HighestPercentile>)> {
-    if let Some(all) = parts.remove("") {
+    if let Some(overall) = parts.remove("") {
         ensure!(
             parts.is_empty(),
             "give either one overall latency or one for each part, not both; {}",
             parts_explained()
         );
-        parts.insert("read".to_owned(), all.clone());
-        parts.insert("write".to_owned(), all);
+        parts.insert("read".to_owned(), overall.clone());
+        parts.insert("write".to_owned(), overall);
     }
-    let (write, write_known) = trip(&mut parts, "write", ["w", "a"])?;
-    let (read, read_known) = trip(&mut parts, "read", ["r", "s"])?;
+    let (write, write_known) = take_round_trip(&mut parts, "write", ["w", "a"])?;
+    let (read, read_known) = take_round_trip(&mut parts, "read", ["r", "s"])?;
     let percents = [write_known, read_known].into_iter().flatten();
-    let round_ms = |known: Option<TailLatency>| known.map_or(f64::INFINITY, |known| known.round_ms);
+    let round_trip_ms =
+        |known: Option<TailLatency>| known.map_or(f64::INFINITY, |known| known.round_trip_ms);
     let known = percents
         .map(|known| known.percent)
         .reduce(f64::min)
         .map(|percent| HighestPercentile {
             percent,
-            read_ms: round_ms(read_known),
-            write_ms: round_ms(write_known),
-            w_ms: write_known.map_or(f64::INFINITY, |known| known.there_ms),
+            read_ms: round_trip_ms(read_known),
+            write_ms: round_trip_ms(write_known),
+            w_ms: write_known.map_or(f64::INFINITY, |known| known.one_way_ms),
         });
     let legs = WarsDelays {
         write,
@@ -218,36 +238,42 @@ fn assembled(
     Ok((legs, known))
 }
 
+/// The highest given percentile of one round trip, with its times.
 #[derive(Clone, Copy)]
 struct TailLatency {
     percent: f64,
-    there_ms: f64,
-    round_ms: f64,
+    one_way_ms: f64,
+    round_trip_ms: f64,
 }
 
-fn trip(
+/// Removes the latencies of one round trip from `parts`. They are given either as a whole, under the name `round`, or as the two legs
+/// `there` and `back`.
+fn take_round_trip(
     parts: &mut BTreeMap<String, InputLatencies>,
     round: &str,
     [there, back]: [&str; 2],
 ) -> anyhow::Result<(RoundTrip, Option<TailLatency>)> {
     match (parts.remove(round), parts.remove(there), parts.remove(back)) {
         (Some(both), None, None) => {
-            let highest = both.highest.map(|(percent, ms)| TailLatency {
+            let highest = both.highest.map(|Percentile { percent, ms }| TailLatency {
                 percent,
-                there_ms: ms / 2.0,
-                round_ms: ms,
+                one_way_ms: ms / 2.0,
+                round_trip_ms: ms,
             });
             Ok((RoundTrip::Round(both.latencies), highest))
         }
-        (None, Some(one), Some(other)) => {
-            let both = [one.highest, other.highest];
-            let percent = both.iter().flatten().map(|(percent, _)| *percent);
+        (None, Some(outbound), Some(inbound)) => {
+            let both = [outbound.highest, inbound.highest];
+            let percent = both.iter().flatten().map(|highest| highest.percent);
             let highest = percent.reduce(f64::min).map(|percent| TailLatency {
                 percent,
-                there_ms: one.highest.map_or(f64::INFINITY, |(_, ms)| ms),
-                round_ms: both.iter().flatten().map(|(_, ms)| ms).sum(),
+                one_way_ms: outbound.highest.map_or(f64::INFINITY, |highest| highest.ms),
+                round_trip_ms: both.iter().flatten().map(|highest| highest.ms).sum(),
             });
-            Ok((RoundTrip::Legs(one.latencies, other.latencies), highest))
+            Ok((
+                RoundTrip::Legs(outbound.latencies, inbound.latencies),
+                highest,
+            ))
         }
         _ => bail!(
             "give either the round-trip latency ({round}) or both one-way latencies ({there} and {back}); {}",
@@ -261,7 +287,7 @@ fn parts_explained() -> String {
     format!("the parts are {}", parts.join("; "))
 }
 
-fn unknown(text: &str) -> String {
+fn unknown_latency_message(text: &str) -> String {
     let forms = FORMS.iter().map(|(form, _)| *form);
     let names = PUBLISHED.iter().map(|published| published.name);
     let choices: Vec<_> = forms.chain(names).collect();
@@ -275,15 +301,8 @@ pub fn choices() -> String {
         .iter()
         .map(|published| (published.name, published.about));
     let line = |(name, about): (&str, &str)| format!("\n  {name:<20}{about}");
-    let [forms, parts] = [
-        FORMS
-            .iter()
-            .copied()
-            .chain(published)
-            .map(line)
-            .collect::<String>(),
-        PARTS.iter().copied().map(line).collect(),
-    ];
+    let forms: String = FORMS.iter().copied().chain(published).map(line).collect();
+    let parts: String = PARTS.iter().copied().map(line).collect();
     format!(
         "Latencies:{forms}\n\n\
         To set parts of the round trip separately: --latency write:p50=2ms,p99=40ms --latency read:p50=1ms,p99=5ms\n\
@@ -291,6 +310,7 @@ pub fn choices() -> String {
     )
 }
 
+/// Latency distributions that were fitted to a production system, and published.
 struct PublishedFit {
     name: &'static str,
     about: &'static str,
@@ -312,7 +332,8 @@ impl PublishedFit {
     }
 }
 
-/// Reference: Bailis et al., Probabilistically bounded staleness for practical partial quorums, VLDB 2012, table 3.
+/// The latencies of production systems that the PBS paper fitted. Reference: Bailis et al., Probabilistically bounded staleness for
+/// practical partial quorums, VLDB 2012, table 3.
 const PUBLISHED: [PublishedFit; 5] = [
     PublishedFit {
         name: "lnkd-ssd",
@@ -359,6 +380,7 @@ const DISK: &str = "mixture = [{ weight = 0.38, pareto = { scale = '1.05ms', sha
 const RIAK: &str = "mixture = [{ weight = 0.982, pareto = { scale = '1.5ms', shape = 3.8 } }, { \
     weight = 0.018, exponential = '46.082949ms' }]";
 
+/// Each form that `--latency` accepts, with its help text.
 const FORMS: [(&str, &str); 7] = [
     (
         "p50=1ms,p99=20ms",
@@ -387,6 +409,7 @@ const FORMS: [(&str, &str); 7] = [
     ),
 ];
 
+/// Each part of a round trip that can have its own latencies, with its help text.
 const PARTS: [(&str, &str); 6] = [
     ("write", "a write to a replica and its acknowledgement back"),
     ("read", "a read to a replica and its response back"),

@@ -23,7 +23,7 @@ pub fn store_traits(plan: &Plan) -> StoreTraits {
     }
 }
 
-/// A name that the plans with the same store and the same replication strategy share, whatever its options.
+/// Identifies a plan's store and replication strategy, regardless of the strategy's options.
 pub(crate) fn replication_name(plan: &Plan) -> String {
     let file = plan
         .replication
@@ -38,7 +38,7 @@ pub(crate) fn replication_name(plan: &Plan) -> String {
     )
 }
 
-/// Where the plan puts its keys and its faults.
+/// Tells the metrics which nodes hold each key, how large the quorums are, and which links each fault affects.
 #[must_use]
 pub fn layout(plan: &Plan) -> ClusterLayout {
     let is_own = plan.system.kind == OWN;
@@ -51,14 +51,14 @@ pub fn layout(plan: &Plan) -> ClusterLayout {
     ClusterLayout {
         nodes: plan.members(),
         replicas: (is_own && !hides_moves).then(|| replica_lookup(plan)),
-        quorums: quorum_sizes(plan).filter(|_| is_own),
+        quorums: if is_own { quorum_sizes(plan) } else { None },
         affects: Some(link_lookup(plan)),
         only_faults_lose_requests: is_own && only_delays,
         records_faulty_messages: plan.events >= DetailLevel::Faults,
     }
 }
 
-/// Whether the store may give a key other replicas without being told to.
+/// True if the store may move a key to other replicas on its own: by reassigning or splitting partitions, or by removing failed nodes.
 fn moves_keys(plan: &Plan) -> bool {
     let reshapes = plan.log().is_some_and(|log| {
         log.reassign_after.is_some() || log.split_keys.is_some() || log.split_rate.is_some()
@@ -66,6 +66,7 @@ fn moves_keys(plan: &Plan) -> bool {
     reshapes || store_traits(plan).heals_itself
 }
 
+/// Returns a function that gives a key's replicas under the plan's initial members.
 fn replica_lookup(plan: &Plan) -> ReplicaLookup {
     let config = plan.config();
     let members = MemberList::of(plan.nodes());
@@ -75,6 +76,7 @@ fn replica_lookup(plan: &Plan) -> ReplicaLookup {
     Arc::new(move |key: &[u8]| Some(ring.as_ref()?.preference(key, replicas).to_vec()))
 }
 
+/// Returns a function that says whether a fault affects the link between two nodes.
 fn link_lookup(plan: &Plan) -> LinkLookup {
     let seed = plan.seed;
     let spec = plan.spec();
@@ -92,7 +94,7 @@ fn link_lookup(plan: &Plan) -> LinkLookup {
     })
 }
 
-/// `None` if it takes more than counting replicas to tell whether an operation has a quorum.
+/// How many replicas a read and a write need. `None` if it takes more than counting replicas to tell whether an operation has a quorum.
 fn quorum_sizes(plan: &Plan) -> Option<QuorumSizes> {
     // The steps of a script may have their own quorums.
     let options = plan

@@ -36,7 +36,7 @@ pub struct PredictionRecord {
 pub struct CurveComparison {
     /// The largest difference in any bin.
     pub distance: f64,
-    /// Bins with at least [so many](reads_a_bin) reads each.
+    /// The bins of the curves. Each has at least the number of reads that [`reads_a_bin`] returns.
     pub bins: Vec<CurveSegment>,
 }
 
@@ -44,18 +44,18 @@ pub struct CurveComparison {
 /// faults.
 pub fn compare(plan: &Plan, figures: &Figures) -> anyhow::Result<Option<PredictionRecord>> {
     let read_set = plan.quorums().map(|quorums| quorums.read_set);
-    let is_of_the_model = plan.workload.kind == "visibility-probe"
+    let model_applies = plan.workload.kind == "visibility-probe"
         && read_set == Some(ReadSet::All)
         && plan.cluster.gateways > 0
         && plan.repair.is_empty()
         && plan.fault.is_empty();
-    if !is_of_the_model || figures.freshness.curve.is_empty() {
+    if !model_applies || figures.freshness.curve.is_empty() {
         return Ok(None);
     }
     let Ok(quorums) = quorums(plan) else {
         return Ok(None);
     };
-    let beside = |legs: WarsDelays| {
+    let compare_with = |legs: WarsDelays| {
         let prediction = predict(&Model::new(legs), quorums, TRIALS, plan.seed);
         let bins = prediction.beside(
             &figures.freshness.curve,
@@ -72,8 +72,8 @@ pub fn compare(plan: &Plan, figures: &Figures) -> anyhow::Result<Option<Predicti
         .and_then(|legs| WarsDelays::measured(legs));
     Ok(Some(PredictionRecord {
         quorums,
-        from_measured_legs: measured.map(beside),
-        from_plan_legs: beside(plan_legs(plan)?),
+        from_measured_legs: measured.map(compare_with),
+        from_plan_legs: compare_with(plan_legs(plan)?),
     }))
 }
 
@@ -81,29 +81,30 @@ impl PredictionRecord {
     /// The lines at the end of the summary in the terminal.
     #[must_use]
     pub fn text(&self) -> String {
-        let line = |what: &str, beside: &CurveComparison| {
-            let bins = beside.bins.len();
-            let least = beside
+        let line = |source: &str, comparison: &CurveComparison| {
+            let bins = comparison.bins.len();
+            let min_reads = comparison
                 .bins
                 .iter()
                 .map(|bin| bin.reads)
                 .min()
                 .unwrap_or_default();
             format!(
-                "WARS    largest gap between the predicted and the measured share of fresh reads, with {what}: {:.4} ({bins} bins of \
-                 {least} reads or more)\n",
-                beside.distance
+                "WARS    largest gap between the predicted and the measured share of fresh reads, with {source}: {:.4} ({bins} bins of \
+                 {min_reads} reads or more)\n",
+                comparison.distance
             )
         };
         let measured = self.from_measured_legs.as_ref();
         let measured = measured
-            .map(|beside| line("measured latencies", beside))
+            .map(|comparison| line("measured latencies", comparison))
             .unwrap_or_default();
         measured + &line("the plan's latencies", &self.from_plan_legs)
     }
 }
 
-/// The model's prediction in the plan's own times, even if [`broken`] is not empty. Fails if N, R and W are not valid.
+/// Builds the WARS model of a plan, and predicts in the plan's unscaled times, even if the plan breaks assumptions of the model (see
+/// [`broken`]). Fails if N, R and W are not valid.
 pub fn plan_prediction(plan: &Plan) -> anyhow::Result<(Model, Prediction)> {
     let quorums = quorums(plan)?;
     let mut plan = plan.clone();
@@ -139,6 +140,7 @@ fn writes_per_second(plan: &Plan) -> f64 {
     plan.client.rates().peak() * writes
 }
 
+/// The N, R and W with which the model describes a plan. Fails if the model cannot describe its replication.
 pub fn quorums(plan: &Plan) -> anyhow::Result<Quorums> {
     if plan.system.kind != OWN {
         let system = build(&plan.system)?;
@@ -151,12 +153,17 @@ pub fn quorums(plan: &Plan) -> anyhow::Result<Quorums> {
         return Ok(Quorums { n: 1, r: 1, w: 1 });
     }
     let quorums = plan.quorums().context("its replication has no n, r or w")?;
-    let is_by_site = plan.replication.quorums().is_some_and(|it| it.is_by_site());
+    let is_by_site = plan
+        .replication
+        .quorums()
+        .is_some_and(|options| options.is_by_site());
     ensure!(
         !is_by_site,
         "the model does not know local-one, local-quorum or each-quorum: it counts replicas in any site; run the plan instead"
     );
-    let (n, r, w) = (quorums.n, quorums.r, quorums.w);
+    let n = quorums.n;
+    let r = quorums.r;
+    let w = quorums.w;
     ensure!(
         (1..=n).contains(&r) && (1..=n).contains(&w),
         "r is {r} and w is {w}, but the model waits for 1 to {n} replicas"
@@ -165,5 +172,5 @@ pub fn quorums(plan: &Plan) -> anyhow::Result<Quorums> {
 }
 
 const TRIALS: usize = 400_000;
-/// So many that the remaining random error is that of the measurement.
+/// The Monte Carlo trials for a prediction that is plotted beside measurements: enough that its random error is small beside theirs.
 const OVERLAY_TRIALS: usize = 2_000_000;

@@ -23,36 +23,38 @@ use tidemark_replica::replication::quorum::Quorums;
 /// The keys to distribute.
 #[derive(Clone, Debug)]
 pub struct KeySample {
-    /// Names like YCSB's, which have nothing in common.
+    /// Hashed key names like YCSB's, which have no common pattern.
     keys: Vec<Bytes>,
-    /// The keys of as many requests of the plan's workload.
-    asked: Vec<Bytes>,
+    /// The keys of as many requests of the plan's workload as there are `keys`.
+    requested: Vec<Bytes>,
 }
 
 impl KeySample {
     /// Returns `count` keys, and the keys of `count` requests of the plan's workload.
     pub fn of(plan: &Plan, count: usize) -> Result<Self, OptionError> {
         let names = RecordNames::Ycsb(InsertOrder::Hashed, 1);
-        let asked = requests(plan, count)?.into_iter();
+        let requested = requests(plan, count)?.into_iter();
         Ok(Self {
             keys: (0..count as u64).map(|number| names.key(number)).collect(),
-            asked: asked.map(|(key, _)| key).collect(),
+            requested: requested.map(|(key, _)| key).collect(),
         })
     }
 }
 
+/// What a request does to its key.
 #[derive(Clone, Copy)]
 enum AccessKind {
     Read,
     Write,
-    /// It reads, and if that succeeds, it writes.
+    /// A read, followed by a write if the read succeeds.
     Both,
 }
 
+/// The key and the kind of access of the first `count` requests of the plan's workload.
 fn requests(plan: &Plan, count: usize) -> Result<Vec<(Bytes, AccessKind)>, OptionError> {
     let mut workload = workload::of(&plan.workload)?;
-    let mut chance = random::stream(plan.seed, "ring", NodeId::client(1));
-    let mut asked = Vec::with_capacity(count);
+    let mut rng = random::stream(plan.seed, "ring", NodeId::client(1));
+    let mut requested = Vec::with_capacity(count);
     let update = match plan.client.update {
         ContextPolicy::ReadFirst => AccessKind::Both,
         ContextPolicy::Remembered | ContextPolicy::Blind => AccessKind::Write,
@@ -62,46 +64,37 @@ fn requests(plan: &Plan, count: usize) -> Result<Vec<(Bytes, AccessKind)>, Optio
         let partitioner = partitioner.map_err(|error| OptionError::new(error.to_string()))?;
         let keys = script.keys(&*partitioner)?;
         let keys = keys.iter().cycle().take(count).cloned();
-        asked.extend(keys.map(|key| (key, AccessKind::Both)));
+        requested.extend(keys.map(|key| (key, AccessKind::Both)));
     }
-    // A result opens without its trace.
-    if let Some(trace) = workload.trace().filter(|it| it.scan().is_ok()) {
-        let rows = trace
-            .replay(plan.warmup.0, 1.0)
-            .take(count)
-            .map(|it| it.row);
-        asked.extend(rows.map(|it| {
-            (
-                it.key,
-                if it.kind == tidemark_core::event::OperationKind::Get {
-                    AccessKind::Read
-                } else {
-                    update
-                },
-            )
-        }));
+    // A stored result can be opened without its trace file, so a trace that cannot be read is skipped.
+    if let Some(trace) = workload.trace().filter(|trace| trace.scan().is_ok()) {
+        for replayed in trace.replay(plan.warmup.0, 1.0).take(count) {
+            let is_read = replayed.row.kind == tidemark_core::event::OperationKind::Get;
+            let access = if is_read { AccessKind::Read } else { update };
+            requested.push((replayed.row.key, access));
+        }
     }
-    while let Some(intent) = workload.next(&mut chance)
-        && asked.len() < count
+    while let Some(intent) = workload.next(&mut rng)
+        && requested.len() < count
     {
         match intent {
             PlannedOperation::Scan(keys) | PlannedOperation::Range(keys) => {
-                asked.extend(keys.into_iter().map(|key| (key, AccessKind::Read)))
+                requested.extend(keys.into_iter().map(|key| (key, AccessKind::Read)))
             }
             PlannedOperation::Read(key) | PlannedOperation::Change(key, _) => {
-                asked.push((key, AccessKind::Read))
+                requested.push((key, AccessKind::Read))
             }
-            PlannedOperation::Update(key) => asked.push((key, update)),
+            PlannedOperation::Update(key) => requested.push((key, update)),
             PlannedOperation::Insert(key) | PlannedOperation::Delete(key) => {
-                asked.push((key, AccessKind::Write))
+                requested.push((key, AccessKind::Write))
             }
             PlannedOperation::ReadModifyWrite(key) | PlannedOperation::Probe { key, .. } => {
-                asked.push((key, AccessKind::Both));
+                requested.push((key, AccessKind::Both));
             }
         }
     }
-    asked.truncate(count);
-    Ok(asked)
+    requested.truncate(count);
+    Ok(requested)
 }
 
 /// The sides into which a plan's partitions split the nodes, with the share of operations that can succeed on each. An operation
@@ -114,26 +107,30 @@ pub fn sides(plan: &Plan) -> anyhow::Result<Vec<Side>> {
     }
     let ring = partitioner_of(&plan.config(), &MemberList::of(plan.nodes()))?;
     // Counting replicas says nothing about levels by site.
-    let quorums = plan.replication.quorums().filter(|it| !it.is_by_site());
+    let quorums = plan
+        .replication
+        .quorums()
+        .filter(|options| !options.is_by_site());
     let quorums = quorums.map(|options| options.quorums);
     let requests = requests(plan, REQUESTS)?;
-    let mut lists = BTreeMap::new();
+    let mut preference_lists = BTreeMap::new();
     let mut expected = |reached: &[NodeId], Quorums { r, w, .. }: &Quorums| {
-        let (mut served, mut all) = (0, 0);
-        for (key, ask) in &requests {
-            let list = lists
+        let mut served = 0;
+        let mut total = 0;
+        for (key, access) in &requests {
+            let list = preference_lists
                 .entry(key)
                 .or_insert_with(|| ring.preference(key, plan.replicas()));
-            let there = list.iter().filter(|node| reached.contains(node)).count();
-            let needs: &[usize] = match ask {
+            let reachable = list.iter().filter(|node| reached.contains(node)).count();
+            let needs: &[usize] = match access {
                 AccessKind::Read => &[*r],
                 AccessKind::Write => &[*w],
                 AccessKind::Both => &[*r, *r.max(w)],
             };
-            served += needs.iter().filter(|need| there >= **need).count();
-            all += needs.len();
+            served += needs.iter().filter(|need| reachable >= **need).count();
+            total += needs.len();
         }
-        served as f64 / all as f64
+        served as f64 / total as f64
     };
     let sides = splits.into_iter().map(|(fault, side)| Side {
         fault: fault.to_owned(),
@@ -153,23 +150,24 @@ pub fn measure(
     (join, leave): (u16, u16),
 ) -> Result<RingFigures, ConfigError> {
     let config = plan.config();
-    let roster = MemberList::of(plan.nodes());
-    let ring = partitioner_of(&config, &roster)?;
-    let nodes = shares(&*ring, &roster, plan.replicas(), sample);
+    let members = MemberList::of(plan.nodes());
+    let ring = partitioner_of(&config, &members)?;
+    let nodes = shares(&*ring, &members, plan.replicas(), sample);
     let last = plan.cluster.nodes;
-    let change_to = |change: fn(NodeId) -> MembershipChange, who: &[NodeId], verb, ideal| {
-        let mut next = roster.clone();
-        next.extend(who.iter().copied().map(change));
-        let after = partitioner_of(&config, &next)?;
-        let (moved, copied) = moved(&*ring, &*after, plan.replicas(), &sample.keys);
-        Ok::<_, ConfigError>(KeyMovement {
-            change: said(who, verb),
-            nodes: next.nodes().len(),
-            moved,
-            ideal,
-            copied,
-        })
-    };
+    let change_to =
+        |change: fn(NodeId) -> MembershipChange, nodes_changed: &[NodeId], verb, ideal| {
+            let mut next = members.clone();
+            next.extend(nodes_changed.iter().copied().map(change));
+            let after = partitioner_of(&config, &next)?;
+            let (moved, copied) = moved(&*ring, &*after, plan.replicas(), &sample.keys);
+            Ok::<_, ConfigError>(KeyMovement {
+                change: describe_change(nodes_changed, verb),
+                nodes: next.nodes().len(),
+                moved,
+                ideal,
+                copied,
+            })
+        };
     let mut changes = Vec::new();
     if join > 0 {
         let joiners: Vec<_> = (last + 1..=last + join).map(NodeId::node).collect();
@@ -198,9 +196,10 @@ pub fn measure(
     })
 }
 
+/// For each member, its share of the first replicas, of all copies, and of the requests.
 fn shares(
     ring: &dyn Partitioner,
-    roster: &MemberList,
+    members: &MemberList,
     n: usize,
     sample: &KeySample,
 ) -> Vec<NodeShares> {
@@ -212,7 +211,7 @@ fn shares(
         first.add(&list[..list.len().min(1)]);
         copies.add(&list);
     }
-    for key in &sample.asked {
+    for key in &sample.requested {
         load.add(&ring.preference(key, n));
     }
     let shares = |node: &NodeId| NodeShares {
@@ -223,7 +222,7 @@ fn shares(
             load: load.share(*node),
         },
     };
-    roster.nodes().iter().map(shares).collect()
+    members.nodes().iter().map(shares).collect()
 }
 
 /// The share of keys that get another first replica, and the share of copies that move to another node.
@@ -233,9 +232,12 @@ fn moved(
     n: usize,
     keys: &[Bytes],
 ) -> (f64, f64) {
-    let (mut moved, mut copied, mut copies) = (0, 0, 0);
+    let mut moved = 0;
+    let mut copied = 0;
+    let mut copies = 0;
     for key in keys {
-        let (old, new) = (before.preference(key, n), after.preference(key, n));
+        let old = before.preference(key, n);
+        let new = after.preference(key, n);
         moved += usize::from(old.first() != new.first());
         copied += new.iter().filter(|node| !old.contains(node)).count();
         copies += new.len();
@@ -244,9 +246,9 @@ fn moved(
     (share(moved, keys.len()), share(copied, copies))
 }
 
-/// `n6 joins`, `n6 and n7 join`, `n6 to n9 join`.
-fn said(who: &[NodeId], verb: &str) -> String {
-    match who {
+/// Describes a membership change: `n6 joins`, `n6 and n7 join`, `n6 to n9 join`.
+fn describe_change(nodes_changed: &[NodeId], verb: &str) -> String {
+    match nodes_changed {
         [] => String::new(),
         [one] => format!("{one} {verb}s"),
         [one, other] => format!("{one} and {other} {verb}"),
@@ -254,23 +256,24 @@ fn said(who: &[NodeId], verb: &str) -> String {
     }
 }
 
+/// Counts how often each node is a replica.
 #[derive(Default)]
 struct ReplicaCount {
     nodes: BTreeMap<NodeId, u64>,
-    all: u64,
+    total: u64,
 }
 
 impl ReplicaCount {
     fn add(&mut self, nodes: &[NodeId]) {
         for node in nodes {
             *self.nodes.entry(*node).or_default() += 1;
-            self.all += 1;
+            self.total += 1;
         }
     }
 
     fn share(&self, node: NodeId) -> f64 {
-        let own = self.nodes.get(&node).copied().unwrap_or(0);
-        own as f64 / self.all.max(1) as f64
+        let count = self.nodes.get(&node).copied().unwrap_or(0);
+        count as f64 / self.total.max(1) as f64
     }
 }
 
@@ -288,8 +291,8 @@ mod tests {
         for seed in 1..=5 {
             let (_, plan) = load("../plans/split.toml", "sim", &[format!("seed={seed}")]).unwrap();
             let sides = sides(&plan).unwrap();
-            let told: Vec<_> = sides.iter().map(|side| side.nodes.len()).collect();
-            assert_eq!(told, [2, 3]);
+            let actual: Vec<_> = sides.iter().map(|side| side.nodes.len()).collect();
+            assert_eq!(actual, [2, 3]);
             let shares = sides.iter().map(|side| side.expected.unwrap());
             assert!((shares.sum::<f64>() - 1.0).abs() < 1e-9);
             // The side of two nodes has two of a key's three replicas with probability 3/10, if all nodes are equally likely.
@@ -307,8 +310,8 @@ mod tests {
         let sets = [fault, "replication.w=3"].map(str::to_owned);
         let (_, plan) = load("../plans/quickstart.toml", "sim", &sets).unwrap();
         let sides = sides(&plan).unwrap();
-        let told: Vec<_> = sides.iter().map(|side| side.nodes.len()).collect();
-        assert_eq!(told, [2, 1, 2]);
+        let actual: Vec<_> = sides.iter().map(|side| side.nodes.len()).collect();
+        assert_eq!(actual, [2, 1, 2]);
         assert_eq!(sides[1].expected, Some(1.0));
         assert!(sides[0].expected < Some(1.0), "{sides:?}");
     }
@@ -342,8 +345,8 @@ mod tests {
     fn what_moves_is_near_the_ideal_where_it_should_be_and_is_not_where_it_should_not() {
         let near = |share: f64, expected: f64| (share - expected).abs() < 0.03;
         let even = figures("rendezvous", (3, 2)).changes;
-        let told: Vec<_> = even.iter().map(|c| (c.change.as_str(), c.nodes)).collect();
-        assert_eq!(told, [("n6 to n8 join", 8), ("n4 and n5 leave", 3)]);
+        let actual: Vec<_> = even.iter().map(|c| (c.change.as_str(), c.nodes)).collect();
+        assert_eq!(actual, [("n6 to n8 join", 8), ("n4 and n5 leave", 3)]);
         assert_eq!((even[0].ideal, even[1].ideal), (3.0 / 8.0, 2.0 / 5.0));
         for change in even {
             assert!(near(change.moved, change.ideal), "{change:?}");

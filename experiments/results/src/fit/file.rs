@@ -9,8 +9,10 @@ use tidemark_predict::Latencies;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::terminal::escaped;
 
-/// Reads the latencies of a file, by part, and says what it read. A column, a unit or both may follow the path, after colons.
+/// Reads the file that `text` names, as `path[:column][:unit]`. Returns the latencies of each part of the round trip, and a line for each
+/// column that describes what was read.
 pub(super) fn columns(text: &str) -> anyhow::Result<(Vec<(String, InputLatencies)>, String)> {
+    // A path may itself contain colons, so it is the longest prefix that exists.
     let splits = text
         .rmatch_indices(':')
         .map(|(index, _)| (&text[..index], &text[index + 1..]));
@@ -26,10 +28,13 @@ pub(super) fn columns(text: &str) -> anyhow::Result<(Vec<(String, InputLatencies
         let located = |error| anyhow!("{path}:{error}");
         let table = LatencyTable::open(file).map_err(located)?;
         let (name, last) = rest.rsplit_once(':').unwrap_or(("", rest));
-        let unit = Unit::named(last).filter(|_| !table.names.iter().any(|name| name == rest));
+        // What looks like a unit is a column if the file has one of that name.
+        let is_column = table.names.iter().any(|name| name == rest);
+        let unit = if is_column { None } else { Unit::named(last) };
         let name = if unit.is_some() { name } else { rest };
-        let (mut columns, mut said) = (Vec::new(), String::new());
-        for (index, part) in chosen(path, &table, name)? {
+        let mut columns = Vec::new();
+        let mut description = String::new();
+        for (index, part) in choose_columns(path, &table, name)? {
             let column = table.latencies(index, unit).map_err(located)?;
             let given = match column.samples() {
                 Ok(samples) => InputLatencies {
@@ -39,33 +44,34 @@ pub(super) fn columns(text: &str) -> anyhow::Result<(Vec<(String, InputLatencies
                 Err(distribution) => InputLatencies::of(distribution),
             };
             columns.push((part.to_owned(), given));
-            said += &format!("{path}: {}\n", escaped(&column.describe()));
+            description += &format!("{path}: {}\n", escaped(&column.describe()));
             warn_of(path, &column);
         }
-        anyhow::Ok((columns, said))
+        anyhow::Ok((columns, description))
     };
     read().class(ErrorClass::Usage)
 }
 
-/// Tells the user if a column may not mean what it was taken to mean.
+/// Prints a warning for each doubt about how a column of `file` was interpreted.
 pub fn warn_of(file: &str, column: &LatencyColumn) {
     for doubt in column.doubts() {
         eprintln!("tidemark: {}", escaped(&format!("{file}: {doubt}")));
     }
 }
 
-/// The places of the columns to read, each with its part, which is empty for the whole round trip.
-fn chosen(
+/// Chooses the columns to read: the one called `name`, or else those that are named after parts, or else the one that evidently has the
+/// latencies. Returns the index of each with its part, which is empty for the whole round trip.
+fn choose_columns(
     path: &str,
     table: &LatencyTable,
     name: &str,
 ) -> anyhow::Result<Vec<(usize, &'static str)>> {
     let names = || listed(table);
-    let part_of = |is_it: &dyn Fn(&str) -> bool| {
+    let part_of = |matches: &dyn Fn(&str) -> bool| {
         PARTS
             .into_iter()
             .map(|(part, _)| part)
-            .find(|part| is_it(part))
+            .find(|part| matches(part))
     };
     if !name.is_empty() {
         let choices = || format!("{path} has no column {name:?}; choose one of: {}", names());
@@ -82,12 +88,13 @@ fn chosen(
     let has = |wanted: &[&str]| {
         wanted
             .iter()
-            .all(|it| parts.iter().any(|(_, part)| part == it))
+            .all(|wanted_part| parts.iter().any(|(_, part)| part == wanted_part))
     };
-    let is_whole = (has(&["write"]) || has(&["w", "a"])) && (has(&["read"]) || has(&["r", "s"]));
-    let is_literal = |(index, part): &(usize, &str)| table.names[*index] == *part;
-    if is_whole
-        || parts.len() == table.names.len() && (parts.len() > 1 || parts.iter().all(is_literal))
+    let covers_both_round_trips =
+        (has(&["write"]) || has(&["w", "a"])) && (has(&["read"]) || has(&["r", "s"]));
+    let has_exact_name = |(index, part): &(usize, &str)| table.names[*index] == *part;
+    if covers_both_round_trips
+        || parts.len() == table.names.len() && (parts.len() > 1 || parts.iter().all(has_exact_name))
     {
         return Ok(parts);
     }

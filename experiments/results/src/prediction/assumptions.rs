@@ -9,91 +9,109 @@ use tidemark_network::selector::LinkSelector;
 use tidemark_plan::client::{ClientOptions, ContextPolicy};
 use tidemark_plan::{Fault, Plan};
 use tidemark_predict::{Coordinator, Model, Prediction, ReadSet};
-use tidemark_replica::replication::quorum::{CoordinatorPolicy, Quorums, ReadSet as Asked};
+use tidemark_replica::replication::quorum::{
+    CoordinatorPolicy, Quorums, ReadSet as PlannedReadSet,
+};
 use tidemark_stats::words::percent;
 use tidemark_store::system::OWN;
 use tidemark_sweep::overlay::BrokenAssumption;
 
-/// The assumptions that the plan breaks. `real` is the plan for real processes, if they carry it out.
+/// Lists the assumptions of the WARS model that `plan` breaks. `real` is the plan for real processes, if it also runs on them.
 #[must_use]
 pub fn broken(
     plan: &Plan,
     (model, prediction): (&Model, &Prediction),
     real: Option<&Plan>,
 ) -> Vec<BrokenAssumption> {
-    let mut all = Vec::new();
-    let mut not = |supposed: &str, by: Option<String>| {
-        let supposed = supposed.to_owned();
-        all.extend(by.map(|by| BrokenAssumption { supposed, by }));
+    let mut broken = Vec::new();
+    // `violation` names what breaks the assumption in the plan; it is `None` if the assumption holds.
+    let mut check = |assumption: &str, violation: Option<String>| {
+        if let Some(by) = violation {
+            broken.push(BrokenAssumption {
+                supposed: assumption.to_owned(),
+                by,
+            });
+        }
     };
-    not(
+    check(
         "replicas get new versions only from writes, never from repair",
         repair(plan),
     );
-    not(
+    check(
         "there are no faults, and the members stay the same",
         faults(plan),
     );
-    not("every message arrives once and intact", lossy(plan));
-    not("latencies stay the same during the run", wave(plan));
-    not(
+    check("every message arrives once and intact", lossy_rule(plan));
+    check(
+        "latencies stay the same during the run",
+        changing_latency(plan),
+    );
+    check(
         "all links have the same latencies (with several sites: all links between sites)",
-        unlike(plan, model),
+        unequal_links(plan, model),
     );
-    not(
+    check(
         "clients reach their coordinator without delay",
-        distance(plan),
+        client_delay(plan),
     );
-    not(
+    check(
         "only a key's N replicas answer for it, and no node stands in for them",
         replication(plan),
     );
-    not(
+    check(
         "a request waits for R answers or W acknowledgements, and for nothing else",
-        waits(plan),
+        extra_waits(plan),
     );
-    not(
+    check(
         "a read asks all N replicas, or R of them at random",
         read_set(plan, model),
     );
-    not(
+    check(
         "coordinators hold no keys, or are chosen at random among the key's replicas",
         coordinators(plan, model),
     );
-    not("requests never time out", timeout(plan, prediction));
-    not(
+    check("requests never time out", timeout(plan, prediction));
+    check(
         "a write is a single request, without a read before it",
-        requests(plan),
+        extra_requests(plan),
     );
-    not(
+    check(
         "a key's writes do not overlap: each starts once all replicas hold the previous one",
         workload(plan),
     );
-    not("nodes need no time to process a request", service(plan));
-    not(
+    check("nodes need no time to process a request", service(plan));
+    check(
         "real processes need no time to process a request",
-        real.map(machine),
+        real.map(shared_machine),
     );
-    not("an acknowledgement does not wait for a disk", storage(plan));
-    all
+    check("an acknowledgement does not wait for a disk", storage(plan));
+    broken
 }
 
-/// A loss or a delay that the model leaves out.
+/// Describes the first loss or delay in the plan that the WARS model leaves out; `None` if there is none.
 pub(crate) fn ignored_rule(plan: &Plan) -> Option<String> {
-    lossy(plan)
-        .or_else(|| wave(plan))
-        .or_else(|| distance(plan))
+    lossy_rule(plan)
+        .or_else(|| changing_latency(plan))
+        .or_else(|| client_delay(plan))
         .or_else(|| service(plan))
 }
 
+/// Names the plan's repair strategies, if it has any.
 fn repair(plan: &Plan) -> Option<String> {
     // Another store does not use the plan's strategies.
-    let repair = plan.repair.iter().filter(|_| plan.system.kind == OWN);
-    let kinds: Vec<_> = repair.map(|repair| repair.kind.as_str()).collect();
+    if plan.system.kind != OWN {
+        return None;
+    }
+    let kinds: Vec<_> = plan
+        .repair
+        .iter()
+        .map(|repair| repair.kind.as_str())
+        .collect();
     let named = || format!("`repair` is {}", kinds.join(", "));
     (!kinds.is_empty()).then(named)
 }
 
+/// Names the plan's faults, if it has any.
 fn faults(plan: &Plan) -> Option<String> {
     let names = plan.fault.iter().map(|fault| match fault {
         Fault::Machine(fault) => fault.name.as_deref().unwrap_or(fault.kind.name()),
@@ -105,18 +123,21 @@ fn faults(plan: &Plan) -> Option<String> {
     (!names.is_empty()).then(|| format!("`fault` has {}", names.join(", ")))
 }
 
-fn lossy(plan: &Plan) -> Option<String> {
+/// Names a network rule that does more than delay messages.
+fn lossy_rule(plan: &Plan) -> Option<String> {
     let mut rules = plan.network.iter();
-    let rule = rules.find(|rule| !DELAYS.contains(&rule.kind.as_str()))?;
+    let rule = rules.find(|rule| !DELAY_RULES.contains(&rule.kind.as_str()))?;
     Some(format!("`network` has {}", named(rule)))
 }
 
-fn wave(plan: &Plan) -> Option<String> {
+/// Names a network rule under which latencies change during the run.
+fn changing_latency(plan: &Plan) -> Option<String> {
     let rule = plan.network.iter().find(|rule| rule.kind == WAVE)?;
     Some(format!("`network` has {}", named(rule)))
 }
 
-fn unlike(plan: &Plan, model: &Model) -> Option<String> {
+/// Names a network rule that applies to some links only, unless the model covers it as the distance between sites.
+fn unequal_links(plan: &Plan, model: &Model) -> Option<String> {
     if model.legs.abroad_ms > 0.0 {
         return None;
     }
@@ -127,7 +148,8 @@ fn unlike(plan: &Plan, model: &Model) -> Option<String> {
     Some(format!("`network` has {} for some links only", named(rule)))
 }
 
-fn distance(plan: &Plan) -> Option<String> {
+/// Names a network rule that applies to the links of clients.
+fn client_delay(plan: &Plan) -> Option<String> {
     let mut rules = plan.network.iter();
     let rule = rules.find(|rule| {
         matches!(
@@ -138,15 +160,17 @@ fn distance(plan: &Plan) -> Option<String> {
     Some(format!("`network` applies {} to client links", named(rule)))
 }
 
+/// Names the replication strategy, unless it is a strict quorum.
 fn replication(plan: &Plan) -> Option<String> {
     let kind = &plan.replication.kind;
     (kind != "strict").then(|| format!("`replication` is {kind}"))
 }
 
-fn waits(plan: &Plan) -> Option<String> {
+/// Names the options that make a request wait for something other than R answers or W acknowledgements.
+fn extra_waits(plan: &Plan) -> Option<String> {
     let options = plan.replication.quorums()?;
     let quorums = &options.quorums;
-    let more = [
+    let extras = [
         ("session", quorums.session.is_some()),
         ("skip_down", quorums.skip_down),
         ("forward_writes", quorums.forward_writes),
@@ -163,34 +187,37 @@ fn waits(plan: &Plan) -> Option<String> {
         ("preferred_reads", quorums.preferred_reads.is_some()),
         ("preferred_writes", quorums.preferred_writes.is_some()),
     ];
-    let more = more.into_iter().filter(|(_, waits)| *waits);
-    let more: Vec<_> = more.map(|(option, _)| option).collect();
-    (!more.is_empty()).then(|| format!("`replication` has {}", more.join(", ")))
+    let extras = extras.into_iter().filter(|(_, is_set)| *is_set);
+    let extras: Vec<_> = extras.map(|(option, _)| option).collect();
+    (!extras.is_empty()).then(|| format!("`replication` has {}", extras.join(", ")))
 }
 
+/// Explains how reads choose their replicas, unless they ask all N, or R at random.
 fn read_set(plan: &Plan, model: &Model) -> Option<String> {
     match plan.quorums()?.read_set {
-        Asked::All => None,
+        PlannedReadSet::All => None,
         _ if plan
             .selection
             .as_ref()
-            .is_some_and(|it| it.kind != "random") =>
+            .is_some_and(|selection| selection.kind != "random") =>
         {
             Some("`selection` chooses the replicas".to_owned())
         }
-        Asked::Quorum if model.coordinator == Coordinator::Gateway => None,
-        Asked::Quorum => Some("the coordinator reads its own copy first".to_owned()),
-        Asked::Digest => Some("`read_set` is digest".to_owned()),
-        Asked::Speculative => Some("`read_set` is speculative".to_owned()),
+        PlannedReadSet::Quorum if model.coordinator == Coordinator::Gateway => None,
+        PlannedReadSet::Quorum => Some("the coordinator reads its own copy first".to_owned()),
+        PlannedReadSet::Digest => Some("`read_set` is digest".to_owned()),
+        PlannedReadSet::Speculative => Some("`read_set` is speculative".to_owned()),
     }
 }
 
+/// Explains how coordinators are chosen, if the model assumes otherwise.
 fn coordinators(plan: &Plan, model: &Model) -> Option<String> {
     let is_first = |quorums: Quorums| quorums.coordinator == CoordinatorPolicy::First;
     if plan.quorums().is_some_and(is_first) {
         return Some("a key's first replica coordinates all its requests".to_owned());
     }
-    let (nodes, n) = (usize::from(plan.cluster.nodes), plan.replicas());
+    let nodes = usize::from(plan.cluster.nodes);
+    let n = plan.replicas();
     let is_mixed = model.coordinator == Coordinator::Replica && nodes > n;
     is_mixed.then(|| {
         format!(
@@ -199,16 +226,21 @@ fn coordinators(plan: &Plan, model: &Model) -> Option<String> {
     })
 }
 
+/// Says which share of the predicted reads or writes would time out, unless it is negligible.
 fn timeout(plan: &Plan, prediction: &Prediction) -> Option<String> {
     let timeout = plan.client.timeout;
-    let least = plan.quorums().map_or(timeout, |it| it.timeout.min(timeout));
-    let within = [&prediction.reads, &prediction.writes]
-        .map(|times| times.up_to(least.as_f64() / 1e6) as f64 / times.count() as f64);
-    let late = 1.0 - within[0].min(within[1]);
-    (late > RARE).then(|| format!("{} would take longer than {least}", percent(late)))
+    let shortest = plan
+        .quorums()
+        .map_or(timeout, |quorums| quorums.timeout.min(timeout));
+    let [reads_in_time, writes_in_time] = [&prediction.reads, &prediction.writes]
+        .map(|times| times.up_to(shortest.as_f64() / 1e6) as f64 / times.count() as f64);
+    let late = 1.0 - reads_in_time.min(writes_in_time);
+    (late > NEGLIGIBLE_SHARE)
+        .then(|| format!("{} would take longer than {shortest}", percent(late)))
 }
 
-fn requests(plan: &Plan) -> Option<String> {
+/// Names the client option that turns one operation into several requests: a read before each write, or retries.
+fn extra_requests(plan: &Plan) -> Option<String> {
     let ClientOptions {
         retries, update, ..
     } = &plan.client;
@@ -220,6 +252,7 @@ fn requests(plan: &Plan) -> Option<String> {
     }
 }
 
+/// Names the workload, unless it is the visibility probe, whose writes to a key never overlap.
 fn workload(plan: &Plan) -> Option<String> {
     let kind = &plan.workload.kind;
     (kind != PROBE).then(|| {
@@ -230,12 +263,14 @@ fn workload(plan: &Plan) -> Option<String> {
     })
 }
 
+/// Names the service time of simulated nodes, if the plan sets one.
 fn service(plan: &Plan) -> Option<String> {
     let service = plan.sim.service.as_ref()?;
     Some(format!("`sim.service` is {service}"))
 }
 
-fn machine(plan: &Plan) -> String {
+/// Explains why real processes need time for a request.
+fn shared_machine(plan: &Plan) -> String {
     let scale = plan.time_scale;
     if scale == 1.0 {
         "they share one machine's cores".to_owned()
@@ -244,6 +279,7 @@ fn machine(plan: &Plan) -> String {
     }
 }
 
+/// Names the storage, unless it is in memory.
 fn storage(plan: &Plan) -> Option<String> {
     let kind = &plan.storage.kind;
     (kind != "memory").then(|| format!("`storage` is {kind}"))
@@ -254,6 +290,7 @@ fn named(rule: &RuleSpec) -> String {
     format!("“{name}” ({})", rule.kind)
 }
 
+/// Who coordinates requests in the model of this plan, and which replicas a read asks.
 #[must_use]
 pub(super) fn shape(plan: &Plan) -> (Coordinator, ReadSet) {
     let coordinator = if plan.system.kind != OWN {
@@ -264,16 +301,16 @@ pub(super) fn shape(plan: &Plan) -> (Coordinator, ReadSet) {
         Coordinator::Replica
     };
     let read_set = match plan.quorums().map(|quorums| quorums.read_set) {
-        None | Some(Asked::All) => ReadSet::All,
+        None | Some(PlannedReadSet::All) => ReadSet::All,
         Some(_) => ReadSet::Quorum,
     };
     (coordinator, read_set)
 }
 
 /// Rules that only delay messages.
-const DELAYS: [&str; 5] = ["latency", "round-trip", "reorder", REGIONS, WAVE];
+const DELAY_RULES: [&str; 5] = ["latency", "round-trip", "reorder", REGIONS, WAVE];
 const REGIONS: &str = "regions";
 const WAVE: &str = "wave";
 pub(super) const PROBE: &str = "visibility-probe";
-/// Requests rarer than this show in no figure.
-const RARE: f64 = 1e-4;
+/// A share of requests below this shows in no figure.
+const NEGLIGIBLE_SHARE: f64 = 1e-4;

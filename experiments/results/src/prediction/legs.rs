@@ -12,9 +12,10 @@ use tidemark_network::{Distribution, LaneId, Network, RuleSpec};
 use tidemark_plan::Plan;
 use tidemark_predict::{Latencies, RoundTrip, WarsDelays};
 
-/// The legs between the plan's first coordinator and the first node in its site, and how much longer those to other sites are.
+/// The delays of the four legs (W, A, R and S) between the plan's first coordinator and a node of its site, and the extra delay to other
+/// sites.
 pub(super) fn plan_legs(plan: &Plan) -> anyhow::Result<WarsDelays> {
-    let mut network = Network::new(plan.seed ^ OTHER_DRAWS, &plan.spec())?;
+    let mut network = Network::new(plan.seed ^ SEED_MASK, &plan.spec())?;
     let coordinator = plan.coordinators()[0];
     let others = plan.nodes().into_iter().filter(|node| *node != coordinator);
     let others: Vec<_> = others.collect();
@@ -27,8 +28,17 @@ pub(super) fn plan_legs(plan: &Plan) -> anyhow::Result<WarsDelays> {
         .copied()
         .unwrap_or(coordinator);
     let mut trip = |there, back| {
-        let legs = [(coordinator, node, there), (node, coordinator, back)];
-        trip(plan, &mut network, legs)
+        let request = Leg {
+            from: coordinator,
+            to: node,
+            method: there,
+        };
+        let reply = Leg {
+            from: node,
+            to: coordinator,
+            method: back,
+        };
+        round_trip(plan, &mut network, [request, reply])
     };
     Ok(WarsDelays {
         write: trip(Method::Store, Method::StoreReply)?,
@@ -37,28 +47,44 @@ pub(super) fn plan_legs(plan: &Plan) -> anyhow::Result<WarsDelays> {
     })
 }
 
-type Leg = (NodeId, NodeId, Method);
-
-fn trip(plan: &Plan, network: &mut Network, legs: [Leg; 2]) -> anyhow::Result<RoundTrip> {
-    let lanes =
-        legs.map(|(from, to, method)| network.lane(from, to, method.name(), Direction::Request));
-    if lanes.iter().any(|lane| network.has_round_trips(*lane)) {
-        if let Some(known) = known(plan, legs[0], "round-trip") {
-            return Ok(RoundTrip::Round(known));
-        }
-        let both =
-            |k| Some(delay(plan, network, lanes[0], k)? + delay(plan, network, lanes[1], k)?);
-        return drawn(both, legs[0].2).map(RoundTrip::Round);
-    }
-    let mut leg = |index: usize| match known(plan, legs[index], "latency") {
-        Some(known) => Ok(known),
-        None => drawn(|k| delay(plan, network, lanes[index], k), legs[index].2),
-    };
-    Ok(RoundTrip::Legs(leg(0)?, leg(1)?))
+/// One direction of a round trip.
+#[derive(Clone, Copy)]
+struct Leg {
+    from: NodeId,
+    to: NodeId,
+    method: Method,
 }
 
-fn drawn(draw: impl FnMut(u64) -> Option<f64>, method: Method) -> anyhow::Result<Latencies> {
-    let delays: Vec<f64> = (1..=DELAYS).filter_map(draw).collect();
+/// The latencies of a request and its reply: exact where a single rule sets them, and otherwise sampled from the network.
+fn round_trip(plan: &Plan, network: &mut Network, legs: [Leg; 2]) -> anyhow::Result<RoundTrip> {
+    let [request, reply] = legs;
+    let lanes =
+        legs.map(|leg| network.lane(leg.from, leg.to, leg.method.name(), Direction::Request));
+    let [request_lane, reply_lane] = lanes;
+    if lanes.iter().any(|lane| network.has_round_trips(*lane)) {
+        if let Some(exact) = exact_latencies(plan, request, "round-trip") {
+            return Ok(RoundTrip::Round(exact));
+        }
+        let both =
+            |k| Some(delay(plan, network, request_lane, k)? + delay(plan, network, reply_lane, k)?);
+        return sample_latencies(both, request.method).map(RoundTrip::Round);
+    }
+    let mut one_way = |leg: Leg, lane: LaneId| match exact_latencies(plan, leg, "latency") {
+        Some(exact) => Ok(exact),
+        None => sample_latencies(|k| delay(plan, network, lane, k), leg.method),
+    };
+    Ok(RoundTrip::Legs(
+        one_way(request, request_lane)?,
+        one_way(reply, reply_lane)?,
+    ))
+}
+
+/// Samples the delays of many messages. `draw` gives the delay of the k-th one, or `None` if it is lost.
+fn sample_latencies(
+    draw: impl FnMut(u64) -> Option<f64>,
+    method: Method,
+) -> anyhow::Result<Latencies> {
+    let delays: Vec<f64> = (1..=SAMPLE_SIZE).filter_map(draw).collect();
     let none = || format!("its network delivers no message {}", method.name());
     Latencies::samples(&delays).with_context(none)
 }
@@ -69,14 +95,15 @@ fn delay(plan: &Plan, network: &mut Network, lane: LaneId, k: u64) -> Option<f64
     Some(nanoseconds(fate.copies.first()?.delay) as f64 / 1e6)
 }
 
-/// The exact latencies of a leg that only one rule of this kind delays. Samples would leave the tail of a Pareto to chance.
-fn known(plan: &Plan, (from, to, method): Leg, kind: &str) -> Option<Latencies> {
+/// The exact latencies of a leg, if its only rule is of this `kind` and applies to every message; otherwise `None`. Samples would give
+/// the tail of a Pareto distribution poorly.
+fn exact_latencies(plan: &Plan, Leg { from, to, method }: Leg, kind: &str) -> Option<Latencies> {
     let mut rules = plan.network.iter().filter(|rule| {
         rule.selector
             .concerns(from, to, method.name(), Direction::Request)
     });
-    let rule = rules.next().filter(|_| rules.next().is_none())?;
-    if rule.kind != kind || is_chancy(rule) {
+    let rule = rules.next()?;
+    if rules.next().is_some() || rule.kind != kind || is_partial(rule) {
         return None;
     }
     let written: Distribution = parse(&rule.options).ok()?;
@@ -86,32 +113,45 @@ fn known(plan: &Plan, (from, to, method): Leg, kind: &str) -> Option<Latencies> 
 /// The extra latency in milliseconds between a coordinator and a node of another site. `None` if the network has no sites: each
 /// gateway must have one node nearby, and all other nodes must be equally far away.
 fn abroad_ms(plan: &Plan) -> Option<f64> {
-    let (nodes, gateways) = (plan.nodes(), plan.gateways());
+    let nodes = plan.nodes();
+    let gateways = plan.gateways();
     if gateways.len() != nodes.len() {
         return None;
     }
-    let own: Vec<NodeId> = gateways
+    let local_nodes: Vec<NodeId> = gateways
         .iter()
         .map(|gateway| {
             let mut near = nodes.iter().filter(|node| is_near(plan, *gateway, **node));
-            near.next().filter(|_| near.next().is_none()).copied()
+            match (near.next(), near.next()) {
+                (Some(only), None) => Some(*only),
+                _ => None,
+            }
         })
         .collect::<Option<_>>()?;
-    let is_taken_once = nodes.iter().all(|node| own.contains(node));
-    let mut far = gateways.iter().zip(&own).flat_map(|(gateway, own)| {
-        let others = nodes.iter().filter(move |node| *node != own);
-        others.flat_map(move |node| further(plan, *gateway, *node))
-    });
-    let first = far.next().filter(|_| is_taken_once)?;
+    let every_node_has_a_gateway = nodes.iter().all(|node| local_nodes.contains(node));
+    let mut far = gateways
+        .iter()
+        .zip(&local_nodes)
+        .flat_map(|(gateway, local)| {
+            let others = nodes.iter().filter(move |node| *node != local);
+            others.flat_map(move |node| extra_delays_ms(plan, *gateway, *node))
+        });
+    if !every_node_has_a_gateway {
+        return None;
+    }
+    let first = far.next()?;
     far.all(|ms| (ms - first).abs() < 1e-9).then_some(first)
 }
 
+/// True if no rule for single links delays the messages between the two participants.
 fn is_near(plan: &Plan, gateway: NodeId, node: NodeId) -> bool {
-    further(plan, gateway, node).iter().all(|ms| *ms == 0.0)
+    extra_delays_ms(plan, gateway, node)
+        .iter()
+        .all(|ms| *ms == 0.0)
 }
 
 /// The milliseconds that rules for single links add to each leg between two participants; NaN if they vary.
-fn further(plan: &Plan, coordinator: NodeId, node: NodeId) -> [f64; 4] {
+fn extra_delays_ms(plan: &Plan, coordinator: NodeId, node: NodeId) -> [f64; 4] {
     LEGS.map(|(method, is_answer)| {
         let (from, to) = if is_answer {
             (node, coordinator)
@@ -129,8 +169,9 @@ fn further(plan: &Plan, coordinator: NodeId, node: NodeId) -> [f64; 4] {
     })
 }
 
+/// The delay in milliseconds that a rule adds to every message; `None` unless it is a constant latency.
 fn constant_ms(rule: &RuleSpec) -> Option<f64> {
-    if rule.kind != "latency" || is_chancy(rule) {
+    if rule.kind != "latency" || is_partial(rule) {
         return None;
     }
     match DistributionSpec::from(parse::<Distribution>(&rule.options).ok()?) {
@@ -140,20 +181,21 @@ fn constant_ms(rule: &RuleSpec) -> Option<f64> {
 }
 
 /// Whether the rule applies to only some of the messages that it selects.
-fn is_chancy(rule: &RuleSpec) -> bool {
+fn is_partial(rule: &RuleSpec) -> bool {
     let selector = &rule.selector;
     selector.probability.is_some() || selector.every.or(selector.first).is_some()
 }
 
+/// The method of each leg (W, A, R and S), and whether the leg is a reply from the replica.
 const LEGS: [(Method, bool); 4] = [
     (Method::Store, false),
     (Method::StoreReply, true),
     (Method::Fetch, false),
     (Method::FetchReply, true),
 ];
-const DELAYS: u64 = 200_000;
-/// Keeps the prediction from drawing the same delays as the run.
-const OTHER_DRAWS: u64 = 0x9e37_79b9_7f4a_7c15;
+const SAMPLE_SIZE: u64 = 200_000;
+/// A mask that is mixed into the seed, so that the prediction does not draw the same delays as the run.
+const SEED_MASK: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Converts a distribution to the form that the model draws from.
 #[must_use]

@@ -28,7 +28,7 @@ pub fn uneven_ring<'a>(plans: impl IntoIterator<Item = &'a Plan>, seeds: &[u64])
             continue;
         }
         seen.push(layout);
-        let mut seeds = seeds.iter().take(SEEDS);
+        let mut seeds = seeds.iter().take(MAX_SEEDS);
         if let Some(sentence) = seeds.find_map(|seed| sentence(plan, *seed)) {
             return Some(sentence);
         }
@@ -36,11 +36,12 @@ pub fn uneven_ring<'a>(plans: impl IntoIterator<Item = &'a Plan>, seeds: &[u64])
     None
 }
 
-/// Other stores and logs place keys themselves. Rendezvous hashing and many tokens are even by construction.
+/// True if the plan's ring can be uneven. Other stores and logs place keys themselves. Rendezvous hashing and rings with many tokens are
+/// even by construction.
 fn may_be_uneven(plan: &Plan) -> bool {
     let tokens = plan.partitioner.options.get("tokens");
     let is_even = match plan.partitioner.kind.as_str() {
-        TOKEN_RING => tokens.and_then(|it| it.as_u64()) >= Some(ENOUGH_TOKENS),
+        TOKEN_RING => tokens.and_then(|tokens| tokens.as_u64()) >= Some(ENOUGH_TOKENS),
         kind => kind == "rendezvous",
     };
     plan.system.kind == OWN && plan.log().is_none() && !is_even
@@ -56,37 +57,47 @@ fn first_matters(plan: &Plan) -> bool {
     is_preferred || plan.client.route == RoutingPolicy::TokenAware
 }
 
+/// Describes how uneven the plan's ring is with this seed, and the remedy; `None` if it is even enough.
 fn sentence(plan: &Plan, seed: u64) -> Option<String> {
     let mut config = plan.config();
     config.seed = seed;
     let ring = partitioner(&config).ok()?;
     // Sites may differ by design, so nodes are then compared within their site.
     let n = config.replication.options.get("n");
-    let sites = match n.is_some_and(|n| n.is_object()) {
-        true => plan.cluster.sites.as_slice(),
-        false => &[],
+    let sites = if n.is_some_and(|n| n.is_object()) {
+        plan.cluster.sites.as_slice()
+    } else {
+        &[]
     };
     let site = |node: &NodeId| sites.get(usize::from(node.number() - 1) % sites.len().max(1));
     let nodes = plan.nodes();
     let sampled = |n: usize, role: &str, keys: usize| {
         let shares = shares(&*ring, &nodes, n, keys);
-        let pairs = shares.iter().filter_map(|most| {
-            let peers = shares.iter().filter(|it| site(&it.0) == site(&most.0));
-            Some((most, peers.min_by(|one, other| one.1.total_cmp(&other.1))?))
+        let pairs = shares.iter().filter_map(|high| {
+            let peers = shares
+                .iter()
+                .filter(|peer| site(&peer.node) == site(&high.node));
+            Some((
+                high,
+                peers.min_by(|left, right| left.share.total_cmp(&right.share))?,
+            ))
         });
-        let ((most, high), (least, low)) = pairs
-            .filter(|(most, least)| most.1 > APART * least.1)
-            .max_by(|one, other| one.0.1.total_cmp(&other.0.1))?;
-        let (high, low) = (percent(*high), percent(*low));
+        let (high, low) = pairs
+            .filter(|(high, low)| high.share > MAX_RATIO * low.share)
+            .max_by(|(left, _), (right, _)| left.share.total_cmp(&right.share))?;
         Some(format!(
-            "{most} {role} {high} of the keys and {least} of {low}"
+            "{} {role} {} of the keys and {} of {}",
+            high.node,
+            percent(high.share),
+            low.node,
+            percent(low.share)
         ))
     };
     // Most rings are even, so a small sample comes first.
-    let apart = |n, role| sampled(n, role, KEYS / 20).and_then(|_| sampled(n, role, KEYS));
-    let first = first_matters(plan).then(|| apart(1, "is the first replica of"));
+    let imbalance = |n, role| sampled(n, role, KEYS / 20).and_then(|_| sampled(n, role, KEYS));
+    let first = first_matters(plan).then(|| imbalance(1, "is the first replica of"));
     let copies =
-        || (plan.replicas() < nodes.len()).then(|| apart(plan.replicas(), "is a replica of"));
+        || (plan.replicas() < nodes.len()).then(|| imbalance(plan.replicas(), "is a replica of"));
     let numbers = first.flatten().or_else(|| copies().flatten())?;
     let (ring, remedy) = match plan.partitioner.kind.as_str() {
         TOKEN_RING => (
@@ -103,18 +114,17 @@ fn sentence(plan: &Plan, seed: u64) -> Option<String> {
     ))
 }
 
+/// A node, and the share of all keys that it holds.
+struct NodeShare {
+    node: NodeId,
+    share: f64,
+}
+
 /// For each node, the share of keys that have it among their first `n` replicas.
-fn shares(
-    ring: &dyn Partitioner,
-    nodes: &[NodeId],
-    n: usize,
-    least_keys: usize,
-) -> Vec<(NodeId, f64)> {
-    let keys = least_keys.max(KEYS_PER_NODE * nodes.len() / n.max(1));
-    let (names, mut count) = (
-        RecordNames::Ycsb(InsertOrder::Hashed, 1),
-        ReplicaCount::default(),
-    );
+fn shares(ring: &dyn Partitioner, nodes: &[NodeId], n: usize, min_keys: usize) -> Vec<NodeShare> {
+    let keys = min_keys.max(KEYS_PER_NODE * nodes.len() / n.max(1));
+    let names = RecordNames::Ycsb(InsertOrder::Hashed, 1);
+    let mut count = ReplicaCount::default();
     for number in 0..keys as u64 {
         count.add(
             ring.preference(&names.key(number), n)
@@ -122,19 +132,22 @@ fn shares(
                 .unwrap_or_default(),
         );
     }
-    let share = |node: &NodeId| (*node, count.share(*node) * n as f64);
+    let share = |node: &NodeId| NodeShare {
+        node: *node,
+        share: count.share(*node) * n as f64,
+    };
     nodes.iter().map(share).collect()
 }
 
 const TOKEN_RING: &str = "token-ring";
-/// The default. The shares of nodes then have a standard deviation of an eighth of their mean.
+/// The default number of tokens per node. With it, the shares of nodes have a standard deviation of an eighth of their mean.
 const ENOUGH_TOKENS: u64 = 64;
 /// A ring is uneven if a node has more than this many times the keys of another.
-const APART: f64 = 3.0;
-const SEEDS: usize = 3;
-/// As many as `tidemark ring show` lays out, so that both give the same shares.
+const MAX_RATIO: f64 = 3.0;
+const MAX_SEEDS: usize = 3;
+/// The number of keys to sample. `tidemark ring show` uses as many, so that both give the same shares.
 const KEYS: usize = 100_000;
-/// Enough that the error of the sample cannot make an even ring look uneven.
+/// The smallest sample per node: large enough that its error cannot make an even ring look uneven.
 const KEYS_PER_NODE: usize = 200;
 
 #[cfg(test)]
@@ -142,7 +155,7 @@ mod tests {
     use super::*;
     use tidemark_plan::load;
 
-    fn said(sets: &str) -> Option<String> {
+    fn warning(sets: &str) -> Option<String> {
         let sets: Vec<_> = sets.split_whitespace().map(str::to_owned).collect();
         let (_, plan) = load("../plans/quickstart.toml", "sim", &sets).unwrap();
         uneven_ring([&plan], &[1, 2, 3])
@@ -169,8 +182,11 @@ mod tests {
                 ["With seed", "tokens = 64"],
             ),
         ] {
-            let said = said(sets).unwrap_or_default();
-            assert!(parts.iter().all(|it| said.contains(it)), "{sets}: {said}");
+            let warning = warning(sets).unwrap_or_default();
+            assert!(
+                parts.iter().all(|part| warning.contains(part)),
+                "{sets}: {warning}"
+            );
         }
     }
 
@@ -186,7 +202,7 @@ mod tests {
             "partitioner.kind=slot-ring repair=[] replication={kind='raft',n=3}",
             "partitioner.kind=fixed-partitions cluster.nodes=10 cluster.sites=['a','b'] replication.n={a=5,b=1}",
         ] {
-            assert_eq!(said(sets), None, "{sets}");
+            assert_eq!(warning(sets), None, "{sets}");
         }
     }
 }
