@@ -1,4 +1,4 @@
-//! Says what a measurement would do to servers that have been checked, or is about to do.
+//! Describes what a measurement would do, or is about to do, to servers that have passed the checks.
 
 use super::Measurement;
 use super::follow::POSITIONS_PER_SECOND;
@@ -7,64 +7,65 @@ use std::sync::Arc;
 use tidemark_stats::words::{counted, number};
 use tidemark_store::{MonitoredCluster, Role, ServerStatus, SurveyedServer, WriteBudget};
 
-/// What is written to a shard, in a sentence.
+/// Says in a sentence what the measurement does to the shard with this `index`. `verb` is “will” or “would”.
 pub(super) fn intent(
-    measuring: &Measurement,
-    (index, shard): (usize, &dyn MonitoredCluster),
+    measurement: &Measurement,
+    index: usize,
+    shard: &dyn MonitoredCluster,
     verb: &str,
 ) -> String {
-    let (survey, length) = (shard.survey(), measuring.length);
-    match survey.is_read_only {
-        true => format!(
+    let survey = shard.survey();
+    let length = measurement.length;
+    if survey.is_read_only {
+        format!(
             "It {verb} ask each server for its replication position for {length}, and write nothing. \
              That takes at most {} queries a second at the primary, and {POSITIONS_PER_SECOND} at a replica.",
-            number(measuring.polls_per_second().ceil())
-        ),
-        false => format!(
+            number(measurement.polls_per_second().ceil())
+        )
+    } else {
+        format!(
             "It {verb} write {} times a second for {length}, to {}.",
-            number(measuring.writes_per_second(index)),
+            number(measurement.writes_per_second(index)),
             survey.intent
-        ),
+        )
     }
 }
 
-/// What the writes take of the budget, and how to do without them.
-pub(super) fn cost(measuring: &Measurement, shards: usize, budget: &WriteBudget) -> String {
+/// Says how much of the write budget the measurement takes, and how to measure without writing.
+pub(super) fn cost(measurement: &Measurement, shards: usize, budget: &WriteBudget) -> String {
     format!(
         "That takes {}. With --read-only, it writes nothing.",
-        budget.share(measuring.writes(shards))
+        budget.share(measurement.writes(shards))
     )
 }
 
+/// The output of a dry run: the servers of each shard, and what the measurement would do to them.
 pub(super) fn text(
-    measuring: &Measurement,
+    measurement: &Measurement,
     shards: &[Arc<dyn MonitoredCluster>],
     budget: &WriteBudget,
 ) -> String {
     let mut lines = vec!["All servers passed the checks. Nothing was written.".to_owned()];
-    for (place, survey) in shards.iter().map(|shard| shard.survey()).enumerate() {
+    for (shard_index, survey) in shards.iter().map(|shard| shard.survey()).enumerate() {
         lines.push(String::new());
-        for (
-            index,
-            SurveyedServer {
+        for (index, server) in survey.servers.iter().enumerate() {
+            let SurveyedServer {
                 address,
                 behind,
                 connections,
                 ..
-            },
-        ) in survey.servers.iter().enumerate()
-        {
+            } = server;
             let verb = if index == 0 && !survey.is_read_only {
                 "write to "
             } else {
                 "read from"
             };
-            let about: Vec<_> = behind.iter().map(about).collect();
+            let statuses: Vec<_> = behind.iter().map(describe).collect();
             let connections = counted(*connections as u64, "connections");
             lines.push(format!(
                 "{verb}  {}, on at most {connections}: {}",
                 address.place(),
-                about.join("; ")
+                statuses.join("; ")
             ));
         }
         lines.extend(
@@ -75,7 +76,7 @@ pub(super) fn text(
         );
         lines.extend([
             String::new(),
-            intent(measuring, (place, &*shards[place]), "would"),
+            intent(measurement, shard_index, &*shards[shard_index], "would"),
         ]);
         let others = survey.leftovers.iter().map(|left| {
             format!(
@@ -86,22 +87,23 @@ pub(super) fn text(
         lines.extend(others.chain(survey.notes.iter().cloned()));
     }
     if !shards[0].survey().is_read_only {
-        lines.push(cost(measuring, shards.len(), budget));
+        lines.push(cost(measurement, shards.len(), budget));
     }
     lines.join("\n") + "\n"
 }
 
-pub(super) fn json(measuring: &Measurement, shards: &[Arc<dyn MonitoredCluster>]) -> String {
-    let shards = shards.iter().map(|shard| shard.survey()).enumerate().map(|(place, survey)| {
+/// The output of a dry run as JSON.
+pub(super) fn json(measurement: &Measurement, shards: &[Arc<dyn MonitoredCluster>]) -> String {
+    let shards = shards.iter().map(|shard| shard.survey()).enumerate().map(|(index, survey)| {
         let servers = survey.servers.iter().map(|server| {
-            let behind: Vec<_> = server.behind.iter().map(about).collect();
+            let behind: Vec<_> = server.behind.iter().map(describe).collect();
             json!({ "address": server.address.place(), "connections": server.connections, "behind": behind })
         });
         let others: Vec<_> = survey.leftovers.iter().map(|left| left.mark.to_string()).collect();
         json!({
             "servers": servers.collect::<Vec<_>>(),
             "writes": survey.intent,
-            "writes_per_second": if survey.is_read_only { 0.0 } else { measuring.writes_per_second(place) },
+            "writes_per_second": if survey.is_read_only { 0.0 } else { measurement.writes_per_second(index) },
             "other_measurements": others,
             "down": survey.down,
             "notes": survey.notes,
@@ -110,7 +112,8 @@ pub(super) fn json(measuring: &Measurement, shards: &[Arc<dyn MonitoredCluster>]
     format!("{:#}\n", json!({ "shards": shards.collect::<Vec<_>>() }))
 }
 
-fn about(facts: &ServerStatus) -> String {
+/// Describes a server: its version and role, any configured delay, and why it has stopped replicating.
+fn describe(facts: &ServerStatus) -> String {
     let role = match facts.role {
         Role::Primary => "primary",
         Role::Replica => "replica",

@@ -17,68 +17,70 @@ pub(super) struct Heartbeat {
     pub(super) acknowledged: Duration,
 }
 
+/// Tracks which heartbeats one replica has shown, and how long each took to appear there.
 #[derive(Clone, Default)]
 pub(super) struct ReplicaLagTracker {
-    /// What the server said last.
+    /// The status that the replica reported last.
     pub(super) facts: ServerStatus,
-    /// Whether it gets its writes from none of the listed servers.
+    /// True if the replica gets its writes from none of the listed servers.
     pub(super) is_stranger: bool,
-    /// Whether the primary has changed. Writes that it had acknowledged may be lost then.
+    /// True if the primary has changed. Writes that the old primary had acknowledged may then be lost.
     pub(super) has_failed_over: bool,
-    /// The place of the first heartbeat that it has not shown.
-    next: usize,
-    /// The greatest number that it has shown.
-    shown: Option<u64>,
-    /// Whether it has shown an older heartbeat after a newer one.
+    /// The index of the first heartbeat that the replica has not shown.
+    next_beat: usize,
+    /// The highest heartbeat number that the replica has shown.
+    newest_shown: Option<u64>,
+    /// True if the replica has shown an older heartbeat after a newer one.
     has_gone_back: bool,
-    /// When the last read began that it answered.
-    read: Duration,
-    /// The shortest time that it has taken to tell its position.
+    /// The start of the last read that the replica answered.
+    last_read: Duration,
+    /// The shortest time that the replica has taken to report its position.
     fastest_answer: Option<Duration>,
-    /// Whether a read has failed since.
+    /// True if a read has failed since the last one that was answered.
     has_failed: bool,
-    /// When it last showed a new heartbeat.
-    advanced: Duration,
-    /// When it last said that it had applied any write.
-    moved: Duration,
-    /// The lag of each heartbeat up to `next`; `None` if it is not known.
-    times: Vec<Option<LagTime>>,
-    /// Samples of the store's own figure.
-    pub(super) own: Vec<f64>,
+    /// When the replica last showed a new heartbeat.
+    last_advance: Duration,
+    /// When the replica last reported a new replication position.
+    last_position_change: Duration,
+    /// The lag of each heartbeat before `next_beat`; `None` where it is not known.
+    lags: Vec<Option<LagTime>>,
+    /// Samples of the lag as the store itself reports it.
+    pub(super) reported_lags: Vec<f64>,
 }
 
 /// How long to wait for a replica after the last heartbeat.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WaitLimit {
     pub(super) at_most: Duration,
-    /// Whether the user has asked for this time. Then it also applies to a replica that seems to stand still.
+    /// True if the user set this limit. It then also applies to a replica that seems to stand still.
     pub(super) is_asked_for: bool,
 }
 
 impl ReplicaLagTracker {
-    /// Begins with the heartbeat after these.
+    /// Creates a tracker that skips `beats`, the heartbeats so far, and begins with the next one.
     pub(super) fn new(facts: ServerStatus, beats: &[Heartbeat]) -> Self {
         Self {
             facts,
-            next: beats.len(),
+            next_beat: beats.len(),
             ..Self::default()
         }
     }
 
-    /// The oldest heartbeat that it has not shown.
+    /// The oldest heartbeat that the replica has not shown.
     pub(super) fn awaited(&self, beats: &[Heartbeat]) -> Option<Heartbeat> {
-        beats.get(self.next).copied()
+        beats.get(self.next_beat).copied()
     }
 
     pub(super) fn has_answered_since(&self, time: Duration) -> bool {
-        self.read >= time
+        self.last_read >= time
     }
 
     pub(super) fn has_failed(&self) -> bool {
         self.has_failed
     }
 
-    /// Notes that a read that began at this time has found this heartbeat. `answered` is as in [`tidemark_store::HeartbeatRead`].
+    /// Records a read that started at `began` and returned the heartbeat `number`, which also shows all earlier ones. `answered` is as in
+    /// [`tidemark_store::HeartbeatRead`].
     pub(super) fn on_read(
         &mut self,
         beats: &[Heartbeat],
@@ -91,52 +93,65 @@ impl ReplicaLagTracker {
             .awaited(beats)
             .filter(|beat| Some(beat.number) <= number)
         {
+            // The heartbeat arrived between the previous read, which lacked it, and this one.
             let [at_least, at_most] =
-                [self.read, shown_at].map(|at| at.saturating_sub(beat.acknowledged));
+                [self.last_read, shown_at].map(|at| at.saturating_sub(beat.acknowledged));
+            // If reads failed in between and left the bounds far apart, the upper one would count the outage as lag.
             if self.has_failed
-                && at_most.saturating_sub(at_least) > (at_most / 10).max(CLOSE_ENOUGH)
+                && at_most.saturating_sub(at_least) > (at_most / 10).max(NEGLIGIBLE_LAG)
             {
-                self.give_up(beat);
+                self.record_lower_bound(beat);
                 continue;
             }
-            let is_at_once = at_least.is_zero() && at_most < CLOSE_ENOUGH;
-            self.times.push(Some(time(
+            let is_at_once = at_least.is_zero() && at_most < NEGLIGIBLE_LAG;
+            self.lags.push(Some(lag_time(
                 if is_at_once { Duration::ZERO } else { at_most },
                 false,
             )));
-            self.next += 1;
+            self.next_beat += 1;
         }
-        self.has_gone_back |= number < self.shown;
-        if number > self.shown {
-            (self.shown, self.advanced) = (number, began);
+        self.has_gone_back |= number < self.newest_shown;
+        if number > self.newest_shown {
+            self.newest_shown = number;
+            self.last_advance = began;
         }
-        (self.read, self.has_failed) = (began, false);
+        self.last_read = began;
+        self.has_failed = false;
     }
 
-    /// About when the server made an answer. The usual round trip is no lag, but a longer one may be spent waiting for a frozen server.
+    /// Estimates when the server produced an answer. The usual round trip is not lag, but a longer one may have been spent waiting for a
+    /// frozen server.
     fn time_of_answer(&mut self, began: Duration, answered: Duration) -> Duration {
         let round_trip = answered.saturating_sub(began);
         let usual = self.fastest_answer.unwrap_or_default();
         self.fastest_answer = Some(self.fastest_answer.unwrap_or(round_trip).min(round_trip));
-        began + round_trip.saturating_sub(usual + CLOSE_ENOUGH)
+        began + round_trip.saturating_sub(usual + NEGLIGIBLE_LAG)
     }
 
-    pub(super) fn failed(&mut self) {
+    pub(super) fn on_failed_read(&mut self) {
         self.has_failed = true;
     }
 
-    /// Notes what the server has said of itself, and the store's own figure for its lag.
-    pub(super) fn on_status(&mut self, facts: ServerStatus, own: Option<f64>, now: Duration) {
+    /// Records a server's status, and the lag that the store itself reports for it.
+    pub(super) fn on_status(
+        &mut self,
+        facts: ServerStatus,
+        reported_lag: Option<f64>,
+        now: Duration,
+    ) {
         if facts.position != self.facts.position {
-            self.moved = now;
+            self.last_position_change = now;
         }
         // Before the first heartbeat, a figure may count from the last write of an idle primary.
-        self.own
-            .extend(own.filter(|_| self.shown.is_some() || facts.lag.is_none()));
+        if let Some(lag) = reported_lag
+            && (self.newest_shown.is_some() || facts.lag.is_none())
+        {
+            self.reported_lags.push(lag);
+        }
         self.facts = facts;
     }
 
-    /// Why it is no use to wait any longer for the heartbeats that it has not shown.
+    /// Explains why waiting longer for the replica's missing heartbeats is pointless; `None` if none is missing, or it is worth waiting.
     pub(super) fn trouble(
         &self,
         beats: &[Heartbeat],
@@ -150,60 +165,70 @@ impl ReplicaLagTracker {
         }
         let age = now.saturating_sub(self.awaited(beats)?.acknowledged);
         let waited = now.saturating_sub(beats.last()?.acknowledged);
+        // A replica may be configured to lag. Only the time beyond that delay is overdue.
         let overdue = age.saturating_sub(self.facts.delay);
-        let silent = now.saturating_sub(self.read);
+        let silent = now.saturating_sub(self.last_read);
         if silent > SILENT_FOR {
             let words = format!("has answered no read in the last {} s", silent.as_secs());
             return trouble(ProblemKind::Unreachable, words);
         }
-        if let Some(why) = self
-            .facts
-            .stopped
-            .as_ref()
-            .filter(|_| age > SAID_TO_BE_STOPPED_FOR)
+        if let Some(why) = &self.facts.stopped
+            && age > STOPPED_GRACE
         {
             return trouble(ProblemKind::StandsStill, format!("stands still: {why}"));
         }
-        if self.has_failed_over && overdue.min(now.saturating_sub(self.advanced)) > SILENT_FOR {
+        if self.has_failed_over && overdue.min(now.saturating_sub(self.last_advance)) > SILENT_FOR {
             let words = "has not shown the last writes before a failover, which may have lost them";
             return trouble(ProblemKind::FailedOver, words.to_owned());
         }
-        let is_over = waited >= patience.at_most;
-        let is_long = |time, limit| is_over || time > limit && !patience.is_asked_for;
-        if self.is_stranger && self.shown.is_none() && is_long(overdue, STRANGER_FOR) {
+        let is_wait_over = waited >= patience.at_most;
+        let has_waited_enough =
+            |time, limit| is_wait_over || time > limit && !patience.is_asked_for;
+        if self.is_stranger
+            && self.newest_shown.is_none()
+            && has_waited_enough(overdue, FOREIGN_TIMEOUT)
+        {
             return trouble(
                 ProblemKind::Foreign,
                 format!("showed no write, and {}", self.facts.foreign()),
             );
         }
-        // A replica that says that it is up to date is not on its way to the heartbeat, whatever it applies.
+        // A replica that claims to be up to date is not catching up with the heartbeat, even if its position moves.
         let is_on_its_way = self.facts.lag.is_none_or(|lag| lag > age / 2);
         let active = if is_on_its_way {
-            self.advanced.max(self.moved)
+            self.last_advance.max(self.last_position_change)
         } else {
-            self.advanced
+            self.last_advance
         };
         let still = overdue.min(now.saturating_sub(active));
         if self.facts.position.is_some()
-            && still > SAID_TO_BE_STOPPED_FOR
-            && is_long(still, STILL_FOR)
+            && still > STOPPED_GRACE
+            && has_waited_enough(still, STANDSTILL_TIMEOUT)
         {
             // Its status is asked for only once a second, so its last move may be that of the last heartbeat.
-            let unmoved = still.min(now.saturating_sub(self.moved));
-            let words = match unmoved < still / 2 {
-                true => "applies other writes, but not those that were followed; it may filter them, or follow another primary".to_owned(),
-                false => format!("stands still: it has applied nothing in the last {} s", unmoved.as_secs()),
+            let unmoved = still.min(now.saturating_sub(self.last_position_change));
+            let words = if unmoved < still / 2 {
+                "applies other writes, but not those that were followed; it may filter them, or follow another primary".to_owned()
+            } else {
+                format!(
+                    "stands still: it has applied nothing in the last {} s",
+                    unmoved.as_secs()
+                )
             };
             return trouble(ProblemKind::StandsStill, words);
+        }
+        if !is_wait_over {
+            return None;
         }
         let words = format!(
             "has not shown a write of {} s ago; --wait sets how long to wait for that",
             age.as_secs()
         );
-        trouble(ProblemKind::Behind, words).filter(|_| is_over)
+        trouble(ProblemKind::Behind, words)
     }
 
-    /// What keeps it from applying the next write. The application may have stopped writing for that very reason.
+    /// Explains what would keep the replica from applying the next write, even if it lacks none so far. The application may have stopped
+    /// writing for that very reason.
     pub(super) fn outage(&self) -> Option<ReplicaProblem> {
         let (kind, words) = match &self.facts.stopped {
             Some(why) => (ProblemKind::StandsStill, format!("stands still: {why}")),
@@ -216,66 +241,75 @@ impl ReplicaLagTracker {
         Some(ReplicaProblem { kind, words })
     }
 
-    /// Returns the lag of these heartbeats, and of how many it is not known. Those that were not shown give lower bounds.
+    /// Returns the quantiles of the lag of `beats`, and the number of heartbeats whose lag is unknown. A heartbeat that was never shown
+    /// contributes a lower bound.
     pub(super) fn end(mut self, beats: &[Heartbeat]) -> (Option<Lag>, u64) {
+        // A failover may have lost the missing heartbeats, so they give no lower bound and count as unknown.
         if self.has_failed_over {
-            self.read = Duration::ZERO;
+            self.last_read = Duration::ZERO;
         }
         while let Some(beat) = self.awaited(beats) {
-            self.give_up(beat);
+            self.record_lower_bound(beat);
         }
-        let later = self.next - beats.len();
-        self.times.truncate(self.times.len().saturating_sub(later));
-        let latest = self.times.iter().rev().take(beats.len());
-        let mut times: Vec<LagTime> = latest.flatten().copied().collect();
-        times.sort_by(|one, other| one.ms.total_cmp(&other.ms));
+        // The tracker may have gone past `beats`. Leave out the later heartbeats.
+        let later = self.next_beat - beats.len();
+        self.lags.truncate(self.lags.len().saturating_sub(later));
+        let latest = self.lags.iter().rev().take(beats.len());
+        let mut lags: Vec<LagTime> = latest.flatten().copied().collect();
+        lags.sort_by(|left, right| left.ms.total_cmp(&right.ms));
         let quantile = |share: f64| {
-            let rank = (share * times.len() as f64).ceil() as usize;
-            let index = rank.clamp(1, times.len()) - 1;
+            let rank = (share * lags.len() as f64).ceil() as usize;
+            let index = rank.clamp(1, lags.len()) - 1;
             LagTime {
-                ms: times[index].ms,
-                // Any of those may belong further up.
-                is_lower_bound: times[..=index].iter().any(|time| time.is_lower_bound),
+                ms: lags[index].ms,
+                // Any lower bound at or below this rank may really belong above it.
+                is_lower_bound: lags[..=index].iter().any(|time| time.is_lower_bound),
             }
         };
-        let lag = (!times.is_empty()).then(|| Lag {
-            writes: times.len() as u64,
+        let lag = (!lags.is_empty()).then(|| Lag {
+            writes: lags.len() as u64,
             p50: quantile(0.5),
             p99: quantile(0.99),
             max: quantile(1.0),
         });
-        (lag, (self.times.len() - times.len()) as u64)
+        (lag, (self.lags.len() - lags.len()) as u64)
     }
 
-    fn give_up(&mut self, beat: Heartbeat) {
-        let at_least = self.read.checked_sub(beat.acknowledged);
-        self.times.push(at_least.map(|it| time(it, true)));
-        self.next += 1;
+    /// Moves past a heartbeat whose exact lag cannot be known. The last read that lacked it gives a lower bound, if there was one.
+    fn record_lower_bound(&mut self, beat: Heartbeat) {
+        let at_least = self.last_read.checked_sub(beat.acknowledged);
+        self.lags.push(at_least.map(|lag| lag_time(lag, true)));
+        self.next_beat += 1;
     }
 }
 
 /// How long to wait between two reads for a heartbeat of this age. It bounds the error of the lag, and the load.
 pub(super) fn pause(age: Duration) -> Duration {
-    match age < AT_ONCE {
-        true => Duration::ZERO,
-        false => (age / 25).min(LONGEST_PAUSE),
+    if age < MIN_PAUSE_AGE {
+        Duration::ZERO
+    } else {
+        (age / 25).min(MAX_PAUSE)
     }
 }
 
-fn time(time: Duration, is_lower_bound: bool) -> LagTime {
+fn lag_time(time: Duration, is_lower_bound: bool) -> LagTime {
     let ms = time.as_micros() as f64 / 1e3;
     LagTime { ms, is_lower_bound }
 }
 
-/// Timers are too coarse for a shorter pause.
-const AT_ONCE: Duration = Duration::from_millis(1);
+/// A younger heartbeat is read again without a pause, because timers are too coarse for a shorter one.
+const MIN_PAUSE_AGE: Duration = Duration::from_millis(1);
 /// A write that the first read returns within this time has no lag.
-const CLOSE_ENOUGH: Duration = Duration::from_millis(5);
-const LONGEST_PAUSE: Duration = Duration::from_millis(100);
+const NEGLIGIBLE_LAG: Duration = Duration::from_millis(5);
+const MAX_PAUSE: Duration = Duration::from_millis(100);
+/// A server that has not answered for this long counts as unreachable.
 pub(super) const SILENT_FOR: Duration = Duration::from_secs(5);
-const SAID_TO_BE_STOPPED_FOR: Duration = Duration::from_secs(2);
-const STRANGER_FOR: Duration = Duration::from_secs(10);
-const STILL_FOR: Duration = Duration::from_secs(60);
+/// How long a heartbeat may be missing before its replica can count as standing still.
+const STOPPED_GRACE: Duration = Duration::from_secs(2);
+/// How long to wait for a replica that follows none of the listed servers to show a first heartbeat.
+const FOREIGN_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long to wait for a replica whose position does not move.
+const STANDSTILL_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[cfg(test)]
 mod tests {
@@ -285,7 +319,7 @@ mod tests {
         Duration::from_millis(ms)
     }
 
-    /// Ten a second, from 1 s to 21 s.
+    /// Ten heartbeats a second, from 1 s to 21 s.
     fn beats() -> Vec<Heartbeat> {
         let beat = |number| Heartbeat {
             number,
@@ -300,32 +334,33 @@ mod tests {
         facts: ServerStatus,
         replica: impl Fn(Duration) -> Result<Option<u64>, ()>,
     ) -> (Option<Lag>, u64, Option<ReplicaProblem>) {
-        let (beats, mut now) = (beats(), Duration::ZERO);
-        let mut trail = ReplicaLagTracker::new(facts, &[]);
+        let beats = beats();
+        let mut now = Duration::ZERO;
+        let mut tracker = ReplicaLagTracker::new(facts, &[]);
         let patience = WaitLimit {
             at_most: ms(600_000),
             is_asked_for: false,
         };
         let mut trouble = None;
-        while let (Some(beat), None) = (trail.awaited(&beats), &trouble) {
+        while let (Some(beat), None) = (tracker.awaited(&beats), &trouble) {
             now = now.max(beat.acknowledged);
             match replica(now) {
-                Ok(number) => trail.on_read(&beats, number, now, None),
-                Err(()) => trail.failed(),
+                Ok(number) => tracker.on_read(&beats, number, now, None),
+                Err(()) => tracker.on_failed_read(),
             }
             now += Duration::from_micros(100);
-            now += (trail.awaited(&beats))
-                .map_or(ms(0), |it| pause(now.saturating_sub(it.acknowledged)));
-            trouble = trail
+            now += (tracker.awaited(&beats))
+                .map_or(ms(0), |beat| pause(now.saturating_sub(beat.acknowledged)));
+            trouble = tracker
                 .trouble(&beats, now, patience)
                 .filter(|_| now > ms(21_000));
         }
-        let trouble = trouble.or_else(|| trail.trouble(&beats, now, patience));
-        let (lag, unjudged) = trail.end(&beats);
+        let trouble = trouble.or_else(|| tracker.trouble(&beats, now, patience));
+        let (lag, unjudged) = tracker.end(&beats);
         (lag, unjudged, trouble)
     }
 
-    /// What the primary had at a time.
+    /// The newest heartbeat that the primary had at this time.
     fn newest(at: Duration) -> Option<u64> {
         (at.as_millis() as u64)
             .checked_sub(900)
@@ -355,15 +390,15 @@ mod tests {
     #[test]
     fn a_slow_answer_counts_from_when_it_was_made() {
         let beats = &beats()[..16];
-        let mut trail = ReplicaLagTracker::default();
+        let mut tracker = ReplicaLagTracker::default();
         let round_trip = ms(80);
-        trail.on_read(beats, None, ms(500), Some(ms(500) + round_trip));
-        trail.on_read(beats, Some(1), ms(1_000), Some(ms(1_000) + round_trip));
-        assert_eq!(trail.clone().end(&beats[..1]).0.unwrap().max.ms, 0.0);
+        tracker.on_read(beats, None, ms(500), Some(ms(500) + round_trip));
+        tracker.on_read(beats, Some(1), ms(1_000), Some(ms(1_000) + round_trip));
+        assert_eq!(tracker.clone().end(&beats[..1]).0.unwrap().max.ms, 0.0);
 
         // The replica freezes with a question open, and answers it 1.5 s later with all writes of that time.
-        trail.on_read(beats, Some(16), ms(1_100), Some(ms(2_600) + round_trip));
-        let lag = trail.end(beats).0.unwrap();
+        tracker.on_read(beats, Some(16), ms(1_100), Some(ms(2_600) + round_trip));
+        let lag = tracker.end(beats).0.unwrap();
         assert_eq!([lag.p50.ms, lag.max.ms], [695.0, 1_495.0]);
     }
 
@@ -371,20 +406,21 @@ mod tests {
     #[test]
     fn only_a_position_that_keeps_moving_shows_a_filter() {
         for (moved, words) in [(2_900, "stands still"), (29_500, "applies other writes")] {
-            let (beats, mut trail) = (beats(), ReplicaLagTracker::default());
+            let beats = beats();
+            let mut tracker = ReplicaLagTracker::default();
             let facts = ServerStatus {
                 position: Some("7".to_owned()),
                 lag: Some(ms(0)),
                 ..ServerStatus::default()
             };
-            trail.on_read(&beats, Some(11), ms(2_000), None);
-            trail.on_status(facts, None, ms(moved));
-            trail.on_read(&beats, Some(11), ms(30_000), None);
+            tracker.on_read(&beats, Some(11), ms(2_000), None);
+            tracker.on_status(facts, None, ms(moved));
+            tracker.on_read(&beats, Some(11), ms(30_000), None);
             let patience = WaitLimit {
                 at_most: ms(4_000),
                 is_asked_for: true,
             };
-            let trouble = trail.trouble(&beats, ms(30_000), patience).unwrap();
+            let trouble = tracker.trouble(&beats, ms(30_000), patience).unwrap();
             assert!(trouble.words.starts_with(words), "{trouble:?}");
         }
     }
@@ -423,7 +459,8 @@ mod tests {
             ..ServerStatus::default()
         };
         let (lag, _, trouble) = follow(facts(ms(0)), |now| Ok(newest(now.min(ms(15_000)))));
-        let (lag, trouble) = (lag.unwrap(), trouble.unwrap());
+        let lag = lag.unwrap();
+        let trouble = trouble.unwrap();
         assert!(
             !lag.p50.is_lower_bound && lag.p99.is_lower_bound && lag.p99.ms > 59_000.0,
             "{lag:?}"

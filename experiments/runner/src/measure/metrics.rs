@@ -8,8 +8,8 @@ use tidemark_core::event::Outcome;
 use tidemark_metrics::figures::{Figures, WHOLE};
 use tidemark_report::replicas::{MeasuredServers, Replica};
 
-/// Returns the metrics of a store, as of now. Without `servers`, it could not be measured. Without `figures`, probes were not made or
-/// are not over.
+/// Formats the current metrics of a store. `servers` is `None` if the store could not be measured. `figures` is `None` if no probes were
+/// made, or they are not over yet.
 pub(super) fn text(
     store: &str,
     figures: Option<&Figures>,
@@ -32,7 +32,7 @@ pub(super) fn text(
             writeln!(
                 text,
                 "tidemark_{name}{labels}store=\"{}\"}} {value}",
-                label(store)
+                escape_label(store)
             )
             .expect("memory takes every write");
         }
@@ -41,8 +41,8 @@ pub(super) fn text(
         (Some(figures), _) => figures.latency.iter().any(|row| row.outcome == Outcome::Ok),
         (None, servers) => servers
             .iter()
-            .flat_map(|it| &it.primaries)
-            .any(|it| it.failed < it.operations),
+            .flat_map(|servers| &servers.primaries)
+            .any(|primary| primary.failed < primary.operations),
     };
     gauge(
         "up",
@@ -58,18 +58,18 @@ pub(super) fn text(
         vec![(String::new(), now.as_secs() as f64)],
     );
     if let Some(figures) = figures {
-        of_probes(figures, &mut gauge);
+        write_probe_metrics(figures, &mut gauge);
     }
     if let Some(servers) = servers {
-        of_replicas(servers, &mut gauge);
+        write_replica_metrics(servers, &mut gauge);
     }
     text + "# EOF\n"
 }
 
-/// Takes the name of a metric, its help, and its values, each with its labels.
+/// A callback that writes one metric, given its name, its help text, and its values with their labels.
 type GaugeWriter<'a> = &'a mut dyn FnMut(&str, &str, Vec<(String, f64)>);
 
-fn of_probes(figures: &Figures, gauge: GaugeWriter<'_>) {
+fn write_probe_metrics(figures: &Figures, gauge: GaugeWriter<'_>) {
     let whole = &figures.whole;
     let stale = whole.stale.share.map(|share| (String::new(), share));
     gauge(
@@ -92,7 +92,10 @@ fn of_probes(figures: &Figures, gauge: GaugeWriter<'_>) {
     );
     let fresh = figures.freshness.fresh_at.iter();
     let fresh = fresh.filter_map(|(age, fresh)| {
-        let share = fresh.share.filter(|_| !fresh.is_thin())?;
+        let share = fresh.share?;
+        if fresh.is_thin() {
+            return None;
+        }
         Some((format!("{{age=\"{age}\"}}"), share))
     });
     gauge(
@@ -126,21 +129,26 @@ fn of_probes(figures: &Figures, gauge: GaugeWriter<'_>) {
     );
 }
 
-fn of_replicas(servers: &MeasuredServers, gauge: GaugeWriter<'_>) {
-    let each = |value: &dyn Fn(&Replica) -> Option<f64>, more: &str| -> Vec<_> {
+fn write_replica_metrics(servers: &MeasuredServers, gauge: GaugeWriter<'_>) {
+    // `more` has further labels, each after a comma.
+    let per_replica = |value: &dyn Fn(&Replica) -> Option<f64>, more: &str| -> Vec<_> {
         let replicas = servers.replicas.iter();
-        let labels =
-            |replica: &Replica| format!("{{replica=\"{}\"{more}}}", label(&replica.server.name));
+        let labels = |replica: &Replica| {
+            format!(
+                "{{replica=\"{}\"{more}}}",
+                escape_label(&replica.server.name)
+            )
+        };
         replicas
             .filter_map(|replica| Some((labels(replica), value(replica)?)))
             .collect()
     };
-    let medians = each(
-        &|it| Some(seconds(it.lag.as_ref()?.p50.ms)),
+    let medians = per_replica(
+        &|replica| Some(seconds(replica.lag.as_ref()?.p50.ms)),
         ",quantile=\"0.5\"",
     );
-    let tails = each(
-        &|it| Some(seconds(it.lag.as_ref()?.p99.ms)),
+    let tails = per_replica(
+        &|replica| Some(seconds(replica.lag.as_ref()?.p99.ms)),
         ",quantile=\"0.99\"",
     );
     gauge(
@@ -155,24 +163,27 @@ fn of_replicas(servers: &MeasuredServers, gauge: GaugeWriter<'_>) {
     gauge(
         "replica_max_lag_seconds",
         "The greatest lag of a replica.",
-        each(&|it| Some(seconds(it.lag.as_ref()?.max.ms)), ""),
+        per_replica(&|replica| Some(seconds(replica.lag.as_ref()?.max.ms)), ""),
     );
-    let is_idle = |it: &Replica| {
-        servers.poll_ms.is_some() && it.lag.is_none() && it.trouble.is_none() && it.unjudged == 0
+    let is_idle = |replica: &Replica| {
+        servers.poll_ms.is_some()
+            && replica.lag.is_none()
+            && replica.trouble.is_none()
+            && replica.unjudged == 0
     };
     gauge(
         "replica_following",
         "Whether a replica showed every write.",
-        each(
-            &|it| (!is_idle(it)).then(|| u8::from(it.is_following()).into()),
+        per_replica(
+            &|replica| (!is_idle(replica)).then(|| u8::from(replica.is_following()).into()),
             "",
         ),
     );
     gauge(
         "replica_failed_ratio",
         "Share of the reads from a replica that failed.",
-        each(
-            &|it| Some(it.server.failed as f64 / it.server.operations.max(1) as f64),
+        per_replica(
+            &|replica| Some(replica.server.failed as f64 / replica.server.operations.max(1) as f64),
             "",
         ),
     );
@@ -184,7 +195,7 @@ fn of_replicas(servers: &MeasuredServers, gauge: GaugeWriter<'_>) {
         gauge(
             &format!("replica_own_lag_{}", own.unit),
             "The store's own figure for the lag of a replica.",
-            each(&|it| Some(it.own.as_ref()?.value), ""),
+            per_replica(&|replica| Some(replica.own.as_ref()?.value), ""),
         );
     }
     gauge(
@@ -194,12 +205,12 @@ fn of_replicas(servers: &MeasuredServers, gauge: GaugeWriter<'_>) {
     );
 }
 
-/// In whole microseconds.
+/// Converts milliseconds to seconds, rounded to whole microseconds.
 fn seconds(ms: f64) -> f64 {
     (ms * 1e3).round() / 1e6
 }
 
-fn label(text: &str) -> String {
+fn escape_label(text: &str) -> String {
     text.replace('\\', "\\\\")
         .replace('"', "\\\"")
         .replace('\n', "\\n")

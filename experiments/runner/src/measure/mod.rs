@@ -28,7 +28,7 @@ use tidemark_plan::Goal;
 use tidemark_store::{Address, TlsOptions};
 use tidemark_support::exit::ErrorClass;
 
-/// What to measure, and how.
+/// A measurement of the replication lag and the stale reads of running servers.
 #[derive(Debug)]
 pub struct Measurement {
     /// The servers; the first takes the writes.
@@ -62,19 +62,19 @@ pub struct MeasureOptions {
     pub client: Option<Vec<String>>,
     /// Whether to write nothing, and to follow the application's writes instead.
     pub read_only: bool,
-    /// Whether to go on in spite of a doubt that the measurement does no harm.
+    /// True to go on even if the checks cannot rule out that the measurement does harm.
     pub force: bool,
     /// The megabytes that all repetitions may write together; 1,000 by default.
     pub budget_mb: Option<u32>,
-    /// How many results of its repetitions to keep; all by default.
+    /// How many results of a repeated measurement to keep; all by default.
     pub keep: Option<NonZeroUsize>,
     /// Requirements for the lag of every replica, like `lag p99 <= 500ms`.
     pub lag_goals: Vec<String>,
 }
 
 impl Measurement {
-    /// Measures again and again, with this time between two beginnings, until `progress` is stopped. Once it has measured, it goes
-    /// on whatever happens to the store, unless a server refuses the password or is short of space, or the budget is spent.
+    /// Repeats the measurement at intervals of `every`, until `progress` is stopped. After the first result it goes on whatever happens
+    /// to the store, unless a server refuses the password or is short of space, or the write budget is spent.
     pub fn repeat(
         &self,
         options: &MeasureOptions,
@@ -83,21 +83,20 @@ impl Measurement {
         out: &Path,
         how: OutputFormat,
     ) -> anyhow::Result<Milestone> {
-        let (mut series, mut has_measured) = (
-            RepeatedMeasurement::new(self, options, Some(every.0)),
-            false,
-        );
+        let mut series = RepeatedMeasurement::new(self, options, Some(every.0));
+        let mut has_measured = false;
         while !progress.is_stopped() {
             let begun = Clock::start();
             if let Err(error) = series.measure(progress, out, how) {
+                // A missed or undecided goal is a result too, so it does not end the series.
                 let is_judged = matches!(
                     ErrorClass::of(&error),
                     ErrorClass::Missed | ErrorClass::Untold
                 );
                 if !is_judged && !has_measured || series.is_over() {
-                    series
-                        .end()
-                        .unwrap_or_else(|left| warn(&format!("{left:#}")));
+                    if let Err(cleanup_error) = series.end() {
+                        warn(&format!("{cleanup_error:#}"));
+                    }
                     return Err(error);
                 }
                 warn(&format!("{error:#}"));

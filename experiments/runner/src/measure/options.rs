@@ -13,7 +13,7 @@ use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::program::{program, quoted};
 
 impl Measurement {
-    /// The plan of the probes, for a first shard with these servers.
+    /// The plan of the probes. `places` has the addresses of the first shard's servers, and `shards` is the number of shards.
     pub(super) fn plan(&self, places: &[String], shards: usize) -> anyhow::Result<Sweep> {
         let mut sets = self.sets(places);
         if shards > 1 {
@@ -25,13 +25,13 @@ impl Measurement {
         UnresolvedPlan::inner("measure", PLAN, &sets)?.sweep("real")
     }
 
-    /// The writes per second to the shard in this place. A probe writes twice.
+    /// The writes per second to the shard with this `index`: heartbeats, and in the first shard also two writes per probe.
     pub(super) fn writes_per_second(&self, index: usize) -> f64 {
         let probes = if index == 0 { self.rate } else { 0.0 };
         2.0 * probes + self.rate.clamp(1.0, BEATS_PER_SECOND)
     }
 
-    /// How many writes one repetition makes to this many shards.
+    /// How many writes one repetition makes in total, if there are `shards` shards.
     pub(super) fn writes(&self, shards: usize) -> u64 {
         let rate: f64 = (0..shards).map(|index| self.writes_per_second(index)).sum();
         (rate * self.duration().as_secs_f64()) as u64
@@ -39,10 +39,10 @@ impl Measurement {
 
     /// How often a read-only measurement asks for the primary's position, at most.
     pub(super) fn polls_per_second(&self) -> f64 {
-        2.0 * self.rate.clamp(1.0, MOST_RATE)
+        2.0 * self.rate.clamp(1.0, MAX_POLL_RATE)
     }
 
-    /// For a read-only measurement, the pause between two questions for the primary's position.
+    /// For a read-only measurement, the pause between two queries for the primary's position.
     pub(super) fn poll_every(&self, options: &MeasureOptions) -> Option<Duration> {
         let pause = || Duration::from_secs_f64(1.0 / self.polls_per_second());
         options.read_only.then(pause)
@@ -50,26 +50,30 @@ impl Measurement {
 
     /// Refuses options that do not go together, and returns the goals for the lag.
     pub(super) fn check(&self, options: &MeasureOptions) -> anyhow::Result<Vec<LagGoal>> {
-        let wrong = |why: String| Err(anyhow!(why)).class(ErrorClass::Usage);
+        let usage_error = |why: String| Err(anyhow!(why)).class(ErrorClass::Usage);
         let Some(first) = self.servers.first() else {
-            return wrong("there is no server".to_owned());
+            return usage_error("there is no server".to_owned());
         };
         if let Some(other) = self
             .servers
             .iter()
-            .find(|it| it.system().scheme != first.system().scheme)
+            .find(|server| server.system().scheme != first.system().scheme)
         {
-            return wrong(format!(
+            return usage_error(format!(
                 "{first} and {other} are different kinds of stores; measure one at a time"
             ));
         }
         if options.read_only
             && (options.client.is_some() || options.schema.is_some() || options.table.is_some())
         {
-            return wrong("--read-only needs neither --client, --schema nor --table".to_owned());
+            return usage_error(
+                "--read-only needs neither --client, --schema nor --table".to_owned(),
+            );
         }
-        if let Some(goal) = self.goals.first().filter(|_| options.read_only) {
-            return wrong(format!(
+        if options.read_only
+            && let Some(goal) = self.goals.first()
+        {
+            return usage_error(format!(
                 "{:?} needs probes, which write; with --read-only, set a goal like 'lag p99 <= 500ms'",
                 goal.given()
             ));
@@ -81,17 +85,17 @@ impl Measurement {
             .class(ErrorClass::Usage)
     }
 
-    /// How long probes are made. Only reads in the measured time count, so that must be longer than the longest wait.
+    /// How long probes are made. Only reads in the measured time count, so that time must exceed the greatest age that is read.
     fn duration(&self) -> Duration {
-        let longer = if self.ages.0 < self.length.0 + LEAD {
+        let longer = if self.ages.0 < self.length.0 + WARMUP {
             Duration::ZERO
         } else {
             self.ages.0
         };
-        self.length.0 + longer + LEAD
+        self.length.0 + longer + WARMUP
     }
 
-    /// The measurement as changes to its plan.
+    /// The `--set` arguments that adapt the built-in plan to this measurement. `places` has the addresses of the servers.
     fn sets(&self, places: &[String]) -> Vec<String> {
         let (first, others) = places.split_first().expect("there is a server");
         let others = match others {
@@ -100,9 +104,10 @@ impl Measurement {
             _ => format!("its {} replicas", others.len()),
         };
         let question = format!("How long until a write to {first} can be read from {others}?");
-        let versioning = match self.servers[0].system().one_value {
-            true => "last-write",
-            false => "vector",
+        let versioning = if self.servers[0].system().one_value {
+            "last-write"
+        } else {
+            "vector"
         };
         let mut sets = vec![
             format!("question={question:?}"),
@@ -112,7 +117,7 @@ impl Measurement {
             format!("duration={:?}", Span(self.duration()).to_string()),
             format!("client.rate={}", self.rate),
             format!("workload.range={:?}", self.ages.to_string()),
-            format!("settle={:?}", Span(self.ages.0 + LEAD).to_string()),
+            format!("settle={:?}", Span(self.ages.0 + WARMUP).to_string()),
         ];
         if !self.goals.is_empty() {
             sets.push(Goal::set(&self.goals));
@@ -125,32 +130,32 @@ impl Measurement {
         let mut words: Vec<_> = self
             .servers
             .iter()
-            .map(|it| {
+            .map(|server| {
                 quoted(&if measure.client.is_some() {
-                    it.place()
+                    server.place()
                 } else {
-                    it.repeated()
+                    server.repeated()
                 })
             })
             .collect();
         words.dedup();
-        let connections = Some(self.servers[0].connections()).filter(|most| *most != CONNECTIONS);
+        let connections = Some(self.servers[0].connections()).filter(|limit| *limit != CONNECTIONS);
         let client = measure.client.as_ref().map(|words| {
             words
                 .iter()
-                .map(|it| quoted(it))
+                .map(|word| quoted(word))
                 .collect::<Vec<_>>()
                 .join(" ")
         });
         let options = [
             ("client", client),
-            ("connections", connections.map(|most| most.to_string())),
+            ("connections", connections.map(|limit| limit.to_string())),
             ("schema", measure.schema.clone()),
             ("table", measure.table.clone()),
             ("for", Some(self.length.to_string())),
             ("rate", Some(self.rate.to_string())),
             ("ages", (!measure.read_only).then(|| self.ages.to_string())),
-            ("budget", measure.budget_mb.map(|most| most.to_string())),
+            ("budget", measure.budget_mb.map(|limit| limit.to_string())),
             ("wait", measure.wait.map(|wait| wait.to_string())),
         ];
         let goals = self
@@ -181,17 +186,18 @@ impl Measurement {
 }
 
 impl MeasureOptions {
+    /// How long to wait at the end for a replica to show the last writes.
     pub(super) fn patience(&self) -> WaitLimit {
         WaitLimit {
-            at_most: self.wait.map_or(WAIT, |wait| wait.0),
+            at_most: self.wait.map_or(DEFAULT_WAIT, |wait| wait.0),
             is_asked_for: self.wait.is_some(),
         }
     }
 }
 
 const PLAN: &str = include_str!("plan.toml");
-/// The time before the measured time, as in the plan.
-const LEAD: Duration = Duration::from_secs(1);
-const WAIT: Duration = Duration::from_secs(600);
-/// A higher rate does not shorten the pause between questions for a position.
-const MOST_RATE: f64 = 100.0;
+/// The time before the measured time, as in `plan.toml`.
+const WARMUP: Duration = Duration::from_secs(1);
+const DEFAULT_WAIT: Duration = Duration::from_secs(600);
+/// A rate above this does not shorten the pause between queries for the primary's position.
+const MAX_POLL_RATE: f64 = 100.0;

@@ -18,36 +18,36 @@ use tidemark_results::record::RunFolder;
 use tidemark_store::{BoxFuture, MonitoredCluster, Store, WritableCluster};
 use tokio::runtime::Runtime;
 
-/// Servers that have been checked. Dropping it removes what was written to them.
+/// The servers of a measurement, after they have passed the checks. Dropping this value removes what was written to them.
 pub(super) struct CheckedServers {
     pub(super) runtime: Runtime,
     /// Probes go to the first shard, and heartbeats to all.
     pub(super) shards: Vec<Arc<dyn MonitoredCluster>>,
-    /// Is stopped by Ctrl-C from before the first write.
+    /// The stop flag that Ctrl-C sets. The handler is installed before the first write.
     pub(super) progress: Arc<Progress>,
     pub(super) patience: WaitLimit,
 }
 
-/// Is called again and again before a measurement has its result.
+/// A callback that is called repeatedly while a measurement waits, so that interim figures can be published.
 pub(super) type WaitCallback<'a> = &'a mut dyn FnMut(InterimView<'_>);
 
 /// A measurement that is under way.
 pub(super) struct InterimView<'a> {
-    /// Whether it only waits for a replica.
+    /// True if the load has ended, and the measurement only waits for replicas.
     pub(super) is_load_over: bool,
-    following: &'a [LagFollower],
+    followers: &'a [LagFollower],
     servers: &'a MeasuredServers,
     patience: WaitLimit,
 }
 
 impl InterimView<'_> {
-    /// The servers, by the writes that have had the time `grace` to arrive. `None` if no primary answers.
+    /// The servers with their lag so far, from the writes that are at least `grace` old. `None` if no primary answers.
     pub(super) fn servers(&self, grace: Duration) -> Option<MeasuredServers> {
         let mut servers = self.servers.clone();
-        for shard in self.following {
+        for shard in self.followers {
             shard.report_interim(grace, self.patience, &mut servers);
         }
-        (!self.following.iter().all(LagFollower::is_primary_silent)).then_some(servers)
+        (!self.followers.iter().all(LagFollower::is_primary_silent)).then_some(servers)
     }
 }
 
@@ -58,38 +58,40 @@ impl CheckedServers {
             .try_for_each(|shard| self.runtime.block_on(shard.prepare()))
     }
 
-    /// Why nothing more may be written.
+    /// The reason why nothing more may be written, if a shard has one.
     pub(super) fn halt(&self) -> Option<String> {
         self.writable().find_map(|shard| shard.halt())
     }
 
-    /// What was removed or left since the last call.
+    /// Takes the notes about what cleanup has removed or left behind since the last call.
     pub(super) fn take_notes(&self) -> Vec<String> {
         self.writable()
             .flat_map(|shard| shard.take_notes())
             .collect()
     }
 
-    /// Follows the application's writes for this long, and adds what it finds out to `servers`.
+    /// Follows the application's writes for `length`, without writing, and adds the results to `servers`.
     pub(super) fn watch(
         &self,
-        (length, rate): (Duration, f64),
+        length: Duration,
+        rate: f64,
         servers: &mut MeasuredServers,
         meanwhile: WaitCallback<'_>,
     ) -> Milestone {
         let clock = Clock::start();
-        let mut following = self.follow(clock, (Duration::ZERO..length, rate));
-        let ended = self.wait_until(clock, length + ASKED_ONCE_MORE, |_| {
-            meanwhile(self.view(&following, servers))
+        let mut followers = self.follow(clock, Duration::ZERO..length, rate);
+        let ended = self.wait_until(clock, length + LAST_STATUS_WAIT, |_| {
+            meanwhile(self.view(&followers, servers))
         });
-        self.finish(&mut following, (clock.elapsed(), ended), servers, meanwhile)
+        self.finish(&mut followers, clock.elapsed(), ended, servers, meanwhile)
     }
 
-    /// Makes probes, and adds what it finds out about the servers to `servers`. Returns how it ended, and whether it has cleaned up. Its
-    /// table stays if the measurement `is_repeated`.
+    /// Writes probes and heartbeats, and adds the results to `servers`. Returns how the run ended, and the result of the cleanup. If the
+    /// measurement `is_repeated`, its table stays for the next repetition.
     pub(super) fn probe(
         &self,
-        (run, folder): (&RunContext, &RunFolder),
+        run: &RunContext,
+        folder: &RunFolder,
         is_repeated: bool,
         servers: &mut MeasuredServers,
         meanwhile: WaitCallback<'_>,
@@ -97,36 +99,43 @@ impl CheckedServers {
         let mut recorder = HistoryRecorder::create(folder)?;
         recorder.flush_often();
         let recorder = Arc::new(Mutex::new(Some(recorder)));
-        let (history, detail) = (Arc::clone(&recorder), run.plan.events);
-        let note: EventSink = Arc::new(move |event: Event| {
+        let history = Arc::clone(&recorder);
+        let detail = run.plan.events;
+        let record_event: EventSink = Arc::new(move |event: Event| {
             let mut history = history.lock().unwrap_or_else(PoisonError::into_inner);
-            if let Some(recorder) = history.as_mut().filter(|_| event.detail() <= detail) {
+            if let Some(recorder) = history.as_mut()
+                && event.detail() <= detail
+            {
                 recorder.write(&event);
             }
         });
-        let (clock, handle) = (Clock::start(), self.runtime.handle());
+        let clock = Clock::start();
+        let handle = self.runtime.handle();
         let store: Arc<dyn Store> = self.writable().next().expect("it may write");
-        let load = LoadGenerator::start(run, store, clock, Arc::clone(&note), handle)?;
-        let beats = (run.plan.warmup.0..run.plan.duration.0, run.plan.client.rate);
-        let mut following = self.follow(clock, beats);
+        let load = LoadGenerator::start(run, store, clock, Arc::clone(&record_event), handle)?;
+        let measured = run.plan.warmup.0..run.plan.duration.0;
+        let mut followers = self.follow(clock, measured, run.plan.client.rate);
         let reach = |milestone| {
             let at = clock.elapsed();
-            note(Event::Milestone { at, milestone });
+            record_event(Event::Milestone { at, milestone });
         };
         let ended = self.wait_for_load(run, clock, reach, || {
-            meanwhile(self.view(&following, servers))
+            meanwhile(self.view(&followers, servers))
         });
         servers.left_out = load.end();
         let loaded = clock.elapsed().min(run.plan.duration.0);
         reach(ended);
-        let ended = self.finish(&mut following, (loaded, ended), servers, meanwhile);
-        drop(following);
-        let cleaned = match is_repeated && ended == Milestone::Ended {
-            true => self.at_every_shard(|shard| shard.pause()),
-            false => self.clean(),
+        let ended = self.finish(&mut followers, loaded, ended, servers, meanwhile);
+        // Dropping the followers stops the heartbeats.
+        drop(followers);
+        let cleaned = if is_repeated && ended == Milestone::Ended {
+            self.for_every_shard(|shard| shard.pause())
+        } else {
+            self.clean()
         };
-        self.writable()
-            .for_each(|shard| self.runtime.block_on(shard.sweep()));
+        for shard in self.writable() {
+            self.runtime.block_on(shard.sweep());
+        }
         servers.notes.extend(self.take_notes());
         let recorder = recorder
             .lock()
@@ -139,10 +148,10 @@ impl CheckedServers {
 
     /// Removes what was written.
     pub(super) fn clean(&self) -> anyhow::Result<()> {
-        self.at_every_shard(|shard| shard.clean())
+        self.for_every_shard(|shard| shard.clean())
     }
 
-    /// Leaves the table to a later repetition, which has taken it over.
+    /// Drops the servers without cleaning up, because another repetition has taken over the table.
     pub(super) fn hand_over(mut self) {
         self.shards.clear();
     }
@@ -151,8 +160,8 @@ impl CheckedServers {
         self.shards.iter().filter_map(|shard| shard.writable())
     }
 
-    /// Goes on after an error, and returns the first.
-    fn at_every_shard(
+    /// Runs `step` on every writable shard, even after an error, and returns the first error.
+    fn for_every_shard(
         &self,
         step: fn(&dyn WritableCluster) -> BoxFuture<anyhow::Result<()>>,
     ) -> anyhow::Result<()> {
@@ -162,12 +171,14 @@ impl CheckedServers {
         done.collect::<Vec<_>>().into_iter().collect()
     }
 
-    fn follow(&self, clock: Clock, beats: (Range<Duration>, f64)) -> Vec<LagFollower> {
+    /// Starts to follow the writes of every shard.
+    fn follow(&self, clock: Clock, measured: Range<Duration>, rate: f64) -> Vec<LagFollower> {
         let follow = |shard| {
             LagFollower::start(
                 Arc::clone(shard),
                 clock,
-                beats.clone(),
+                measured.clone(),
+                rate,
                 self.runtime.handle(),
             )
         };
@@ -176,12 +187,12 @@ impl CheckedServers {
 
     fn view<'a>(
         &self,
-        following: &'a [LagFollower],
+        followers: &'a [LagFollower],
         servers: &'a MeasuredServers,
     ) -> InterimView<'a> {
         InterimView {
             is_load_over: false,
-            following,
+            followers,
             servers,
             patience: self.patience,
         }
@@ -214,12 +225,18 @@ impl CheckedServers {
         wait_until(plan.duration.0 + plan.settle.0)
     }
 
-    fn wait_until(&self, clock: Clock, at: Duration, mut show: impl FnMut(Duration)) -> Milestone {
+    /// Waits until `clock` reaches `at`, and calls `on_tick` regularly. Returns `Ended`, or the reason why the wait ended early.
+    fn wait_until(
+        &self,
+        clock: Clock,
+        at: Duration,
+        mut on_tick: impl FnMut(Duration),
+    ) -> Milestone {
         while let Some(left) = at
             .checked_sub(clock.elapsed())
             .filter(|left| !left.is_zero())
         {
-            show(clock.elapsed());
+            on_tick(clock.elapsed());
             if let Some(early) = self.early_end() {
                 return early;
             }
@@ -228,25 +245,28 @@ impl CheckedServers {
         Milestone::Ended
     }
 
+    /// `Interrupted` after Ctrl-C, `Aborted` if nothing more may be written, and otherwise `None`.
     fn early_end(&self) -> Option<Milestone> {
         let interrupted = self.progress.is_stopped().then_some(Milestone::Interrupted);
         interrupted.or(self.halt().map(|_| Milestone::Aborted))
     }
 
-    /// After a load of this length and with this end, waits for the replicas, and adds them to `servers`.
+    /// Waits for the replicas to show the last writes, and adds them to `servers`. `length` is how long the load ran. There is no wait
+    /// unless the load `ended` normally.
     fn finish(
         &self,
-        following: &mut [LagFollower],
-        (length, mut ended): (Duration, Milestone),
+        followers: &mut [LagFollower],
+        length: Duration,
+        mut ended: Milestone,
         servers: &mut MeasuredServers,
         meanwhile: WaitCallback<'_>,
     ) -> Milestone {
-        following
-            .iter_mut()
-            .for_each(|shard| shard.note_load(length));
+        for follower in followers.iter_mut() {
+            follower.note_load(length);
+        }
         let mut announced = None;
         while ended == Milestone::Ended
-            && let Some(place) = following
+            && let Some(place) = followers
                 .iter()
                 .find_map(|shard| shard.awaited(self.patience))
         {
@@ -259,12 +279,12 @@ impl CheckedServers {
             }
             meanwhile(InterimView {
                 is_load_over: true,
-                ..self.view(following, servers)
+                ..self.view(followers, servers)
             });
             std::thread::sleep(LOOK_EVERY);
             ended = self.early_end().unwrap_or(ended);
         }
-        for shard in following {
+        for shard in followers {
             shard.report(self.patience, servers);
         }
         ended
@@ -273,11 +293,11 @@ impl CheckedServers {
 
 impl Drop for CheckedServers {
     fn drop(&mut self) {
-        // After an error or a panic, which says more. Otherwise, nothing is left to do.
+        // Cleanup is only left to do after an error or a panic, which says more than its own error would.
         let _ = self.clean();
     }
 }
 
-/// Each server is asked about itself once a second.
-const ASKED_ONCE_MORE: Duration = Duration::from_millis(1_100);
+/// The wait after the measured time, so that each server is asked for its status once more. That happens once a second.
+const LAST_STATUS_WAIT: Duration = Duration::from_millis(1_100);
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(50);
