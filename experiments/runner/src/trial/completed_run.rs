@@ -1,4 +1,4 @@
-//! A run of a test with all that promises are judged by, and the evidence that it gives.
+//! A completed run of `tidemark test`: the data that its promises are judged by, and the evidence for a failure.
 
 use super::promise::{Failure, Promise};
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,75 +16,92 @@ use tidemark_stats::words::seconds;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_verdict::{ClaimKind, Incident, Verdict};
 
+/// A run of a test that has ended, with the data that its promises are judged by.
 pub(super) struct CompletedRun {
     pub(super) folder: RunFolder,
     pub(super) record: RunManifest,
     pub(super) figures: Figures,
     pub(super) recording: Recording,
-    /// The node that each operation was sent to, by its name.
+    /// The node that each operation was sent to, by the operation's name.
     asked: BTreeMap<String, NodeId>,
     /// For each key, the write that each node returned at the end: [`OperationId::NONE`] if it gave no answer.
-    pub(super) held: BTreeMap<String, BTreeMap<NodeId, Option<OperationId>>>,
+    pub(super) final_reads: BTreeMap<String, BTreeMap<NodeId, Option<OperationId>>>,
     pub(super) crashes: Vec<Crash>,
     /// The faults of the network.
     faults: Vec<FaultSpan>,
 }
 
+/// A crash of a node during the run.
 pub(super) struct Crash {
     node: NodeId,
     pub(super) at: Duration,
-    /// When it was started again, and whether its folder was empty.
-    back: Option<(Duration, bool)>,
+    /// `None` if the node stayed down.
+    restart: Option<Restart>,
+}
+
+#[derive(Clone, Copy)]
+struct Restart {
+    at: Duration,
+    /// True if the node came back with an empty folder.
+    is_empty: bool,
 }
 
 impl CompletedRun {
     pub(super) fn new(folder: RunFolder, record: RunManifest) -> anyhow::Result<Self> {
-        let mut ran = Self {
-            figures: folder.analyse(&record)?.0,
+        let (figures, _prediction) = folder.analyse(&record)?;
+        let mut run = Self {
+            figures,
             recording: folder.recording(&record)?,
             asked: BTreeMap::new(),
-            held: BTreeMap::new(),
+            final_reads: BTreeMap::new(),
             crashes: Vec::new(),
             faults: Vec::new(),
             folder,
             record,
         };
-        for event in EventReader::new(ran.folder.history(&ran.record)?)? {
+        for event in EventReader::new(run.folder.history(&run.record)?)? {
             match event? {
-                Event::Returned(it) => _ = ran.asked.insert(it.id.to_string(), it.asked),
-                Event::Stored(it) => {
-                    let nodes = ran
-                        .held
-                        .entry(String::from_utf8_lossy(&it.key).into())
-                        .or_default();
-                    nodes.insert(it.node, it.versions.first().copied());
+                Event::Returned(operation) => {
+                    run.asked.insert(operation.id.to_string(), operation.asked);
                 }
-                Event::Fault(span) if span.kind != "crash" => ran.faults.push(*span),
+                Event::Stored(stored) => {
+                    let nodes = run
+                        .final_reads
+                        .entry(String::from_utf8_lossy(&stored.key).into())
+                        .or_default();
+                    nodes.insert(stored.node, stored.versions.first().copied());
+                }
+                Event::Fault(span) if span.kind != "crash" => run.faults.push(*span),
                 Event::Machine { at, node, change } if change.is_death() => {
-                    ran.crashes.push(Crash {
+                    run.crashes.push(Crash {
                         node,
                         at,
-                        back: None,
+                        restart: None,
                     })
                 }
                 Event::Machine { at, node, change } => {
-                    if let Some(crash) = ran.crashes.iter_mut().rfind(|it| it.node == node) {
-                        crash.back = Some((at, change == MachineChange::RestartedEmpty));
+                    if let Some(crash) = run.crashes.iter_mut().rfind(|crash| crash.node == node) {
+                        crash.restart = Some(Restart {
+                            at,
+                            is_empty: change == MachineChange::RestartedEmpty,
+                        });
                     }
                 }
                 _ => {}
             }
         }
-        Ok(ran)
+        Ok(run)
     }
 
+    /// Finds the operation called `name`.
     pub(super) fn named(&self, name: &str) -> Option<&RecordedOperation> {
         self.recording
             .operations
             .iter()
-            .find(|it| it.name.as_deref() == Some(name))
+            .find(|operation| operation.name.as_deref() == Some(name))
     }
 
+    /// The node that an operation was sent to.
     pub(super) fn asked(&self, operation: &RecordedOperation) -> Option<NodeId> {
         self.asked.get(operation.name.as_deref()?).copied()
     }
@@ -97,10 +114,10 @@ impl CompletedRun {
         let Call::Read(value) = &operation.call else {
             return Some(operation);
         };
-        let mut all = self.recording.operations.iter();
-        all.find(|it| {
-            it.key == operation.key
-                && matches!(&it.call, Call::Write(written) if Some(written) == value.as_ref())
+        let mut operations = self.recording.operations.iter();
+        operations.find(|write| {
+            write.key == operation.key
+                && matches!(&write.call, Call::Write(written) if Some(written) == value.as_ref())
         })
     }
 
@@ -113,35 +130,46 @@ impl CompletedRun {
             .collect()
     }
 
-    /// That of any run, but a node that refuses every request has answered, and nodes that send each other nothing are proof against
-    /// the faults of their network.
+    /// The run's verdict without claims. It is more lenient than that of an ordinary run in two ways. A node that refuses every request
+    /// still counts as answering. A network fault that hit no message is no incident if the nodes send each other nothing.
     pub(super) fn blank_verdict(&self) -> anyhow::Result<Verdict> {
-        let (nodes, warmup_ms) = (self.nodes(), self.record.plan.warmup.0.as_secs_f64() * 1e3);
-        let (mut asked, mut answering, mut is_used) = (BTreeMap::new(), BTreeSet::new(), false);
+        let nodes = self.nodes();
+        let warmup_ms = self.record.plan.warmup.0.as_secs_f64() * 1e3;
+        let mut asked = BTreeMap::new();
+        let mut answering = BTreeSet::new();
+        let mut uses_network = false;
         let last_crash_ms = |node: &str| {
-            let last = self.crashes.iter().rfind(|it| it.node.to_string() == node);
-            last.map_or(0.0, |it| it.at.as_secs_f64() * 1e3)
+            let last = self
+                .crashes
+                .iter()
+                .rfind(|crash| crash.node.to_string() == node);
+            last.map_or(0.0, |crash| crash.at.as_secs_f64() * 1e3)
         };
         for entry in Journal::read(self.folder.path())? {
             let entry = entry?;
             let [from, dest] =
-                [&entry.from, &entry.dest].map(|name| nodes.iter().find(|it| *it == name));
-            is_used |= from.zip(dest).is_some_and(|(from, dest)| from != dest)
+                [&entry.from, &entry.dest].map(|name| nodes.iter().find(|node| *node == name));
+            uses_network |= from.zip(dest).is_some_and(|(from, dest)| from != dest)
                 && entry.sent_ms >= warmup_ms;
             match (entry.operation, dest) {
-                (Some(operation), Some(node)) => _ = asked.insert(operation, node),
-                (Some(operation), None) => answering.extend(
-                    asked
-                        .get(&operation)
-                        .copied()
-                        .filter(|it| entry.sent_ms >= last_crash_ms(it)),
-                ),
+                // A client's request to a node.
+                (Some(operation), Some(node)) => {
+                    asked.insert(operation, node);
+                }
+                // The reply to the client.
+                (Some(operation), None) => {
+                    if let Some(&node) = asked.get(&operation)
+                        && entry.sent_ms >= last_crash_ms(node)
+                    {
+                        answering.insert(node);
+                    }
+                }
                 (None, _) => {}
             }
         }
         let blank = self.folder.blank_verdict(&self.record)?;
         let incidents = blank.incidents().filter(|incident| match incident {
-            Incident::IdleFault { .. } => is_used,
+            Incident::IdleFault { .. } => uses_network,
             Incident::SilentNode { node } => !answering.contains(node),
             _ => true,
         });
@@ -151,14 +179,16 @@ impl CompletedRun {
                 .nodes
                 .retain(|node, count| *count > 0 || !answering.contains(node));
             // The condition is what was asked for. A node may need longer to recover from its last fault than the load lasts.
-            if chances.faults.values().any(|it| *it > 0) || !is_used && self.crashes.is_empty() {
+            if chances.faults.values().any(|count| *count > 0)
+                || !uses_network && self.crashes.is_empty()
+            {
                 chances.faults.retain(|_, count| *count > 0);
             }
         });
         Ok(verdict)
     }
 
-    /// A failure in words. If it has operations, their diagram goes into the run's folder.
+    /// Describes a failure in words. If it names operations, a diagram of them is written to the run's folder.
     pub(super) fn explain(
         &self,
         promise: &Promise,
@@ -168,35 +198,30 @@ impl CompletedRun {
         if failure.operations.is_empty() {
             return Ok(failure.sentence);
         }
-        let is_of_end = failure.property == ClaimKind::Liveness || promise.name == "durable";
-        let mut evidence = self.evidence(failure, is_of_end)?;
+        let lasts_until_end = failure.property == ClaimKind::Liveness || promise.name == "durable";
+        let mut evidence = self.evidence(failure, lasts_until_end)?;
         evidence.faults.extend(advice.map(str::to_owned));
         let page = self.folder.path().join(format!("{}.html", promise.name));
         std::fs::write(&page, evidence.page(&promise.statement())).class(ErrorClass::File)?;
         Ok(format!("{evidence}diagram  {}", page.display()))
     }
 
-    /// Looks up what the nodes saw of these operations, and the faults meanwhile, or until the end.
-    fn evidence(&self, failure: Failure, is_of_end: bool) -> anyhow::Result<Evidence> {
+    /// Gathers the evidence for a failure: what the nodes saw of its operations, and the faults during them. If the failure
+    /// `lasts_until_end`, all later faults count too.
+    fn evidence(&self, failure: Failure, lasts_until_end: bool) -> anyhow::Result<Evidence> {
         let mut evidence = Evidence::gather(
             self.folder.path(),
             failure.sentence,
             &failure.operations,
             None,
         )?;
-        let (from, until) = (
-            evidence.span.0,
-            if is_of_end {
-                Duration::MAX
-            } else {
-                evidence.span.1
-            },
-        );
+        let (from, last) = evidence.span;
+        let until = if lasts_until_end { Duration::MAX } else { last };
         let at = |time: Duration| seconds(time.as_secs_f64());
         for fault in self
             .faults
             .iter()
-            .filter(|it| it.from <= until && from < it.until)
+            .filter(|fault| fault.from <= until && from < fault.until)
         {
             evidence.faults.push(format!(
                 "From {} to {}: {}.",
@@ -206,38 +231,33 @@ impl CompletedRun {
             ));
         }
         // What a crash has erased can show much later.
-        let before = self
+        let last_crash = self.crashes.iter().rfind(|crash| crash.at <= until);
+        let Some(last_crash) = last_crash else {
+            return Ok(evidence);
+        };
+        let relevant = last_crash.at.min(from)..=until;
+        for crash in self
             .crashes
             .iter()
-            .rfind(|it| it.at <= until)
-            .map(|last| last.at.min(from));
-        for Crash {
-            node,
-            at: down,
-            back,
-        } in self
-            .crashes
-            .iter()
-            .filter(|it| before.is_some_and(|from| (from..=until).contains(&it.at)))
+            .filter(|crash| relevant.contains(&crash.at))
         {
-            let folder = back.map(|(_, is_empty)| {
-                if is_empty {
-                    " and came back with an empty folder"
-                } else {
-                    " and came back with its folder"
-                }
-            });
-            evidence.faults.push(format!(
-                "{node} crashed at {}{}.",
-                at(*down),
-                folder.unwrap_or_default()
-            ));
+            let node = crash.node;
+            let comeback = match crash.restart {
+                Some(restart) if restart.is_empty => " and came back with an empty folder",
+                Some(_) => " and came back with its folder",
+                None => "",
+            };
+            evidence
+                .faults
+                .push(format!("{node} crashed at {}{comeback}.", at(crash.at)));
             evidence
                 .marks
-                .push((*down, node.to_string(), "crashes".to_owned()));
-            evidence
-                .marks
-                .extend(back.map(|(at, _)| (at, node.to_string(), "starts again".to_owned())));
+                .push((crash.at, node.to_string(), "crashes".to_owned()));
+            if let Some(restart) = crash.restart {
+                evidence
+                    .marks
+                    .push((restart.at, node.to_string(), "starts again".to_owned()));
+            }
         }
         Ok(evidence)
     }

@@ -18,46 +18,51 @@ use tidemark_results::record::RunFolder;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 
 impl PromiseTest {
-    /// Returns a run for each cell. The first error ends all of them.
+    /// Runs the program once for each cell, in parallel, and returns the runs in the order of the cells. The first error stops all runs.
     pub(super) fn run_all(
         &self,
         cells: &[Cell],
-        (time, seed): (TimeMode, u64),
-        reach: &TestOptions,
+        time: TimeMode,
+        seed: u64,
+        options: &TestOptions,
         progress: &Progress,
     ) -> anyhow::Result<Vec<CompletedRun>> {
-        // In real time, nodes mostly wait.
+        // In real time, nodes mostly wait, so all cells can run at once.
         let jobs = match time {
-            TimeMode::Virtual => jobs("sim", reach.jobs),
-            TimeMode::Real => reach.jobs.map_or(cells.len(), usize::from),
+            TimeMode::Virtual => jobs("sim", options.jobs),
+            TimeMode::Real => options.jobs.map_or(cells.len(), usize::from),
         };
-        let (own, next, (done, results)) = (
-            Arc::new(Progress::default()),
-            AtomicUsize::new(0),
-            channel(),
-        );
-        let (mut runs, mut first_error) = (Vec::new(), None);
+        // The runs have their own `Progress`, so that an error can stop them without looking like an interruption.
+        let workers = Arc::new(Progress::default());
+        let next = AtomicUsize::new(0);
+        let (done, results) = channel();
+        let mut runs = Vec::new();
+        let mut first_error = None;
         thread::scope(|scope| {
             for done in vec![done; jobs.min(cells.len())] {
-                let (own, next) = (&own, &next);
+                let workers = &workers;
+                let next = &next;
                 scope.spawn(move || {
                     while let index = next.fetch_add(1, Ordering::Relaxed)
-                        && let Some(cell) = cells.get(index).filter(|_| !own.is_stopped())
+                        && let Some(cell) = cells.get(index)
+                        && !workers.is_stopped()
                     {
-                        let ran = self.run_one(cell, (time, seed), reach, own);
-                        done.send((index, ran)).expect("the results are awaited");
+                        let run = self.run_one(cell, time, seed, options, workers);
+                        done.send((index, run)).expect("the results are awaited");
                     }
                 });
             }
             loop {
                 match results.recv_timeout(LOOK_EVERY) {
-                    Ok((index, Ok(ran))) => runs.push((index, ran)),
-                    Ok((_, Err(error))) => _ = first_error.get_or_insert(error),
+                    Ok((index, Ok(run))) => runs.push((index, run)),
+                    Ok((_, Err(error))) => {
+                        first_error.get_or_insert(error);
+                    }
                     Err(RecvTimeoutError::Timeout) => {}
                     Err(RecvTimeoutError::Disconnected) => break,
                 }
                 if progress.is_stopped() || first_error.is_some() {
-                    own.stop();
+                    workers.stop();
                 }
             }
         });
@@ -65,30 +70,35 @@ impl PromiseTest {
             return Err(anyhow!("interrupted")).class(ErrorClass::Interrupted);
         }
         runs.sort_by_key(|(index, _)| *index);
-        first_error.map_or_else(|| Ok(runs.into_iter().map(|(_, ran)| ran).collect()), Err)
+        match first_error {
+            Some(error) => Err(error),
+            None => Ok(runs.into_iter().map(|(_, run)| run).collect()),
+        }
     }
 
     fn run_one(
         &self,
         cell: &Cell,
-        (time, seed): (TimeMode, u64),
-        reach: &TestOptions,
+        time: TimeMode,
+        seed: u64,
+        options: &TestOptions,
         progress: &Arc<Progress>,
     ) -> anyhow::Result<CompletedRun> {
-        let (plan, name) = (cell.seeded(seed), format!("test-{}", cell.slug));
+        let plan = cell.seeded(seed);
+        let name = format!("test-{}", cell.slug);
         let (folder, record) = RunFolder::create(
             &self.out,
             &name,
             backend(time),
             &plan,
             Vec::new(),
-            self.replay(seed, reach),
+            self.replay(seed, options),
         )?;
         let run = RunContext {
             plan: plan.scaled(),
             progress: Arc::clone(progress),
         };
-        let test = || programs::test(&run, &folder, (&self.command, time), reach.init_timeout);
+        let test = || programs::test(&run, &folder, (&self.command, time), options.init_timeout);
         let ended = if time == TimeMode::Real {
             monitored(&run, &folder, test)
         } else {

@@ -32,7 +32,7 @@ use tidemark_verdict::{
     Claim, ClaimEntry, ClaimKind, ClaimSource, Outcome, ReasonKind, Status, Verdict,
 };
 
-/// What to test, and how.
+/// A test of the promises of a node's program or of a strategy.
 #[derive(Debug)]
 pub struct PromiseTest {
     /// The command that starts a node.
@@ -47,22 +47,24 @@ pub struct PromiseTest {
     pub out: PathBuf,
 }
 
-/// How far a trial goes.
+/// Further options of `tidemark test`.
 pub struct TestOptions {
-    /// How many seeds it tries, until one breaks a promise.
+    /// How many seeds to try. The test stops at the first that breaks a promise.
     pub seeds: u64,
+    /// True if the conditions with crashes are included.
     pub has_crashes: bool,
-    /// How many runs it carries out at a time.
+    /// How many runs to carry out at a time; `None` for the default.
     pub jobs: Option<NonZeroUsize>,
+    /// How long a node may take to answer `init`.
     pub init_timeout: Duration,
     /// Whether to print the results as JSON.
     pub is_json: bool,
 }
 
-/// A trial as the driver of tests sees it.
+/// The test of a program's promises, in the form that the test driver runs.
 struct PromiseSuite<'a> {
     trial: &'a PromiseTest,
-    reach: &'a TestOptions,
+    options: &'a TestOptions,
     progress: &'a Progress,
     time: TimeMode,
     heading: String,
@@ -72,14 +74,14 @@ struct PromiseSuite<'a> {
 
 impl PromiseTest {
     /// Runs the tests and prints their results.
-    pub fn run(&self, reach: &TestOptions, progress: &Arc<Progress>) -> anyhow::Result<Verdict> {
+    pub fn run(&self, options: &TestOptions, progress: &Arc<Progress>) -> anyhow::Result<Verdict> {
         let asked = self.backend.as_deref().map(time_of).transpose()?;
         if let Some(sets) = strategy::settings(&self.command)? {
             return strategy::test(
                 self,
                 &sets,
                 asked.unwrap_or(TimeMode::Virtual),
-                reach,
+                options,
                 progress,
             );
         }
@@ -87,7 +89,7 @@ impl PromiseTest {
         let system = format!("system={{ kind = \"maelstrom\", command = {command} }}");
         let draft = UnresolvedPlan::inner("test", PLAN, &[system])?;
         let nodes = draft.sweep("sim")?.plan.nodes();
-        let introduction = introduce(&self.command, &nodes, reach.init_timeout, progress)
+        let introduction = introduce(&self.command, &nodes, options.init_timeout, progress)
             .class(ErrorClass::Process)?;
         let promises = self.promises(introduction.promises)?;
         let (time, why) = match (asked, introduction.has_lockstep) {
@@ -104,39 +106,37 @@ impl PromiseTest {
         let mut sweep = draft.sweep(backend(time))?;
         sweep
             .cells
-            .retain(|cell| reach.has_crashes || !has_crash(cell));
-        let (runs, whole) = (
-            counted(sweep.cells.len() as u64, "runs"),
-            sweep.plan.duration.0 + sweep.plan.settle.0,
-        );
+            .retain(|cell| options.has_crashes || !has_crash(cell));
+        let runs = counted(sweep.cells.len() as u64, "runs");
+        let whole = sweep.plan.duration.0 + sweep.plan.settle.0;
         let heading = format!("{runs} of {:.0} s each{why}", whole.as_secs_f64());
         let mut suite = PromiseSuite {
             trial: self,
-            reach,
+            options,
             progress,
             time,
             heading,
             promises,
             cells: sweep.cells,
         };
-        let seeds = self.seed..=self.seed.saturating_add(reach.seeds - 1);
+        let seeds = self.seed..=self.seed.saturating_add(options.seeds - 1);
         drive(
             &mut suite,
             std::slice::from_ref(&self.command),
             &seeds,
-            reach.is_json,
+            options.is_json,
         )
     }
 
-    /// The promises to test, if the program claims these.
+    /// The promises to test: those that the user named, or else those that the program has `claimed`. A program that claims none is
+    /// tested for the strongest, and every program for availability.
     fn promises(&self, mut claimed: Vec<String>) -> anyhow::Result<Vec<&'static Promise>> {
-        claimed.extend(claimed.is_empty().then(|| PROMISES[0].name.to_owned()));
-        claimed.extend(
-            claimed
-                .iter()
-                .all(|it| it != AVAILABLE)
-                .then(|| AVAILABLE.to_owned()),
-        );
+        if claimed.is_empty() {
+            claimed.push(PROMISES[0].name.to_owned());
+        }
+        if !claimed.iter().any(|name| name == AVAILABLE) {
+            claimed.push(AVAILABLE.to_owned());
+        }
         let names = if self.promises.is_empty() {
             &claimed
         } else {
@@ -149,7 +149,7 @@ impl PromiseTest {
     }
 
     /// The command that repeats the test with this seed.
-    fn replay(&self, seed: u64, reach: &TestOptions) -> String {
+    fn replay(&self, seed: u64, options: &TestOptions) -> String {
         let mut words = vec![
             program(),
             "test".to_owned(),
@@ -166,12 +166,18 @@ impl PromiseTest {
                 .iter()
                 .map(|backend| format!("--backend {backend}")),
         );
-        words.extend((!reach.has_crashes).then(|| "--no-crashes".to_owned()));
-        words.extend(
-            (reach.init_timeout != INIT_TIMEOUT)
-                .then(|| format!("--init-timeout {}", reach.init_timeout.as_secs_f64())),
-        );
-        words.extend((self.command.len() > 1).then(|| "--".to_owned()));
+        if !options.has_crashes {
+            words.push("--no-crashes".to_owned());
+        }
+        if options.init_timeout != INIT_TIMEOUT {
+            words.push(format!(
+                "--init-timeout {}",
+                options.init_timeout.as_secs_f64()
+            ));
+        }
+        if self.command.len() > 1 {
+            words.push("--".to_owned());
+        }
         words.extend(self.command[1..].iter().map(|word| quoted(word)));
         words.join(" ")
     }
@@ -193,7 +199,7 @@ impl TestSuite for PromiseSuite<'_> {
         };
         match self
             .trial
-            .run_all(&self.cells, (self.time, seed), self.reach, self.progress)
+            .run_all(&self.cells, self.time, seed, self.options, self.progress)
         {
             Ok(runs) => self.judge(&runs, &mut round)?,
             Err(error) if error.is::<WrongAnswer>() => {
@@ -215,7 +221,7 @@ impl TestSuite for PromiseSuite<'_> {
         }
         let untested = PROMISES.iter().map(|promise| promise.name);
         let untested: Vec<_> = untested
-            .filter(|name| self.promises.iter().all(|it| it.name != *name))
+            .filter(|name| self.promises.iter().all(|promise| promise.name != *name))
             .collect();
         if self.trial.promises.is_empty() && !untested.is_empty() {
             let note = format!(
@@ -230,36 +236,38 @@ impl TestSuite for PromiseSuite<'_> {
 }
 
 impl PromiseSuite<'_> {
-    /// Judges every promise in every run. The text is a table of that, and each promise's first failure and first doubt.
+    /// Judges every promise in every run, and adds the results to `round`. Its text is a table of them, followed by the first failure and
+    /// the first undecided result of each promise.
     fn judge(&self, runs: &[CompletedRun], round: &mut SeedResult) -> anyhow::Result<()> {
-        let (mut rows, mut has_failed) = (Vec::new(), vec![false; self.promises.len()]);
-        for (cell, ran) in self.cells.iter().zip(runs) {
-            point_latest(&self.trial.out, ran.folder.path());
-            let mut verdict = ran.blank_verdict()?;
+        let mut rows = Vec::new();
+        let mut has_failed = vec![false; self.promises.len()];
+        for (cell, run) in self.cells.iter().zip(runs) {
+            point_latest(&self.trial.out, run.folder.path());
+            let mut verdict = run.blank_verdict()?;
             for (promise, has_failed) in self.promises.iter().zip(&mut has_failed) {
-                // The runs with crashes come last.
+                // The runs with crashes come last, so a promise that has not failed before them fails only with crashes.
                 let advice = (has_crash(cell) && !*has_failed).then_some(ONLY_WITH_CRASHES);
                 let claim = claim(
                     &promise.statement(),
-                    (promise.judge(ran)?, verdict.coverage.of(promise.chance)),
-                    |failure| ran.explain(promise, failure, advice),
+                    (promise.judge(run)?, verdict.coverage.of(promise.chance)),
+                    |failure| run.explain(promise, failure, advice),
                 )?;
-                *has_failed |= matches!(
-                    verdict.judge(ClaimSource::Promise, claim),
-                    Status::Broken { .. }
-                ) && !has_crash(cell);
+                let status = verdict.judge(ClaimSource::Promise, claim);
+                if matches!(status, Status::Broken { .. }) && !has_crash(cell) {
+                    *has_failed = true;
+                }
             }
-            let share = ran
+            let share = run
                 .figures
                 .whole
                 .availability
                 .share
                 .map_or_else(none, percent);
-            let marks = verdict.claims().iter().map(|it| {
-                if it.outcome() == Outcome::NotJudged {
+            let marks = verdict.claims().iter().map(|entry| {
+                if entry.outcome() == Outcome::NotJudged {
                     "?"
                 } else {
-                    grade(it.outcome())
+                    grade(entry.outcome())
                 }
             });
             rows.push(Vec::from_iter(
@@ -272,14 +280,14 @@ impl PromiseSuite<'_> {
         }
         let claims = round.verdict.claims();
         let is_first = |entry: &ClaimEntry| {
-            let first = claims.iter().find(|it| {
-                it.claim.statement == entry.claim.statement && it.outcome() == entry.outcome()
+            let first = claims.iter().find(|other| {
+                other.claim.statement == entry.claim.statement && other.outcome() == entry.outcome()
             });
             entry.outcome() != Outcome::Held && first == Some(entry)
         };
         let heads = ["", "succeeded"]
             .into_iter()
-            .chain(self.promises.iter().map(|it| it.name));
+            .chain(self.promises.iter().map(|promise| promise.name));
         round.text = format!("\n{}", table(heads, rows).text());
         round.text.extend(
             round
@@ -290,10 +298,10 @@ impl PromiseSuite<'_> {
         );
         let mut logs = runs
             .iter()
-            .map(|ran| traces(ran.folder.path(), &ran.nodes()));
+            .map(|run| traces(run.folder.path(), &run.nodes()));
         round.text.extend(logs.find(|text| !text.is_empty()));
         round.text += "\n";
-        let reports = runs.iter().map(|ran| ran.folder.path().join("report.html"));
+        let reports = runs.iter().map(|run| run.folder.path().join("report.html"));
         round.text.extend(
             reports
                 .clone()
@@ -304,7 +312,7 @@ impl PromiseSuite<'_> {
     }
 }
 
-/// The time that programs live in on a back-end.
+/// Whether programs run in real or in virtual time on the back-end called `name`.
 pub fn time_of(name: &str) -> anyhow::Result<TimeMode> {
     let name = find("back-end", ENTRIES, name)?.name;
     let time = [TimeMode::Real, TimeMode::Virtual]

@@ -15,26 +15,28 @@ use tidemark_verdict::{Chance, ReasonKind};
 
 /// A promise that can be tested.
 pub struct Promise {
-    /// Its name, as programs and the command line say it.
+    /// The promise's name, as programs and the command line spell it.
     pub name: &'static str,
-    /// What it means.
+    /// What the promise means, in a few words.
     pub about: &'static str,
+    /// The kind of event that is an opportunity for the promise to break.
     pub(super) chance: Chance,
     judge: fn(&CompletedRun) -> anyhow::Result<Finding>,
 }
 
 /// Whether a run kept a promise.
 pub enum Judgement {
-    /// It did.
+    /// The run kept the promise.
     Kept,
-    /// It did not; with the evidence.
+    /// The run broke the promise. The text is the evidence.
     Broken(String),
     /// Undecided, for this reason.
     Unknown(String),
 }
 
-/// Operations have their names here.
+/// The result of checking a promise in a run. It refers to operations by name.
 pub(super) type Finding = history::CheckResult<String>;
+/// How a run broke a promise. It refers to operations by name.
 pub(super) type Failure = history::Violation<String>;
 
 /// Every promise, the strongest first.
@@ -43,37 +45,37 @@ pub const PROMISES: &[Promise] = &[
         name: "linearizable",
         about: "all nodes together behave like a single one",
         chance: Chance::ReadAfterWrite,
-        judge: |ran| ran.linearizable(),
+        judge: |run| run.linearizable(),
     },
     Promise {
         name: "durable",
         about: "no acknowledged write is lost",
         chance: Chance::ReadBackWrite,
-        judge: |ran| Ok(ran.durable()),
+        judge: |run| Ok(run.durable()),
     },
     Promise {
         name: "read-your-writes",
         about: "a client that has written a key never reads an older value",
         chance: Chance::ReadAfterWrite,
-        judge: |ran| ran.session("read_your_writes", |call| matches!(call, Call::Write(_))),
+        judge: |run| run.session("read_your_writes", |call| matches!(call, Call::Write(_))),
     },
     Promise {
         name: "monotonic-reads",
         about: "a client that has read a value never reads an older one",
         chance: Chance::ReadAfterWrite,
-        judge: |ran| ran.session("monotonic_reads", |call| matches!(call, Call::Read(_))),
+        judge: |run| run.session("monotonic_reads", |call| matches!(call, Call::Read(_))),
     },
     Promise {
         name: "converges",
         about: "once messages get through again, all nodes return the same values",
         chance: Chance::StoredKey,
-        judge: |ran| Ok(ran.converges()),
+        judge: |run| Ok(run.converges()),
     },
     Promise {
         name: AVAILABLE,
         about: "requests are served while nothing is wrong, and again after faults",
         chance: Chance::Request,
-        judge: |ran| Ok(ran.available()),
+        judge: |run| Ok(run.available()),
     },
 ];
 
@@ -94,22 +96,23 @@ impl Promise {
         format!("{} ({})", self.name, self.about)
     }
 
-    pub(super) fn judge(&self, ran: &CompletedRun) -> anyhow::Result<Finding> {
-        let whole = &ran.figures.whole;
-        let finding = (self.judge)(ran)?;
+    /// Checks the promise in a run. Unless it is broken, it is undecided if too few operations succeeded.
+    pub(super) fn judge(&self, run: &CompletedRun) -> anyhow::Result<Finding> {
+        let whole = &run.figures.whole;
+        let finding = (self.judge)(run)?;
         // A program that does nothing breaks no promise.
-        let doubt = match (
-            whole.writes_available.count,
-            whole.reads_available.count,
-            whole.availability.share,
-        ) {
-            _ if matches!(finding, Finding::Wrong(_)) => return Ok(finding),
-            (0, ..) => "no write succeeded, so there is nothing to judge".to_owned(),
-            (_, 0, _) => "no read succeeded, so there is nothing to judge".to_owned(),
-            (.., Some(share)) if share < HARDLY => {
-                format!("only {} of the operations succeeded", percent(share))
-            }
-            _ => return Ok(finding.given(&ran.available())),
+        let doubt = if matches!(finding, Finding::Wrong(_)) {
+            return Ok(finding);
+        } else if whole.writes_available.count == 0 {
+            "no write succeeded, so there is nothing to judge".to_owned()
+        } else if whole.reads_available.count == 0 {
+            "no read succeeded, so there is nothing to judge".to_owned()
+        } else if let Some(share) = whole.availability.share
+            && share < MIN_AVAILABILITY_TO_JUDGE
+        {
+            format!("only {} of the operations succeeded", percent(share))
+        } else {
+            return Ok(finding.given(&run.available()));
         };
         Ok(Finding::unknown(
             ReasonKind::FailedOperations,
@@ -119,6 +122,7 @@ impl Promise {
     }
 }
 
+/// A failure that `sentence` describes, with these operations as its evidence.
 fn failure<'a>(
     sentence: impl Into<String>,
     operations: impl IntoIterator<Item = &'a RecordedOperation>,
@@ -127,16 +131,17 @@ fn failure<'a>(
         sentence,
         operations
             .into_iter()
-            .filter_map(|it| it.name.as_deref())
+            .filter_map(|operation| operation.name.as_deref())
             .map(str::to_owned),
     )
 }
 
 impl CompletedRun {
+    /// Checks that every key is linearizable. The evidence for a failure is a shrunk history of the first broken key.
     fn linearizable(&self) -> anyhow::Result<Finding> {
         let model = Model::new("register", None)?;
         let mut is_over = || false;
-        let mut budget = Budget::new(MEMORY, &mut is_over);
+        let mut budget = Budget::new(CHECKER_MEMORY_BYTES, &mut is_over);
         let report = check(&self.recording, &model, &mut budget)?;
         let wrong = report
             .keys
@@ -144,17 +149,19 @@ impl CompletedRun {
             .find(|(_, key)| key.linearizable == Verdict::False);
         Ok(match (wrong, report.valid) {
             (Some((key, _)), _) => {
-                let short = shrink(&self.recording, key, &model, &mut budget).operations;
-                let mut behind = short.iter().filter_map(|it| self.write_behind(it));
-                let refused = behind.find(|write| write.outcome == Outcome::Failed);
-                let more = refused.and_then(|it| it.name.as_ref()).map(|name| {
+                let shrunk = shrink(&self.recording, key, &model, &mut budget).operations;
+                let mut writes = shrunk
+                    .iter()
+                    .filter_map(|operation| self.write_behind(operation));
+                let refused = writes.find(|write| write.outcome == Outcome::Failed);
+                let refusal_note = refused.and_then(|write| write.name.as_ref()).map(|name| {
                     format!(" The error of {name} says that it certainly had no effect.")
                 });
                 let sentence = format!(
                     "No order of these operations explains their results.{}",
-                    more.unwrap_or_default()
+                    refusal_note.unwrap_or_default()
                 );
-                Finding::Wrong(failure(sentence, short.iter().chain(refused)))
+                Finding::Wrong(failure(sentence, shrunk.iter().chain(refused)))
             }
             (None, Verdict::Unknown(doubt)) => Finding::unknown(
                 ReasonKind::SearchLimit,
@@ -165,7 +172,8 @@ impl CompletedRun {
         })
     }
 
-    /// Judges a session guarantee. The evidence is the earlier operation of this kind that showed the client a newer value.
+    /// Judges the session guarantee `name`. The evidence for a failure is the stale read, and the client's earlier operation with a newer
+    /// value, whose call matches `is_kind`.
     fn session(&self, name: &str, is_kind: fn(&Call) -> bool) -> anyhow::Result<Finding> {
         let name = format!("{name}_single_value");
         let mut guarantees = self.figures.guarantees.iter();
@@ -185,10 +193,11 @@ impl CompletedRun {
         let read = self
             .named(witness)
             .with_context(|| format!("there is no {witness}"))?;
-        let mut before = self.recording.operations.iter().rev().filter(|it| {
-            (client(it), &it.key) == (client(read), &read.key) && it.end <= read.start
+        let mut before = self.recording.operations.iter().rev().filter(|earlier| {
+            (client(earlier), &earlier.key) == (client(read), &read.key)
+                && earlier.end <= read.start
         });
-        let newer = before.find(|it| is_kind(&it.call) && self.is_older(read, it));
+        let newer = before.find(|earlier| is_kind(&earlier.call) && self.is_older(read, earlier));
         let sentence = "A client made these two operations. The later one found an older state.";
         Ok(Finding::Wrong(failure(
             sentence,
@@ -207,6 +216,7 @@ impl CompletedRun {
             .is_some_and(|newer| old.is_none_or(|old| comes_after(newer, old)))
     }
 
+    /// Checks that no acknowledged write is lost, either at the end of the run or before a later write replaced it.
     fn durable(&self) -> Finding {
         let hidden = self.overwritten_loss();
         match &self.figures.lost_writes {
@@ -214,7 +224,7 @@ impl CompletedRun {
                 let example = lost
                     .examples
                     .first()
-                    .and_then(|it| self.named(it.split(' ').next()?));
+                    .and_then(|example| self.named(example.split(' ').next()?));
                 let sentence = format!(
                     "At the end, {} of {} acknowledged writes are on no node, although no newer write replaced them. This is one of them:",
                     lost.lost.count, lost.lost.of
@@ -237,55 +247,61 @@ impl CompletedRun {
             self.recording
                 .operations
                 .iter()
-                .filter(|it| it.outcome == Outcome::Ok)
+                .filter(|operation| operation.outcome == Outcome::Ok)
         };
         let mut finding = Finding::Right;
-        for (crash, write) in self
-            .crashes
-            .iter()
-            .flat_map(|crash| succeeded().map(move |it| (crash.at.as_nanos() as u64, it)))
-        {
+        for (crash, write) in self.crashes.iter().flat_map(|crash| {
+            succeeded().map(move |operation| (crash.at.as_nanos() as u64, operation))
+        }) {
             if !matches!(write.call, Call::Write(_)) || write.end > crash {
                 continue;
             }
-            let reads =
-                succeeded().filter(|it| it.key == write.key && matches!(it.call, Call::Read(_)));
-            let is_it = |read: &&RecordedOperation| matches!((&read.call, &write.call), (Call::Read(Some(got)), Call::Write(value)) if got == value);
-            let knew: BTreeSet<_> = reads
+            let reads = succeeded().filter(|operation| {
+                operation.key == write.key && matches!(operation.call, Call::Read(_))
+            });
+            let returns_write = |read: &&RecordedOperation| matches!((&read.call, &write.call), (Call::Read(Some(got)), Call::Write(value)) if got == value);
+            let nodes_that_had_it: BTreeSet<_> = reads
                 .clone()
-                .filter(is_it)
+                .filter(returns_write)
                 .chain([write])
-                .map(|it| self.asked(it))
+                .map(|operation| self.asked(operation))
                 .collect();
             let older: Vec<_> = reads
                 .clone()
-                .filter(|it| it.start >= crash && self.is_older(it, write))
+                .filter(|read| read.start >= crash && self.is_older(read, write))
                 .collect();
-            let Some(first) = older.iter().find(|it| knew.contains(&self.asked(it))) else {
+            let Some(first) = older
+                .iter()
+                .find(|read| nodes_that_had_it.contains(&self.asked(read)))
+            else {
                 continue;
             };
-            let mut held = self
-                .held
+            let mut final_writes = self
+                .final_reads
                 .get(&*write.key)
                 .into_iter()
                 .flat_map(|nodes| nodes.values().flatten());
-            if reads.filter(is_it).any(|it| it.end > first.start)
-                || held.any(|id| Some(&*id.to_string()) == write.name.as_deref())
+            // The write was not lost if any node returned it again, during the load or at the end.
+            if reads
+                .filter(returns_write)
+                .any(|read| read.end > first.start)
+                || final_writes.any(|id| Some(&*id.to_string()) == write.name.as_deref())
             {
                 continue;
             }
             let mut nodes = BTreeSet::new();
-            let each: Vec<_> = older
+            let older_by_node: Vec<_> = older
                 .iter()
                 .copied()
-                .filter(|it| nodes.insert(self.asked(it)))
+                .filter(|read| nodes.insert(self.asked(read)))
                 .collect();
-            if each.len() == self.record.plan.nodes().len() {
+            if older_by_node.len() == self.record.plan.nodes().len() {
                 let sentence = "After a crash, every node returned a state from before this acknowledged write, and none returned the write again.";
-                return Finding::Wrong(failure(sentence, [write].into_iter().chain(each)));
+                return Finding::Wrong(failure(sentence, [write].into_iter().chain(older_by_node)));
             }
             if matches!(finding, Finding::Right) {
-                let [write, read] = [write, first].map(|it| it.name.as_deref().unwrap_or_default());
+                let [write, read] =
+                    [write, first].map(|operation| operation.name.as_deref().unwrap_or_default());
                 let cause = format!(
                     "after a crash, {read} no longer found the acknowledged write {write}. It was replaced before any node returned it again, so it may have been lost"
                 );
@@ -299,13 +315,14 @@ impl CompletedRun {
         finding
     }
 
+    /// Checks that all nodes return the same value for each key at the end of the run.
     fn converges(&self) -> Finding {
         let differs = |nodes: &&BTreeMap<_, _>| {
-            BTreeSet::from_iter(nodes.values().filter(|it| **it != UNANSWERED)).len() > 1
+            BTreeSet::from_iter(nodes.values().filter(|write| **write != UNANSWERED)).len() > 1
         };
-        let Some(nodes) = self.held.values().find(differs) else {
+        let Some(nodes) = self.final_reads.values().find(differs) else {
             let silent = self
-                .held
+                .final_reads
                 .values()
                 .flatten()
                 .find(|(_, write)| **write == UNANSWERED);
@@ -327,8 +344,8 @@ impl CompletedRun {
         });
         let sentence = format!(
             "{} of {} keys differ between nodes at the end. For one of them, {}.",
-            self.held.values().filter(differs).count(),
-            self.held.len(),
+            self.final_reads.values().filter(differs).count(),
+            self.final_reads.len(),
             Vec::from_iter(returns).join(", ")
         );
         let writes = nodes
@@ -338,39 +355,48 @@ impl CompletedRun {
         Finding::Wrong(failure(sentence, writes).eventual())
     }
 
+    /// Checks that requests are served while there is no fault, and again after the faults have ended.
     fn available(&self) -> Finding {
-        let (plan, operations) = (&self.record.plan, &self.recording.operations);
-        let last = operations
+        let plan = &self.record.plan;
+        let operations = &self.recording.operations;
+        let last_success = operations
             .iter()
-            .filter(|it| it.outcome == Outcome::Ok)
-            .max_by_key(|it| it.start);
-        let since = Duration::from_nanos(last.map_or(0, |it| it.start));
-        let next = operations
-            .iter()
-            .find(|it| it.outcome != Outcome::Ok && last.is_none_or(|last| it.start > last.start));
+            .filter(|operation| operation.outcome == Outcome::Ok)
+            .max_by_key(|operation| operation.start);
+        let last_success_at =
+            Duration::from_nanos(last_success.map_or(0, |operation| operation.start));
+        let next_failure = operations.iter().find(|operation| {
+            operation.outcome != Outcome::Ok
+                && last_success.is_none_or(|last_success| operation.start > last_success.start)
+        });
         let share = self.figures.whole.availability.share.unwrap_or_default();
         // The final reads ask again, so an election at the end of the load is no failure.
         let is_silent = self
-            .held
+            .final_reads
             .values()
             .flatten()
             .all(|(_, write)| *write == UNANSWERED);
-        let written = operations
+        let last_write = operations
             .iter()
-            .filter(|it| it.outcome == Outcome::Ok && !matches!(it.call, Call::Read(_)))
-            .max_by_key(|it| it.start);
+            .filter(|operation| {
+                operation.outcome == Outcome::Ok && !matches!(operation.call, Call::Read(_))
+            })
+            .max_by_key(|operation| operation.start);
         let has_stopped = self
             .figures
             .service_incidents
             .iter()
-            .any(|it| matches!(it, tidemark_verdict::Incident::NoRecovery { .. }));
-        if let Some(write) = written.filter(|it| {
-            has_stopped && !is_silent && Duration::from_nanos(it.start) + READ_ONLY_FOR < since
-        }) {
+            .any(|incident| matches!(incident, tidemark_verdict::Incident::NoRecovery { .. }));
+        // A store that still serves reads, but no longer any writes, has not recovered either.
+        if has_stopped
+            && !is_silent
+            && let Some(write) = last_write
+            && Duration::from_nanos(write.start) + READ_ONLY_FOR < last_success_at
+        {
             let at = seconds(Duration::from_nanos(write.start).as_secs_f64());
-            let refused = operations
-                .iter()
-                .rfind(|it| it.outcome != Outcome::Ok && !matches!(it.call, Call::Read(_)));
+            let refused = operations.iter().rfind(|operation| {
+                operation.outcome != Outcome::Ok && !matches!(operation.call, Call::Read(_))
+            });
             let sentence = format!(
                 "No write succeeded after {at}, not even without a fault, although reads did."
             );
@@ -378,20 +404,28 @@ impl CompletedRun {
                 failure(sentence, [write].into_iter().chain(refused)).eventual(),
             );
         }
-        let sentence = match plan.fault.is_empty() {
-            true if is_silent && since < plan.duration.0 => format!(
+        let is_calm = plan.fault.is_empty();
+        let sentence = if is_calm && is_silent && last_success_at < plan.duration.0 {
+            format!(
                 "No operation succeeded after {}, although there was no fault.",
-                seconds(since.as_secs_f64())
-            ),
-            true if share < WHEN_CALM => format!(
+                seconds(last_success_at.as_secs_f64())
+            )
+        } else if is_calm && share < MIN_AVAILABILITY_WHEN_CALM {
+            format!(
                 "Only {} of the operations succeeded, although there was no fault.",
                 percent(share)
-            ),
-            _ if is_silent => "No node served a read after the faults had ended.".to_owned(),
-            _ => return Finding::Right,
+            )
+        } else if is_silent {
+            "No node served a read after the faults had ended.".to_owned()
+        } else {
+            return Finding::Right;
         };
-        let refused = next.or_else(|| operations.iter().rfind(|it| it.outcome != Outcome::Ok));
-        Finding::Wrong(failure(sentence, last.into_iter().chain(refused)).eventual())
+        let refused = next_failure.or_else(|| {
+            operations
+                .iter()
+                .rfind(|operation| operation.outcome != Outcome::Ok)
+        });
+        Finding::Wrong(failure(sentence, last_success.into_iter().chain(refused)).eventual())
     }
 }
 
@@ -402,13 +436,14 @@ fn client(operation: &RecordedOperation) -> Option<&str> {
     Some(client)
 }
 
-/// Every program is tested for it, unless the user names the promises.
+/// The name of the promise that every program is tested for, unless the user names the promises.
 pub(super) const AVAILABLE: &str = "available";
+/// The final read of a node that gave no answer.
 const UNANSWERED: Option<OperationId> = Some(OperationId::NONE);
 /// The share of operations that must succeed without faults. A leader that serves only its own clients is above it.
-const WHEN_CALM: f64 = 0.15;
-/// Longer than a fault of the test and an election take together.
+const MIN_AVAILABILITY_WHEN_CALM: f64 = 0.15;
+/// A store has failed if it serves only reads for this long. It is longer than a fault of the test and an election together.
 const READ_ONLY_FOR: Duration = Duration::from_secs(7);
-/// Below this share, a run says nothing.
-const HARDLY: f64 = 0.05;
-const MEMORY: usize = 1 << 30;
+/// If a smaller share of its operations succeeded, a run is not judged.
+const MIN_AVAILABILITY_TO_JUDGE: f64 = 0.05;
+const CHECKER_MEMORY_BYTES: usize = 1 << 30;

@@ -23,23 +23,23 @@ use tidemark_stats::words::{counted, none, percent};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_verdict::{Claim, ClaimKind, ClaimSource, Outcome, Status, Verdict};
 
-/// The changes to the plan if the command names a registered strategy or a protocol in Python; `None` if it is a program.
+/// The `--set` arguments that put a strategy into the test's plan, if `command` names a registered strategy or a protocol in Python;
+/// `None` if it names a program.
 pub(super) fn settings(command: &[String]) -> anyhow::Result<Option<Vec<String>>> {
     let Some((name, more)) = command.split_first() else {
         return Ok(None);
     };
-    let (quoted, seam) = (
-        json!(name),
-        registered().into_iter().find(|(_, kind)| kind == name),
-    );
-    let own = match seam {
+    let quoted = json!(name);
+    let seam = registered().into_iter().find(|(_, kind)| kind == name);
+    let strategy_settings = match seam {
         Some(("replication", _)) => vec![format!("replication={{ kind = {quoted} }}")],
         Some(("repair", _)) => vec![format!("repair=[{{ kind = {quoted} }}]")],
         Some((DATA_TYPE, _)) => vec![
             format!("workload={{ kind = 'commands', type = {quoted}, keys = 2, reads = 0.3 }}"),
-            match CustomType::named(name).is_ok_and(|it| it.merge().is_some()) {
-                true => "repair=[{ kind = 'anti-entropy', period = '500ms' }]".to_owned(),
-                false => "replication={ kind = 'raft', n = 3 }".to_owned(),
+            if CustomType::named(name).is_ok_and(|data_type| data_type.merge().is_some()) {
+                "repair=[{ kind = 'anti-entropy', period = '500ms' }]".to_owned()
+            } else {
+                "replication={ kind = 'raft', n = 3 }".to_owned()
             },
         ],
         Some((seam, _)) => [
@@ -64,15 +64,20 @@ pub(super) fn settings(command: &[String]) -> anyhow::Result<Option<Vec<String>>
         return Err(error).class(ErrorClass::Usage);
     }
     Ok(Some(
-        COMMON.map(str::to_owned).into_iter().chain(own).collect(),
+        COMMON_SETTINGS
+            .map(str::to_owned)
+            .into_iter()
+            .chain(strategy_settings)
+            .collect(),
     ))
 }
 
+/// Tests the strategy that `sets` selects under each condition of the test's plan, and prints the results.
 pub(super) fn test(
     trial: &PromiseTest,
     sets: &[String],
     time: TimeMode,
-    reach: &TestOptions,
+    options: &TestOptions,
     progress: &Arc<Progress>,
 ) -> anyhow::Result<Verdict> {
     if !trial.promises.is_empty() {
@@ -84,29 +89,38 @@ pub(super) fn test(
     let mut cells = UnresolvedPlan::inner("test", PLAN, sets)?
         .sweep(backend(time))?
         .cells;
-    cells.retain(|cell| reach.has_crashes || !has_crash(cell));
+    cells.retain(|cell| options.has_crashes || !has_crash(cell));
     let mut suite = StrategySuite {
         trial,
-        reach,
+        options,
         progress,
         time,
         cells,
     };
-    let seeds = trial.seed..=trial.seed.saturating_add(reach.seeds - 1);
+    let seeds = trial.seed..=trial.seed.saturating_add(options.seeds - 1);
     drive(
         &mut suite,
         std::slice::from_ref(&trial.command),
         &seeds,
-        reach.is_json,
+        options.is_json,
     )
 }
 
+/// The test of a strategy, in the form that the test driver runs.
 struct StrategySuite<'a> {
     trial: &'a PromiseTest,
-    reach: &'a TestOptions,
+    options: &'a TestOptions,
     progress: &'a Arc<Progress>,
     time: TimeMode,
     cells: Vec<Cell>,
+}
+
+/// The result of running a strategy under one condition.
+struct CellResult {
+    folder: RunFolder,
+    /// The share of operations that succeeded.
+    availability: Option<f64>,
+    verdict: Verdict,
 }
 
 impl TestSuite for StrategySuite<'_> {
@@ -117,11 +131,17 @@ impl TestSuite for StrategySuite<'_> {
     }
 
     fn round(&mut self, command: &[String], seed: u64) -> anyhow::Result<SeedResult> {
-        let (mut verdict, mut served, mut reports) = (Verdict::default(), Vec::new(), Vec::new());
+        let mut verdict = Verdict::default();
+        let mut served = Vec::new();
+        let mut reports = Vec::new();
         let mut marks: BTreeMap<String, Vec<&str>> = BTreeMap::new();
         for (index, cell) in self.cells.iter().enumerate() {
-            let (folder, share, found) = self.run(cell, seed)?;
-            for entry in found.claims() {
+            let CellResult {
+                folder,
+                availability,
+                verdict: run_verdict,
+            } = self.run(cell, seed)?;
+            for entry in run_verdict.claims() {
                 let row = marks.entry(entry.claim.statement.clone());
                 let mark = if entry.outcome() == Outcome::NotJudged {
                     "?"
@@ -130,13 +150,13 @@ impl TestSuite for StrategySuite<'_> {
                 };
                 row.or_insert_with(|| vec![""; self.cells.len()])[index] = mark;
             }
-            verdict.include(&cell.label, found);
-            served.push(share.map_or_else(none, percent));
+            verdict.include(&cell.label, run_verdict);
+            served.push(availability.map_or_else(none, percent));
             reports.push(folder.path().join("report.html"));
         }
         let row = |(promise, marks): (&String, &Vec<&str>)| {
             let promise = promise.split(", unless").next().unwrap_or(promise);
-            Vec::from_iter([promise].iter().chain(marks).map(|it| (*it).to_owned()))
+            Vec::from_iter([promise].iter().chain(marks).map(|text| (*text).to_owned()))
         };
         let first = Vec::from_iter(
             ["operations that succeeded".to_owned()]
@@ -145,19 +165,21 @@ impl TestSuite for StrategySuite<'_> {
         );
         let heads = [""]
             .into_iter()
-            .chain(self.cells.iter().map(|it| it.label.as_str()));
+            .chain(self.cells.iter().map(|cell| cell.label.as_str()));
         let mut text = format!(
             "\n{}",
             table(heads, [first].into_iter().chain(marks.iter().map(row))).text()
         );
-        let mut told = BTreeSet::new();
-        let firsts = verdict.claims().iter().filter(|it| {
-            it.outcome() != Outcome::Held && told.insert((&it.claim.statement, it.outcome()))
+        let mut reported = BTreeSet::new();
+        // Each promise is explained only once for each outcome.
+        let firsts = verdict.claims().iter().filter(|entry| {
+            entry.outcome() != Outcome::Held
+                && reported.insert((&entry.claim.statement, entry.outcome()))
         });
         let firsts: Vec<_> = firsts.collect();
         text.extend(
             verdict
-                .lines(|it| firsts.contains(&it))
+                .lines(|entry| firsts.contains(&entry))
                 .into_iter()
                 .map(|line| line + "\n"),
         );
@@ -168,7 +190,7 @@ impl TestSuite for StrategySuite<'_> {
         text.extend(
             reports
                 .iter()
-                .map(|it| format!("report   {}\n", it.display())),
+                .map(|report| format!("report   {}\n", report.display())),
         );
         let json = json!({ "program": command.join(" "), "seed": seed, "backend": backend(self.time), "reports": reports });
         Ok(SeedResult {
@@ -183,25 +205,26 @@ impl TestSuite for StrategySuite<'_> {
 }
 
 impl StrategySuite<'_> {
-    /// Tries the random plans that belong to a seed of the test, adds the result to the verdict, and returns it in words.
+    /// Fuzzes the strategy with the random plans that belong to `seed`, adds the result to `verdict`, and returns it in words.
     fn search(&self, strategy: &str, seed: u64, verdict: &mut Verdict) -> anyhow::Result<String> {
         let seeds = if is_python_protocol(strategy) {
-            PYTHON_PLANS
+            PYTHON_SEARCH_PLANS
         } else {
-            PLANS
+            SEARCH_PLANS
         };
         let request = FuzzOptions {
             plan: None,
             logs: false,
             seeds,
+            // Each seed of the test has its own range of the fuzzer's seeds.
             from: Some(1 + seed.wrapping_sub(1) % (1 << 40) * seeds),
-            jobs: self.reach.jobs,
+            jobs: self.options.jobs,
             time: None,
             out: self.trial.out.join("test-search"),
             plant: &|_| {},
             scope: SearchScope {
                 strategy: Some(strategy.to_owned()),
-                spares_crashes: !self.reach.has_crashes,
+                spares_crashes: !self.options.has_crashes,
                 ..SearchScope::default()
             },
             stops_at_first: true,
@@ -211,18 +234,19 @@ impl StrategySuite<'_> {
         if self.progress.is_stopped() {
             return Err(anyhow!("interrupted")).class(ErrorClass::Interrupted);
         }
-        let (first, mut own) = (found.iter().min_by_key(|it| it.seed), Verdict::default());
+        let first_failure = found.iter().min_by_key(|failure| failure.seed);
+        let mut search_verdict = Verdict::default();
         for entry in corpus
             .verdict(found.len() as u64)
             .claims()
             .iter()
-            .filter(|it| it.decides)
+            .filter(|entry| entry.decides)
         {
-            let status = first.map_or_else(
+            let status = first_failure.map_or_else(
                 || entry.claim.status.clone(),
-                |it| Status::broken(it.text().trim()),
+                |failure| Status::broken(failure.text().trim()),
             );
-            own.add(
+            search_verdict.add(
                 ClaimSource::Check,
                 Claim::new(
                     "a short search breaks no promise",
@@ -231,49 +255,59 @@ impl StrategySuite<'_> {
                 ),
             );
         }
-        let text = first.map_or_else(
-            || own.text(),
-            |it| format!("\n✗ a short search found a broken promise{}", it.text()),
+        let text = first_failure.map_or_else(
+            || search_verdict.text(),
+            |failure| {
+                format!(
+                    "\n✗ a short search found a broken promise{}",
+                    failure.text()
+                )
+            },
         );
-        verdict.include("", own);
+        verdict.include("", search_verdict);
         Ok(text)
     }
 
-    /// Returns the run's folder, the share of its operations that succeeded, and its verdict.
-    fn run(&self, cell: &Cell, seed: u64) -> anyhow::Result<(RunFolder, Option<f64>, Verdict)> {
-        let (plan, name, place) = (
-            cell.seeded(seed),
-            format!("test-{}", cell.slug),
-            backend(self.time),
-        );
-        let replay = self.trial.replay(seed, self.reach);
-        let (folder, record) =
-            RunFolder::create(&self.trial.out, &name, place, &plan, Vec::new(), replay)?;
+    /// Runs the strategy under the condition of one cell.
+    fn run(&self, cell: &Cell, seed: u64) -> anyhow::Result<CellResult> {
+        let plan = cell.seeded(seed);
+        let name = format!("test-{}", cell.slug);
+        let backend_name = backend(self.time);
+        let replay = self.trial.replay(seed, self.options);
+        let (folder, record) = RunFolder::create(
+            &self.trial.out,
+            &name,
+            backend_name,
+            &plan,
+            Vec::new(),
+            replay,
+        )?;
         let run = RunContext {
             plan: plan.scaled(),
             progress: Arc::clone(self.progress),
         };
-        let carrier = (find("back-end", ENTRIES, place)?.build)(&Options::new());
+        let carrier = (find("back-end", ENTRIES, backend_name)?.build)(&Options::new());
         let outcome = carrier.execute(&run, &folder, &record, NeededResults::History)?;
         if outcome.ended != Milestone::Ended {
             return Err(anyhow!("interrupted")).class(ErrorClass::Interrupted);
         }
         let analysis = folder.conclude(&record, outcome.computed)?;
         point_latest(&self.trial.out, folder.path());
-        Ok((
+        Ok(CellResult {
             folder,
-            analysis.figures.whole.availability.share,
-            analysis.verdict,
-        ))
+            availability: analysis.figures.whole.availability.share,
+            verdict: analysis.verdict,
+        })
     }
 }
 
-/// The size of the search, which takes some seconds.
-const PLANS: u64 = 300;
-const PYTHON_PLANS: u64 = 40;
+/// The number of random plans in the search, which takes some seconds.
+const SEARCH_PLANS: u64 = 300;
+const PYTHON_SEARCH_PLANS: u64 = 40;
 
-/// Built-in nodes have a disk, contexts and deletes, and their clients can move.
-const COMMON: [&str; 8] = [
+/// The changes to the test's plan for every strategy. Unlike programs, built-in nodes have a disk, contexts and deletes, and their
+/// clients can move to another node.
+const COMMON_SETTINGS: [&str; 8] = [
     // Later writes would hide what a crash has erased.
     "vary.trouble={ 'all crash' = { fault = [{ at = '15s', for = '1s', links = 'peers', loss = 0.5 }, { at = '7.9s', every = '8s', crash = 'all', restart_after = '100ms' }] } }",
     "events=all",
