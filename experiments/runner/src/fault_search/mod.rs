@@ -33,7 +33,8 @@ use tidemark_verdict::{
     Verdict,
 };
 
-/// Searches with the families of faults that are named, or the usual ones. Returns whether every schedule has met the goals.
+/// Tries one random schedule of faults per seed, until one breaks a goal of the plan, and then shrinks that schedule. The faults are of
+/// the families in `names`, or of the usual ones if `names` is empty.
 pub fn search(
     mut subject: SearchedPlan,
     names: &[String],
@@ -45,6 +46,7 @@ pub fn search(
         !families.is_empty(),
         "no kind of fault can be applied to this plan"
     );
+    // Until a schedule has been judged, the goals are untested: overall, and for each family that the user named.
     let mut chances = Chances::new(0, "schedules");
     let untested =
         |cause: &str, remedy| NotJudgedReason::new(ReasonKind::NoOpportunity, cause, remedy);
@@ -59,7 +61,7 @@ pub fn search(
             untested(&cause, "mend what the lines above name, or try more seeds"),
         );
     }
-    let names = Vec::from_iter(families.iter().map(|it| it.name)).join(", ");
+    let names = Vec::from_iter(families.iter().map(|family| family.name)).join(", ");
     let notes: String = subject
         .notes
         .iter()
@@ -77,18 +79,25 @@ pub fn search(
         limit: request.time.unwrap_or(Duration::MAX),
         longest: Duration::ZERO,
     };
-    let next = search.folder.0.path().join(NEXT_SEED);
-    let continued = || fs::read_to_string(&next).ok()?.trim().parse().ok();
-    let first = request.from.or_else(continued).unwrap_or(1);
-    let (mut open, mut status) = (0, None);
+    let SearchDir(directory) = &search.folder;
+    let next_seed_file = directory.path().join(NEXT_SEED);
+    let stored_next_seed = || {
+        fs::read_to_string(&next_seed_file)
+            .ok()?
+            .trim()
+            .parse()
+            .ok()
+    };
+    let first = request.from.or_else(stored_next_seed).unwrap_or(1);
+    let mut unjudged = 0;
+    let mut status = None;
     for seed in first..first.saturating_add(request.seeds) {
         let (faults, drawn) = subject.source().draw(seed, &families);
         let Some(trial) = search.try_schedule(seed, &faults)? else {
             break;
         };
-        search
-            .folder
-            .0
+        let SearchDir(directory) = &search.folder;
+        directory
             .write(NEXT_SEED, format!("{}\n", seed + 1))
             .class(ErrorClass::File)?;
         match trial.verdict.outcome() {
@@ -98,7 +107,7 @@ pub fn search(
                     *chances.faults.entry(family.to_owned()).or_default() += 1;
                 }
             }
-            Outcome::NotJudged | Outcome::NoClaims => open += 1,
+            Outcome::NotJudged | Outcome::NoClaims => unjudged += 1,
             Outcome::Broken | Outcome::ProcessDied => {
                 status = Some(search.shrink(seed, faults, trial)?);
                 break;
@@ -107,13 +116,22 @@ pub fn search(
     }
     let untried = families
         .iter()
-        .filter(|it| !chances.faults.contains_key(it.name));
-    let mut caveats = Vec::from_iter(untried.map(|it| format!("{} was not tested", it.name)));
-    caveats.extend(
-        (open > 0).then(|| format!("{} could not be judged", counted(open, "other schedules"))),
-    );
-    let status = (status.or_else(|| chances.gap().map(Status::NotJudged)))
-        .unwrap_or_else(|| Status::held(caveats.join("; "), chances));
+        .filter(|family| !chances.faults.contains_key(family.name));
+    let mut caveats =
+        Vec::from_iter(untried.map(|family| format!("{} was not tested", family.name)));
+    if unjudged > 0 {
+        caveats.push(format!(
+            "{} could not be judged",
+            counted(unjudged, "other schedules")
+        ));
+    }
+    let status = if let Some(failure) = status {
+        failure
+    } else if let Some(gap) = chances.gap() {
+        Status::NotJudged(gap)
+    } else {
+        Status::held(caveats.join("; "), chances)
+    };
     let mut verdict = Verdict::default();
     verdict.add(
         ClaimSource::Goal,
@@ -126,48 +144,62 @@ pub fn search(
     Ok(verdict)
 }
 
+/// The state of a search for a schedule of faults that breaks a goal.
 struct FaultSearch<'a> {
     subject: &'a SearchedPlan,
     folder: SearchDir,
     progress: &'a Progress,
     clock: Clock,
+    /// The time limit of the whole search.
     limit: Duration,
     /// The time of the longest run so far.
     longest: Duration,
 }
 
+/// The result of running one schedule.
 struct Trial {
     verdict: Verdict,
-    /// It is kept unless the run has met its goals.
+    /// The run's folder. It has been removed if the run met its goals.
     folder: PathBuf,
 }
 
 impl FaultSearch<'_> {
-    /// Leaves out faults as long as the run fails in the same way and there is time, saves the plan, and describes what was found.
+    /// Shrinks a failing schedule: leaves out faults as long as the run still fails in the same way and there is time. Saves the smallest
+    /// plan, runs it again, and returns the finding as a broken status.
     fn shrink(
         &mut self,
         seed: u64,
         mut faults: Vec<Fault>,
         mut failed: Trial,
     ) -> anyhow::Result<Status> {
-        let (drawn, mut path) = (faults.len(), self.save(seed, &faults, &failed)?);
+        let drawn = faults.len();
+        let mut path = self.save(seed, &faults, &failed)?;
         print("\nleaving out faults that are not needed\n")?;
-        let (mut size, mut start, mut is_complete) = (drawn.div_ceil(2), 0, true);
-        while size > 0 && !faults.is_empty() {
+        // Try to leave out `chunk` consecutive faults at a time, and halve the chunk after each pass.
+        let mut chunk = drawn.div_ceil(2);
+        let mut start = 0;
+        let mut is_complete = true;
+        while chunk > 0 && !faults.is_empty() {
             let mut fewer = faults.clone();
-            fewer.drain(start..(start + size).min(faults.len()));
+            fewer.drain(start..(start + chunk).min(faults.len()));
             match self.try_schedule(seed, &fewer)? {
                 Some(trial) if trial.failures() == failed.failures() => {
-                    (faults, failed) = (fewer, trial);
+                    faults = fewer;
+                    failed = trial;
                     path = self.save(seed, &faults, &failed)?;
                 }
-                Some(_) => start += size,
-                None => (size, is_complete) = (0, false),
+                Some(_) => start += chunk,
+                None => {
+                    is_complete = false;
+                    break;
+                }
             }
-            if start >= faults.len() || size >= faults.len() && size > 1 {
-                (size, start) = (size / 2, 0);
+            if start >= faults.len() || chunk >= faults.len() && chunk > 1 {
+                chunk /= 2;
+                start = 0;
             }
         }
+        // Real servers do not repeat a run exactly, so report how reliably the schedule fails.
         let mut repeats = Vec::new();
         while repeats.len() < REPEATS
             && let Some(trial) = self.try_schedule(seed, &faults)?
@@ -187,10 +219,10 @@ impl FaultSearch<'_> {
         };
         let again = match repeats.len() {
             0 => "It was not run again".to_owned(),
-            all => format!(
+            runs => format!(
                 "It failed again in {} of {}",
-                repeats.iter().filter(|it| **it).count(),
-                counted(all as u64, "runs")
+                repeats.iter().filter(|has_failed| **has_failed).count(),
+                counted(runs as u64, "runs")
             ),
         };
         let quote = |path: &Path| quoted(&path.display().to_string());
@@ -203,7 +235,8 @@ impl FaultSearch<'_> {
         )))
     }
 
-    /// Runs the very text that would be saved, and prints how that ended. `None` if there is no time for it, or the search was stopped.
+    /// Runs a schedule from exactly the plan text that would be saved, and prints the result. `None` if there is no time for another run,
+    /// or the search was stopped.
     fn try_schedule(&mut self, seed: u64, faults: &[Fault]) -> anyhow::Result<Option<Trial>> {
         let begun = self.clock.elapsed();
         if self.progress.is_stopped()
@@ -211,10 +244,11 @@ impl FaultSearch<'_> {
         {
             return Ok(None);
         }
-        let (SearchedPlan { name, backend, .. }, text) =
-            (self.subject, self.subject.text(seed, faults)?);
+        let SearchedPlan { name, backend, .. } = self.subject;
+        let text = self.subject.text(seed, faults)?;
         let sweep = UnresolvedPlan::inner(name, &text, &[])?.sweep(backend)?;
-        let out = self.folder.0.path();
+        let SearchDir(directory) = &self.folder;
+        let out = directory.path();
         let created = RunFolder::create(
             out,
             "runs",
@@ -238,7 +272,8 @@ impl FaultSearch<'_> {
             plan: sweep.plan.scaled(),
             progress: Arc::new(self.progress.another()),
         };
-        let ended = (find("back-end", ENTRIES, backend)?.build)(&Options::new()).run(&run, &folder);
+        let build = find("back-end", ENTRIES, backend)?.build;
+        let ended = build(&Options::new()).run(&run, &folder);
         if ended.with_context(|| format!("seed {seed}"))? != Milestone::Ended {
             fs::remove_dir_all(folder.path())?;
             return Ok(None);
@@ -255,10 +290,13 @@ impl FaultSearch<'_> {
             verdict,
             folder: folder.path().to_owned(),
         };
-        let names =
-            Vec::from_iter(faults.iter().filter_map(|it| {
-                Some(serde_json::to_value(it).ok()?["name"].as_str()?.to_owned())
-            }));
+        let names = Vec::from_iter(faults.iter().filter_map(|fault| {
+            Some(
+                serde_json::to_value(fault).ok()?["name"]
+                    .as_str()?
+                    .to_owned(),
+            )
+        }));
         let names = if names.is_empty() {
             "no fault".to_owned()
         } else {
@@ -271,6 +309,7 @@ impl FaultSearch<'_> {
         Ok(Some(trial))
     }
 
+    /// Saves a failing schedule as a plan, with its failure in a comment at the top. Returns the file's path.
     fn save(&self, seed: u64, faults: &[Fault], trial: &Trial) -> anyhow::Result<PathBuf> {
         let head = escaped(&trial.summary()).replace('\n', " ");
         let text = format!("# {head}\n\n{}", self.subject.text(seed, faults)?);
@@ -278,25 +317,29 @@ impl FaultSearch<'_> {
     }
 }
 
+/// How a run failed. Two runs fail in the same way if these are equal.
+#[derive(PartialEq)]
+struct Failures<'a> {
+    broken_claims: Vec<&'a str>,
+    has_server_died: bool,
+}
+
 impl Trial {
-    /// The claims that are broken, and whether a server has died.
-    fn failures(&self) -> (Vec<&str>, bool) {
-        let broken = self
-            .verdict
-            .claims()
-            .iter()
-            .filter(|it| it.outcome() == Outcome::Broken);
-        (
-            broken.map(|it| &*it.claim.statement).collect(),
-            self.verdict.outcome() == Outcome::ProcessDied,
-        )
+    fn failures(&self) -> Failures<'_> {
+        let claims = self.verdict.claims().iter();
+        let broken = claims.filter(|entry| entry.outcome() == Outcome::Broken);
+        Failures {
+            broken_claims: broken.map(|entry| &*entry.claim.statement).collect(),
+            has_server_died: self.verdict.outcome() == Outcome::ProcessDied,
+        }
     }
 
+    /// The run's result in one line.
     fn summary(&self) -> String {
         let death = self
             .verdict
             .incidents()
-            .find(|it| matches!(it, Incident::ProcessDied { .. }));
+            .find(|incident| matches!(incident, Incident::ProcessDied { .. }));
         match (self.verdict.outcome(), death) {
             (Outcome::Held | Outcome::NoClaims, _) => "✓ all goals are met".to_owned(),
             (_, Some(death)) => format!("✗ {}", death.obstacle().cause),
@@ -304,12 +347,13 @@ impl Trial {
                 format!("? {}", self.verdict.complaint().unwrap_or_default())
             }
             (Outcome::Broken | Outcome::ProcessDied, None) => {
-                format!("✗ broken: {}", self.failures().0.join("; "))
+                format!("✗ broken: {}", self.failures().broken_claims.join("; "))
             }
         }
     }
 }
 
+/// The file that stores the seed at which the next search continues.
 const NEXT_SEED: &str = "next-seed";
 const PLAN: &str = "schedule.toml";
 /// How often the smallest schedule is run again.

@@ -11,74 +11,73 @@ use tidemark_replica::random;
 
 /// A kind of fault that a search can draw.
 pub struct FaultFamily {
-    /// Its key in a plan.
+    /// The key of this kind of fault in a plan.
     pub name: &'static str,
-    /// Whether every replicated store must bear it, so that it is drawn unless the user names others.
+    /// True if every replicated store must tolerate this kind of fault. Such families are drawn unless the user names others.
     pub is_usual: bool,
-    /// The keys of one or more faults that happen together, without their times.
-    draw: fn(&mut Dice<'_>) -> Vec<Value>,
+    /// Draws the plan tables of one or more faults that happen together, without their times.
+    draw: fn(&mut FaultSampler<'_>) -> Vec<Value>,
 }
 
-/// Every kind, in the order in which they are listed.
+/// Every family of faults that a search can draw.
 pub const FAMILIES: &[FaultFamily] = &[
-    family("crash", true, |dice| {
-        vec![json!({ "crash": dice.any_nodes() })]
+    family("crash", true, |sampler| {
+        vec![json!({ "crash": sampler.any_nodes() })]
     }),
-    family("pause", true, |dice| {
-        vec![json!({ "pause": dice.one_node() })]
+    family("pause", true, |sampler| {
+        vec![json!({ "pause": sampler.one_node() })]
     }),
-    family("partition", true, |dice| {
-        let mut partition = json!({ "isolate": dice.one_node() });
-        if dice.below(2) == 0 {
+    family("partition", true, |sampler| {
+        let mut partition = json!({ "isolate": sampler.one_node() });
+        if sampler.below(2) == 0 {
             partition["connections"] = "close".into();
         }
         vec![json!({ "partition": partition })]
     }),
-    family("power_loss", true, |dice| {
-        vec![json!({ "power_loss": dice.any_nodes() })]
+    family("power_loss", true, |sampler| {
+        vec![json!({ "power_loss": sampler.any_nodes() })]
     }),
-    family("latency", false, |dice| {
-        let (links, by) = (
-            format!("* -> {}", dice.one_node()),
-            dice.one_of(&["20ms", "100ms", "500ms"]),
-        );
+    family("latency", false, |sampler| {
+        let links = format!("* -> {}", sampler.one_node());
+        let by = sampler.one_of(&["20ms", "100ms", "500ms"]);
         vec![json!({ "links": [links], "latency": { "constant": by } })]
     }),
-    family("loss", false, |dice| {
-        vec![json!({ "links": "peers", "loss": dice.one_of(&[0.05, 0.2, 0.5]) })]
+    family("loss", false, |sampler| {
+        vec![json!({ "links": "peers", "loss": sampler.one_of(&[0.05, 0.2, 0.5]) })]
     }),
-    family("clock", false, |dice| {
-        let (node, by) = (dice.one_node(), dice.one_of(&["200ms", "5s", "2m"]));
-        vec![match dice.below(3) {
+    family("clock", false, |sampler| {
+        let node = sampler.one_node();
+        let by = sampler.one_of(&["200ms", "5s", "2m"]);
+        vec![match sampler.below(3) {
             0 => json!({ "clock": { "node": node, "offset": by } }),
             1 => json!({ "clock": { "node": node, "offset": format!("-{by}") } }),
             _ => json!({ "clock": { "node": node, "strobe": { "by": by, "every": "20ms" } } }),
         }]
     }),
-    family("slow_sync", false, |dice| {
+    family("slow_sync", false, |sampler| {
         vec![
-            json!({ "slow_sync": { "node": dice.one_node(), "by": dice.one_of(&["50ms", "500ms"]) } }),
+            json!({ "slow_sync": { "node": sampler.one_node(), "by": sampler.one_of(&["50ms", "500ms"]) } }),
         ]
     }),
-    family("disk_full", false, |dice| {
-        vec![json!({ "disk_full": dice.any_nodes() })]
+    family("disk_full", false, |sampler| {
+        vec![json!({ "disk_full": sampler.any_nodes() })]
     }),
     // Only on the last node, so that the others keep a whole copy.
-    family("bit_rot", false, |dice| {
-        let node = NodeId::node(dice.plan.cluster.nodes);
+    family("bit_rot", false, |sampler| {
+        let node = NodeId::node(sampler.plan.cluster.nodes);
         vec![json!({ "crash": node }), json!({ "bit_rot": node })]
     }),
-    family("wipe", false, |dice| {
-        vec![json!({ "wipe": NodeId::node(dice.plan.cluster.nodes) })]
+    family("wipe", false, |sampler| {
+        vec![json!({ "wipe": NodeId::node(sampler.plan.cluster.nodes) })]
     }),
-    family("command", false, |dice| {
-        let tables = dice
+    family("command", false, |sampler| {
+        let tables = sampler
             .plan
             .fault
             .iter()
-            .filter_map(|it| serde_json::to_value(it).ok());
-        let commands = Vec::from_iter(tables.filter_map(|it| it.get("command").cloned()));
-        let command = commands.get(dice.below(commands.len().max(1) as u64) as usize);
+            .filter_map(|fault| serde_json::to_value(fault).ok());
+        let commands = Vec::from_iter(tables.filter_map(|table| table.get("command").cloned()));
+        let command = commands.get(sampler.below(commands.len().max(1) as u64) as usize);
         Vec::from_iter(command.map(|command| json!({ "command": command })))
     }),
 ];
@@ -91,57 +90,65 @@ pub(super) struct ScheduleSource<'a> {
     pub(super) has_roles: bool,
 }
 
-struct Dice<'a> {
+/// Draws the random choices of a schedule, such as the nodes that a fault hits.
+struct FaultSampler<'a> {
     plan: &'a Plan,
     has_roles: bool,
-    chance: Xoshiro256PlusPlus,
+    rng: Xoshiro256PlusPlus,
 }
 
 impl ScheduleSource<'_> {
-    /// The faults of a seed, in order of time, and their families. They are of one to three families, so that these meet more often. Empty if the plan
-    /// can take none of them.
+    /// Draws the schedule of a seed. Returns its faults in order of time, and the names of their families. A schedule uses only one to
+    /// three families, so that their faults overlap more often. It is empty if the plan can take none of them.
     pub(super) fn draw(
         &self,
         seed: u64,
         families: &[&FaultFamily],
     ) -> (Vec<Fault>, BTreeSet<&'static str>) {
-        let mut dice = Dice {
+        let mut sampler = FaultSampler {
             plan: self.plan,
             has_roles: self.has_roles,
-            chance: random::stream(seed, "fault schedule", NodeId::client(1)),
+            rng: random::stream(seed, "fault schedule", NodeId::client(1)),
         };
-        let families = Vec::from_iter((0..=dice.below(3)).map(|_| dice.one_of(families)));
+        let families = Vec::from_iter((0..=sampler.below(3)).map(|_| sampler.one_of(families)));
         // The store has some writes to lose before the first fault, and takes some after the last.
         let [warmup, duration] =
-            [self.plan.warmup, self.plan.duration].map(|it| it.0.as_millis() as u64);
+            [self.plan.warmup, self.plan.duration].map(|span| span.0.as_millis() as u64);
         let margin = (duration - warmup) / 10;
-        let (first, last) = (warmup + margin, duration - margin);
-        let wanted = 1 + dice.below(((last - first) / MS_PER_FAULT).clamp(1, MOST_FAULTS));
-        let (mut faults, mut drawn) = (Vec::new(), 0);
+        let first = warmup + margin;
+        let last = duration - margin;
+        let wanted_count = 1 + sampler.below(((last - first) / MS_PER_FAULT).clamp(1, MAX_FAULTS));
+        let mut faults = Vec::new();
+        let mut drawn_count = 0;
         let mut used = BTreeSet::new();
-        for _ in 0..MOST_DRAWS {
-            let length = 1 + (last - first) / 50 + dice.below(1 + (last - first) / 3);
-            let at = first + dice.below((last - first).saturating_sub(length).max(1));
-            let family = dice.one_of(&families);
-            let tables = (family.draw)(&mut dice).into_iter().zip(faults.len() + 1..);
-            let more = tables
-                .filter_map(|(table, number)| Some((at, timed(table, number, [at, length])?)));
-            let mut with_more = [faults.clone(), more.collect()].concat();
-            with_more.sort_by_key(|(at, _)| *at);
+        for _ in 0..MAX_DRAWS {
+            let length = 1 + (last - first) / 50 + sampler.below(1 + (last - first) / 3);
+            let at = first + sampler.below((last - first).saturating_sub(length).max(1));
+            let family = sampler.one_of(&families);
+            let tables = (family.draw)(&mut sampler)
+                .into_iter()
+                .zip(faults.len() + 1..);
+            let more = tables.filter_map(|(table, number)| {
+                Some((at, timed_fault(table, number, [at, length])?))
+            });
+            let mut candidate = [faults.clone(), more.collect()].concat();
+            candidate.sort_by_key(|(at, _)| *at);
             let plan = Plan {
-                fault: with_more.iter().map(|(_, fault)| fault.clone()).collect(),
+                fault: candidate.iter().map(|(_, fault)| fault.clone()).collect(),
                 ..self.plan.clone()
             };
-            if with_more.len() > faults.len()
+            // A draw is discarded if the plan or the back-end cannot take it.
+            if candidate.len() > faults.len()
                 && !may_collide(&plan)
                 && plan
                     .resolve()
                     .is_ok_and(|plan| plan.check_backend(self.backend).is_ok())
             {
-                (faults, drawn) = (with_more, drawn + 1);
+                faults = candidate;
+                drawn_count += 1;
                 used.insert(family.name);
             }
-            if drawn == wanted {
+            if drawn_count == wanted_count {
                 break;
             }
         }
@@ -149,23 +156,25 @@ impl ScheduleSource<'_> {
     }
 }
 
-impl Dice<'_> {
+impl FaultSampler<'_> {
     fn below(&mut self, end: u64) -> u64 {
-        below(end, &mut self.chance)
+        below(end, &mut self.rng)
     }
 
     fn one_of<T: Copy>(&mut self, choices: &[T]) -> T {
         choices[self.below(choices.len() as u64) as usize]
     }
 
+    /// A random node, or half of the time the leader if the store can name one.
     fn one_node(&mut self) -> String {
-        match self.has_roles && self.below(2) == 0 {
-            true => "the leader".to_owned(),
-            false => self.one_of(&self.plan.nodes()).to_string(),
+        if self.has_roles && self.below(2) == 0 {
+            "the leader".to_owned()
+        } else {
+            self.one_of(&self.plan.nodes()).to_string()
         }
     }
 
-    /// One node, a majority, or all.
+    /// Draws one node, a random majority, or all nodes, with equal probability.
     fn any_nodes(&mut self) -> Value {
         let mut nodes = self.plan.nodes();
         let kept = match self.below(3) {
@@ -180,7 +189,8 @@ impl Dice<'_> {
     }
 }
 
-/// Whether a machine fault on the leader overlaps with another that it would have to give way to, if that one's node leads.
+/// True if a machine fault that targets a role, such as the leader, overlaps with another fault that it would collide with if both hit
+/// the same node.
 fn may_collide(plan: &Plan) -> bool {
     let by_role = plan
         .role_faults()
@@ -189,19 +199,21 @@ fn may_collide(plan: &Plan) -> bool {
             Fault::Members(_) | Fault::Rule(_) | Fault::ByRole(_) => Vec::new(),
         });
     let by_role = Vec::from_iter(by_role);
-    let all = [injections(plan), by_role.clone()].concat();
-    by_role.iter().any(|one| {
-        let meanwhile = all
-            .iter()
-            .filter(|other| other.span.from < one.span.until && one.span.from < other.span.until);
+    let all_injections = [injections(plan), by_role.clone()].concat();
+    by_role.iter().any(|injection| {
+        let meanwhile = all_injections.iter().filter(|other| {
+            other.span.from < injection.span.until && injection.span.from < other.span.until
+        });
+        // The injection itself is among them, so a collision takes a second one.
         meanwhile
-            .filter(|other| one.effect.collides_with(other.effect))
+            .filter(|other| injection.effect.collides_with(other.effect))
             .count()
             > 1
     })
 }
 
-fn timed(mut table: Value, number: usize, [at, length]: [u64; 2]) -> Option<Fault> {
+/// Turns a drawn table into a fault: adds a numbered name, the start `at` and the `length`, both in milliseconds.
+fn timed_fault(mut table: Value, number: usize, [at, length]: [u64; 2]) -> Option<Fault> {
     let kind = table.as_object()?.keys().next_back()?.clone();
     let end = if FaultKind::is_killing(&kind) {
         "restart_after"
@@ -217,7 +229,7 @@ fn timed(mut table: Value, number: usize, [at, length]: [u64; 2]) -> Option<Faul
 const fn family(
     name: &'static str,
     is_usual: bool,
-    draw: fn(&mut Dice<'_>) -> Vec<Value>,
+    draw: fn(&mut FaultSampler<'_>) -> Vec<Value>,
 ) -> FaultFamily {
     FaultFamily {
         name,
@@ -226,6 +238,7 @@ const fn family(
     }
 }
 
+/// A schedule has at most one draw of faults for each such stretch of the run.
 const MS_PER_FAULT: u64 = 1_000;
-const MOST_FAULTS: u64 = 12;
-const MOST_DRAWS: usize = 100;
+const MAX_FAULTS: u64 = 12;
+const MAX_DRAWS: usize = 100;

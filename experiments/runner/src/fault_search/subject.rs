@@ -15,38 +15,42 @@ pub struct SearchedPlan {
     pub(super) name: String,
     pub(super) plan: Plan,
     pub(super) backend: String,
-    /// Its goals, each as an inline table.
+    /// The plan's goals, each as an inline TOML table.
     goals: Vec<String>,
-    /// What the user must know of how the plan was taken.
+    /// Sentences for the user about the parts of the plan that the search leaves out or replaces.
     pub(super) notes: Vec<String>,
 }
 
 impl SearchedPlan {
-    /// Reads a plan. Returns `None` unless it runs servers of another store on this back-end, or else on its own.
+    /// Reads a plan for `backend`, or else for the real back-end that the plan names. Returns `None` unless the plan runs the servers of
+    /// another store.
     pub fn read(
         plan: &str,
         backend: Option<&str>,
         sets: &[String],
     ) -> anyhow::Result<Option<Self>> {
         let draft = UnresolvedPlan::read(plan, sets)?;
-        let mut named = draft.carriers()?.into_iter().map(|it| it.name);
+        let mut named = draft.carriers()?.into_iter().map(|carrier| carrier.name);
         let backend = backend
-            .or_else(|| named.find(|it| is_real(it)))
+            .or_else(|| named.find(|name| is_real(name)))
             .unwrap_or(REAL.0);
-        let (plan, aside) = (draft.plan(backend)?, draft.aside());
-        if !build(&plan.system)?.is_some_and(|it| matches!(it.nodes, ForeignNodes::Servers(_))) {
+        let plan = draft.plan(backend)?;
+        let aside = draft.aside();
+        if !build(&plan.system)?
+            .is_some_and(|system| matches!(system.nodes, ForeignNodes::Servers(_)))
+        {
             return Ok(None);
         }
-        let all = aside
+        let all_goals = aside
             .get("goal")
-            .and_then(|it| it.as_array())
+            .and_then(|value| value.as_array())
             .cloned()
             .unwrap_or_default();
-        // Cells and phases are gone with the plan's own faults.
-        let general = all.iter().filter(|goal| {
+        // The search replaces the plan's faults and variations, so its phases and cells no longer exist.
+        let general = all_goals.iter().filter(|goal| {
             let metric = goal
                 .get("metric")
-                .and_then(|it| it.as_str())
+                .and_then(|value| value.as_str())
                 .unwrap_or_default();
             goal.get("cell").is_none() && !metric.contains(DURING) && !metric.contains(" during ")
         });
@@ -57,7 +61,7 @@ impl SearchedPlan {
                 "The plan's [vary] is left out; choose its values with --set.",
             ),
             (
-                goals.len() < all.len(),
+                goals.len() < all_goals.len(),
                 "Goals for a cell or a phase are left out.",
             ),
             (
@@ -77,8 +81,8 @@ impl SearchedPlan {
             backend: backend.to_owned(),
             notes: notes
                 .iter()
-                .filter(|it| it.0)
-                .map(|it| it.1.to_owned())
+                .filter(|(applies, _)| *applies)
+                .map(|(_, note)| (*note).to_owned())
                 .collect(),
             plan,
             goals,
@@ -87,33 +91,38 @@ impl SearchedPlan {
 
     pub(super) fn source(&self) -> ScheduleSource<'_> {
         // Whether a client program has `leads` shows only when it runs. A plan that names a role relies on it.
-        let is_known =
+        let can_name_leader =
             self.plan.system.kind != "command" || self.plan.role_faults().next().is_some();
         ScheduleSource {
             plan: &self.plan,
             backend: &self.backend,
-            has_roles: is_known,
+            has_roles: can_name_leader,
         }
     }
 
-    /// The families with these names. Without names: the usual ones that can be applied here; the notes then name the others.
+    /// The families of faults called `names`. Without names, returns the usual families that can be applied to this plan on this host,
+    /// and adds a note for each of the others.
     pub(super) fn families(
         &mut self,
         names: &[String],
     ) -> anyhow::Result<Vec<&'static FaultFamily>> {
-        let is_wanted = |it: &&FaultFamily| {
-            names.iter().any(|name| name == it.name) || names.is_empty() && it.is_usual
+        let is_wanted = |family: &&FaultFamily| {
+            names.iter().any(|name| name == family.name) || names.is_empty() && family.is_usual
         };
         let mut families = Vec::new();
         for family in FAMILIES.iter().filter(is_wanted) {
-            let (name, faults) = (family.name, self.source().draw(1, &[family]).0);
-            let checked = match faults.is_empty() {
-                true if name == "command" => Err(anyhow!(
+            let name = family.name;
+            // A sample schedule shows whether the plan and this host can have such faults.
+            let (faults, _) = self.source().draw(1, &[family]);
+            let checked = if !faults.is_empty() {
+                check_host(&self.with_schedule(1, faults))
+            } else if name == "command" {
+                Err(anyhow!(
                     "the plan has no such fault whose command could be used"
                 ))
-                .class(ErrorClass::Plan),
-                true => Err(anyhow!("this plan cannot have that fault")).class(ErrorClass::Plan),
-                false => check_host(&self.with(1, faults)),
+                .class(ErrorClass::Plan)
+            } else {
+                Err(anyhow!("this plan cannot have that fault")).class(ErrorClass::Plan)
             };
             match checked {
                 Ok(()) => families.push(family),
@@ -128,7 +137,7 @@ impl SearchedPlan {
 
     /// The plan with a seed and its faults, as a file that `tidemark run` takes.
     pub(super) fn text(&self, seed: u64, faults: &[Fault]) -> anyhow::Result<String> {
-        let plan = to_toml(&self.with(seed, faults.to_vec()))?;
+        let plan = to_toml(&self.with_schedule(seed, faults.to_vec()))?;
         Ok(format!(
             "backend = {:?}\ngoal = [{}]\n{plan}",
             self.backend,
@@ -136,7 +145,7 @@ impl SearchedPlan {
         ))
     }
 
-    fn with(&self, seed: u64, fault: Vec<Fault>) -> Plan {
+    fn with_schedule(&self, seed: u64, fault: Vec<Fault>) -> Plan {
         Plan {
             seed,
             fault,

@@ -44,11 +44,19 @@ struct ClaimResult {
     verdict: Verdict,
     reason: String,
     table: Table,
-    /// The cell and seed of the run that best supports the verdict.
-    witness: Option<(usize, u64)>,
+    /// The run that best supports the verdict.
+    witness: Option<RunId>,
 }
 
-/// The sweeps that the claims need beside the matrix.
+/// One run of a sweep.
+#[derive(Clone, Copy)]
+struct RunId {
+    /// The index of its cell.
+    cell: usize,
+    seed: u64,
+}
+
+/// The sweeps that are needed to judge the claims, in addition to those of the matrix.
 pub(super) fn sweeps(request: &ShowdownOptions) -> anyhow::Result<Vec<Sweep>> {
     let mut sweeps = Vec::new();
     for system in &request.systems {
@@ -60,7 +68,9 @@ pub(super) fn sweeps(request: &ShowdownOptions) -> anyhow::Result<Vec<Sweep>> {
                     without,
                 } => {
                     let faults = request.faults.iter().copied();
-                    let faults: Vec<_> = faults.filter(|it| !without.contains(&it.name)).collect();
+                    let faults: Vec<_> = faults
+                        .filter(|fault| !without.contains(&fault.name))
+                        .collect();
                     if !faults.is_empty() {
                         let sets = [[PLAIN_WRITES].as_slice(), sets].concat();
                         let draft = system.draft(name, &sets, &faults, request.runs)?;
@@ -82,19 +92,21 @@ pub(super) fn sweeps(request: &ShowdownOptions) -> anyhow::Result<Vec<Sweep>> {
 pub(super) fn judged(request: &ShowdownOptions, done: &[CompletedSweep]) -> Vec<showdown::Claim> {
     let judge = |claim: &Claim| {
         let (ClaimRuns::Faults { name, .. } | ClaimRuns::Plan(name, _)) = claim.evidence;
-        let swept = named(done, name)?;
+        let completed = named(done, name)?;
         let finding = match claim.evidence {
-            ClaimRuns::Faults { without, .. } => linearizable(swept, FAULTS.len() - without.len()),
-            ClaimRuns::Plan(_, judge) => judge(swept),
+            ClaimRuns::Faults { without, .. } => {
+                linearizable(completed, FAULTS.len() - without.len())
+            }
+            ClaimRuns::Plan(_, judge) => judge(completed),
         };
         let load = match claim.evidence {
             ClaimRuns::Faults { .. } => " Unlike in the matrix, no read precedes a write.",
             ClaimRuns::Plan(..) => "",
         };
-        let witness = finding.witness.map(|(cell, seed)| WitnessRun {
-            name: format!("“{}” with seed {seed}", swept.sweep.cells[cell].label),
-            report: swept.report(cell, seed),
-            replay: claim.replay(request, swept, (cell, seed)),
+        let witness = finding.witness.map(|RunId { cell, seed }| WitnessRun {
+            name: format!("“{}” with seed {seed}", completed.sweep.cells[cell].label),
+            report: completed.report(cell, seed),
+            replay: claim.replay(request, completed, RunId { cell, seed }),
         });
         Some(showdown::Claim {
             text: claim.text.to_owned(),
@@ -108,16 +120,17 @@ pub(super) fn judged(request: &ShowdownOptions, done: &[CompletedSweep]) -> Vec<
 }
 
 impl Claim {
-    /// The command that repeats one of its runs.
+    /// The command that repeats one run of the claim's sweep.
     fn replay(
         &self,
         request: &ShowdownOptions,
-        swept: &CompletedSweep,
-        (cell, seed): (usize, u64),
+        completed: &CompletedSweep,
+        RunId { cell, seed }: RunId,
     ) -> String {
-        let cell = &swept.sweep.cells[cell];
+        let cell = &completed.sweep.cells[cell];
         if let ClaimRuns::Plan(plan, _) = self.evidence {
-            let (program, slug) = (program(), &cell.slug);
+            let program = program();
+            let slug = &cell.slug;
             return format!("{program} run {plan} --backend {SIM} --cell {slug} --seed {seed}");
         }
         let system = SYSTEMS.iter().filter(|system| system.name == self.system);
@@ -131,96 +144,109 @@ impl Claim {
     }
 }
 
-/// A single violation refutes strong consistency. The claim is confirmed only if all of the `required` conditions ran without a
-/// violation.
-fn linearizable(swept: &CompletedSweep, required: usize) -> ClaimResult {
-    let hits = |cell: usize, metric: &str| swept.counted(cell, metric).hits.unwrap_or(0);
+/// Judges a claim of strong consistency. A single violation refutes it. It is confirmed only if all of the `required` conditions ran
+/// without a violation.
+fn linearizable(completed: &CompletedSweep, required: usize) -> ClaimResult {
+    let hits = |cell: usize, metric: &str| completed.counted(cell, metric).hits.unwrap_or(0);
     // Report the simplest kind of violation, under the first fault that causes it.
     let violation = VIOLATIONS.iter().find_map(|(metric, what)| {
-        let cell = swept.cells().find(|cell| hits(*cell, metric) > 0)?;
+        let cell = completed.cells().find(|cell| hits(*cell, metric) > 0)?;
         Some((cell, metric, what))
     });
     let is_violated = |cell: &usize| VIOLATIONS.iter().any(|(metric, _)| hits(*cell, metric) > 0);
-    let rows = swept.cells().map(|cell| {
-        let counts = VIOLATIONS.map(|(metric, _)| swept.counted(cell, metric).counts());
-        std::iter::once(swept.sweep.cells[cell].label.clone()).chain(counts)
+    let rows = completed.cells().map(|cell| {
+        let counts = VIOLATIONS.map(|(metric, _)| completed.counted(cell, metric).counts());
+        std::iter::once(completed.sweep.cells[cell].label.clone()).chain(counts)
     });
-    let table = table(heads(&VIOLATIONS.map(|(metric, _)| metric)), rows);
-    let all = swept.sweep.cells.len();
+    let table = table(column_heads(&VIOLATIONS.map(|(metric, _)| metric)), rows);
+    let conditions = completed.sweep.cells.len();
     if let Some((cell, metric, what)) = violation {
         let reason = format!(
             "In “{}”, {} {what}. Histories were not linearizable in {} of {}.",
-            swept.sweep.cells[cell].label,
-            swept.counted(cell, metric).counts(),
-            swept.cells().filter(is_violated).count(),
-            counted(all as u64, "conditions"),
+            completed.sweep.cells[cell].label,
+            completed.counted(cell, metric).counts(),
+            completed.cells().filter(is_violated).count(),
+            counted(conditions as u64, "conditions"),
         );
         return ClaimResult {
             verdict: Verdict::Fails,
             reason,
             table,
-            witness: swept.highest(cell, metric),
+            witness: completed.run_with_highest(cell, metric),
         };
     }
     let observed = VIOLATIONS.map(|(metric, _)| {
-        let counts = swept.cells().map(|cell| swept.estimate(cell, metric).count);
+        let counts = completed
+            .cells()
+            .map(|cell| completed.estimate(cell, metric).count);
         counts.sum::<u64>()
     });
-    let is_complete = all == required && !observed.contains(&0);
-    let (verdict, caveat) = match is_complete {
-        true => (Verdict::Holds, "Runs cannot prove that it always holds."),
-        false => (Verdict::Unknown, "The other faults may still refute it."),
+    let is_complete = conditions == required && !observed.contains(&0);
+    let (verdict, caveat) = if is_complete {
+        (Verdict::Holds, "Runs cannot prove that it always holds.")
+    } else {
+        (Verdict::Unknown, "The other faults may still refute it.")
     };
     let [reads, writes, _] = observed.map(count);
     let reason = format!(
-        "None of {reads} reads was stale, none of {writes} acknowledged writes was lost, and every history was linearizable, in {all} of {required} \
+        "None of {reads} reads was stale, none of {writes} acknowledged writes was lost, and every history was linearizable, in {conditions} of {required} \
          conditions. {caveat}"
     );
-    let available = |cell: &usize| swept.estimate(*cell, "availability").value.unwrap_or(0.0);
-    let hardest = swept
+    let available = |cell: &usize| {
+        completed
+            .estimate(*cell, "availability")
+            .value
+            .unwrap_or(0.0)
+    };
+    let hardest = completed
         .cells()
-        .min_by(|one, other| available(one).total_cmp(&available(other)));
+        .min_by(|left, right| available(left).total_cmp(&available(right)));
     ClaimResult {
         verdict,
         reason,
         table,
-        witness: hardest.map(|cell| (cell, swept.sweep.seeds[0])),
+        witness: hardest.map(|cell| RunId {
+            cell,
+            seed: completed.sweep.seeds[0],
+        }),
     }
 }
 
-/// A store survives the loss of n/2 + 1 nodes if nearly all writes still succeed.
-fn survives_a_majority(swept: &CompletedSweep) -> ClaimResult {
+/// Judges the claim that a store survives the loss of n/2 + 1 nodes. It holds if nearly all writes still succeed.
+fn survives_a_majority(completed: &CompletedSweep) -> ClaimResult {
     let figures = [WRITES, "reads_available"];
-    let rows = swept.cells().map(|cell| {
-        let estimates = figures.map(|metric| estimate(swept.estimate(cell, metric)));
-        std::iter::once(swept.sweep.cells[cell].label.clone()).chain(estimates)
+    let rows = completed.cells().map(|cell| {
+        let estimates = figures.map(|metric| estimate(completed.estimate(cell, metric)));
+        std::iter::once(completed.sweep.cells[cell].label.clone()).chain(estimates)
     });
-    let table = table(heads(&figures), rows);
+    let table = table(column_heads(&figures), rows);
     let goal = Oracle {
         metric: WRITES.to_owned(),
-        at_least: Some(SURVIVING),
+        at_least: Some(MIN_WRITE_AVAILABILITY),
         goal: true,
         ..Oracle::default()
     };
-    let verdict = |cell: usize| goal.judge(swept.estimate(cell, WRITES));
-    let failed = |cell: usize| {
-        let injections = injections(&swept.sweep.cells[cell].plan).into_iter();
+    let verdict = |cell: usize| goal.judge(completed.estimate(cell, WRITES));
+    let failed_nodes = |cell: usize| {
+        let injections = injections(&completed.sweep.cells[cell].plan).into_iter();
         injections
             .map(|injection| injection.nodes.len())
             .sum::<usize>()
     };
-    let nodes = usize::from(swept.sweep.plan.cluster.nodes);
-    let claimed = swept.cells().find(|cell| failed(*cell) == nodes / 2 + 1);
+    let nodes = usize::from(completed.sweep.plan.cluster.nodes);
+    let claimed = completed
+        .cells()
+        .find(|cell| failed_nodes(*cell) == nodes / 2 + 1);
     let claimed = claimed.expect("the plan has a cell in which a majority fails");
-    let curve = swept.cells().map(|cell| {
-        let writes = value(swept.estimate(cell, WRITES));
-        format!("{writes} with {}", failed(cell))
+    let curve = completed.cells().map(|cell| {
+        let writes = value(completed.estimate(cell, WRITES));
+        format!("{writes} with {}", failed_nodes(cell))
     });
     let reason = format!(
         "With {} of {nodes} nodes down, {} writes succeeded; the claim requires {}. Successful writes by number of failed nodes: {}.",
-        failed(claimed),
-        swept.counted(claimed, WRITES).counts(),
-        level(SURVIVING),
+        failed_nodes(claimed),
+        completed.counted(claimed, WRITES).counts(),
+        level(MIN_WRITE_AVAILABILITY),
         curve.collect::<Vec<_>>().join(", "),
     );
     ClaimResult {
@@ -228,40 +254,44 @@ fn survives_a_majority(swept: &CompletedSweep) -> ClaimResult {
         reason,
         table,
         // If even the best run fails, all do.
-        witness: swept.highest(claimed, WRITES),
+        witness: completed.run_with_highest(claimed, WRITES),
     }
 }
 
 /// Compares the leader changes of Harpoon with those of Raft, in each network partition.
-fn steadier(swept: &CompletedSweep) -> ClaimResult {
-    let cells = &swept.sweep.cells;
+fn changes_leader_less_often(completed: &CompletedSweep) -> ClaimResult {
+    let cells = &completed.sweep.cells;
     let faults = |cell: usize| serde_json::to_value(&cells[cell].plan.fault).ok();
-    let pairs = swept.cells().filter_map(|harpoon| {
+    // Each pair has the cell of plain Raft, and then that of Harpoon under the same faults.
+    let pairs = completed.cells().filter_map(|harpoon| {
         let plan = &cells[harpoon].plan;
         let is_pair =
             |rival: &usize| is_plain_raft(&cells[*rival].plan) && faults(*rival) == faults(harpoon);
         let is_tested = plan.replication.kind == "harpoon" && !plan.fault.is_empty();
-        Some([swept.cells().find(is_pair).filter(|_| is_tested)?, harpoon])
+        if !is_tested {
+            return None;
+        }
+        Some([completed.cells().find(is_pair)?, harpoon])
     });
     let pairs: Vec<[usize; 2]> = pairs.collect();
-    let changes = |pair: &[usize; 2]| pair.map(|cell| swept.estimate(cell, CHANGES));
-    let verdict = fewer(&pairs.iter().map(changes).collect::<Vec<_>>());
+    let changes = |pair: &[usize; 2]| pair.map(|cell| completed.estimate(cell, CHANGES));
+    let verdict = is_second_lower(&pairs.iter().map(changes).collect::<Vec<_>>());
     let figures = [CHANGES, GOODPUT];
     let rows = pairs.iter().flatten().map(|cell| {
-        let estimates = figures.map(|metric| estimate(swept.estimate(*cell, metric)));
+        let estimates = figures.map(|metric| estimate(completed.estimate(*cell, metric)));
         std::iter::once(cells[*cell].label.clone()).chain(estimates)
     });
-    let each = pairs.iter().map(|pair| {
+    let sentences = pairs.iter().map(|pair| {
         let [rival, harpoon] = pair.map(|cell| cells[cell].label.split(" · "));
         let partition = harpoon.filter(|case| rival.clone().any(|other| other == *case));
         let partition = partition.collect::<Vec<_>>().join(" · ");
         let [rival, harpoon] = changes(pair).map(value);
-        let [theirs, own] = pair.map(|cell| value(swept.estimate(cell, GOODPUT)));
-        format!("In “{partition}”: Harpoon {harpoon} and {own}, Raft {rival} and {theirs}.")
+        let [rival_goodput, harpoon_goodput] = pair.map(|cell| value(completed.estimate(cell, GOODPUT)));
+        format!("In “{partition}”: Harpoon {harpoon} and {harpoon_goodput}, Raft {rival} and {rival_goodput}.")
     });
     let reason = format!(
         "Leader changes per minute and successful operations per second. {}",
-        each.collect::<Vec<_>>().join(" ")
+        sentences.collect::<Vec<_>>().join(" ")
     );
     // The witness comes from the pair with the widest gap: a Raft run if the claim holds, and a Harpoon run if it fails.
     let side = usize::from(verdict == Verdict::Fails);
@@ -271,19 +301,20 @@ fn steadier(swept: &CompletedSweep) -> ClaimResult {
     };
     let widest = pairs
         .iter()
-        .max_by(|one, other| gap(one).total_cmp(&gap(other)));
+        .max_by(|left, right| gap(left).total_cmp(&gap(right)));
     ClaimResult {
         verdict,
         reason,
-        table: table(heads(&figures), rows),
-        witness: widest.and_then(|pair| swept.highest(pair[side], CHANGES)),
+        table: table(column_heads(&figures), rows),
+        witness: widest.and_then(|pair| completed.run_with_highest(pair[side], CHANGES)),
     }
 }
 
-/// Whether the second estimate is clearly lower than the first in at least one pair, and clearly higher in none.
-fn fewer(pairs: &[[&Estimate; 2]]) -> Verdict {
-    let is_below = |one: &Estimate, other: &Estimate| {
-        let ends = one.high.zip(other.low);
+/// Judges whether the second estimate of each pair is the lower one. That holds if it is clearly lower in at least one pair, and clearly
+/// higher in none.
+fn is_second_lower(pairs: &[[&Estimate; 2]]) -> Verdict {
+    let is_below = |lower: &Estimate, upper: &Estimate| {
+        let ends = lower.high.zip(upper.low);
         ends.is_some_and(|(high, low)| high < low)
     };
     // With a single seed there are no intervals.
@@ -304,10 +335,11 @@ fn fewer(pairs: &[[&Estimate; 2]]) -> Verdict {
 /// Whether a plan has Raft without pre-vote.
 fn is_plain_raft(plan: &Plan) -> bool {
     let pre_vote = plan.replication.options.get("pre_vote");
-    plan.replication.kind == "raft" && pre_vote.is_some_and(|it| it.as_bool() == Some(false))
+    plan.replication.kind == "raft" && pre_vote.is_some_and(|value| value.as_bool() == Some(false))
 }
 
-fn heads(metrics: &[&str]) -> Vec<String> {
+/// The heads of a table with a column of labels and a column for each metric.
+fn column_heads(metrics: &[&str]) -> Vec<String> {
     let figures = metrics
         .iter()
         .filter_map(|metric| FigureDefinition::named(metric));
@@ -320,13 +352,16 @@ impl CompletedSweep {
         0..self.sweep.cells.len()
     }
 
-    /// The cell, and the seed of its run with the highest value of `metric`.
-    fn highest(&self, cell: usize, metric: &str) -> Option<(usize, u64)> {
+    /// The run of `cell` with the highest value of `metric`.
+    fn run_with_highest(&self, cell: usize, metric: &str) -> Option<RunId> {
         let figure = FigureDefinition::named(metric)?;
         let runs = self.samples[cell].iter().rev();
-        let values = runs.filter_map(|(seed, run)| Some((*seed, run.value(&figure).0?)));
-        let (seed, _) = values.max_by(|(_, one), (_, other)| one.total_cmp(other))?;
-        Some((cell, seed))
+        let values = runs.filter_map(|(seed, run)| {
+            let (value, ..) = run.value(&figure);
+            Some((*seed, value?))
+        });
+        let (seed, _) = values.max_by(|(_, left), (_, right)| left.total_cmp(right))?;
+        Some(RunId { cell, seed })
     }
 }
 
@@ -374,10 +409,11 @@ const CLAIMS: &[Claim] = &[
         text: "Under a partial partition, Harpoon changes its leader less often than Raft.",
         source: "Rasputin's README says that “Raft is vulnerable to rapid leader churn” in a partial partition, and that Harpoon \
             prevents it. It describes Raft without pre-vote.",
-        evidence: ClaimRuns::Plan("partial-partitions", steadier),
+        evidence: ClaimRuns::Plan("partial-partitions", changes_leader_less_often),
     },
 ];
-/// A client whose read fails does not write, so read-modify-writes would spare a store the writes that reach only a minority.
+/// A workload whose writes do not read first. A client whose read fails does not write, so read-modify-writes would spare a store the
+/// writes that reach only a minority.
 const PLAIN_WRITES: &str =
     "workload={ kind = 'zipf', keys = 100, exponent = 0.99, reads = 0.5, value_bytes = 100 }";
 /// Figures that are 0 in a linearizable store, each with what it counts.
@@ -390,7 +426,7 @@ const WRITES: &str = "writes_available";
 const GOODPUT: &str = "goodput";
 const CHANGES: &str = "leader_changes_per_minute";
 /// The share of writes that must succeed. The rest allows for an election.
-const SURVIVING: f64 = 0.9;
+const MIN_WRITE_AVAILABILITY: f64 = 0.9;
 
 #[cfg(test)]
 mod tests {
@@ -422,7 +458,7 @@ mod tests {
             (vec![[&single, &single]], Verdict::Unknown),
             (vec![], Verdict::Unknown),
         ] {
-            assert_eq!(fewer(&pairs), expected, "{pairs:?}");
+            assert_eq!(is_second_lower(&pairs), expected, "{pairs:?}");
         }
     }
 }

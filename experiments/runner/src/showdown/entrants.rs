@@ -9,26 +9,26 @@ use tidemark_plan::{Plan, Sweep, UnresolvedPlan};
 use tidemark_store::system::{ForeignNodes, build, installed};
 use tidemark_support::bundle::plans;
 
-/// A system that takes part.
+/// A system that takes part in the showdown: a preset of Tidemark's own store, or another store.
 #[derive(Debug)]
 pub struct System {
-    /// Its name on the command line and in reports.
+    /// The system's name on the command line and in reports.
     pub name: &'static str,
-    /// How it replicates, in a few words.
+    /// How the system replicates, in a few words.
     pub(super) about: &'static str,
     /// For another store, the plan overrides that select it; empty for a preset.
     store: &'static [&'static str],
 }
 
-/// What goes wrong in one column of the matrix.
+/// The fault of one column of the showdown's matrix.
 #[derive(Debug)]
 pub struct Fault {
-    /// Its name on the command line.
+    /// The fault's name on the command line.
     pub name: &'static str,
-    /// Its name in reports.
+    /// The fault's name in reports.
     pub(super) label: &'static str,
     about: &'static str,
-    /// The keys of its `[[fault]]`; empty if nothing goes wrong. `{time}` stands for its duration, and `{clocks}` for the clocks on
+    /// The keys of the `[[fault]]`; empty if nothing goes wrong. `{time}` stands for its duration, and `{clocks}` for the clocks on
     /// the machine of n1.
     keys: &'static str,
     extent: FaultWindow,
@@ -53,7 +53,7 @@ pub struct RunSettings {
 }
 
 impl System {
-    /// Whether it is a preset of Tidemark's own store, which either back-end can run.
+    /// True if the system is a preset of Tidemark's own store, which either back-end can run.
     #[must_use]
     pub fn is_preset(&self) -> bool {
         self.store.is_empty()
@@ -67,26 +67,32 @@ impl System {
         backend: &str,
     ) -> anyhow::Result<Option<Sweep>> {
         if self.is_preset() {
-            return self.under(faults, runs, backend).map(Some);
+            return self.sweep_under(faults, runs, backend).map(Some);
         }
         // Check the plan without faults first, so that any later error must be due to the fault.
-        self.under(&[], runs, REAL)?;
+        self.sweep_under(&[], runs, REAL)?;
         // A wrong clock would need libfaketime, and would end the showdown at etcd, which ignores that library.
-        let is_possible =
-            |fault: &&Fault| fault.name != "clock" && self.under(&[fault], runs, REAL).is_ok();
+        let is_possible = |fault: &&Fault| {
+            fault.name != "clock" && self.sweep_under(&[fault], runs, REAL).is_ok()
+        };
         let possible: Vec<_> = faults.iter().copied().filter(is_possible).collect();
-        let sweep = (!possible.is_empty()).then(|| self.under(&possible, runs, REAL));
+        let sweep = (!possible.is_empty()).then(|| self.sweep_under(&possible, runs, REAL));
         sweep.transpose()
     }
 
-    /// Where a preset departs from its original, as the head of its plan lists it.
+    /// The ways in which a preset departs from its original, as the comment at the top of its plan lists them.
     pub(super) fn departures(&self) -> Vec<String> {
         let name = format!("{PRESETS}{}", self.name);
         let plan = plans().iter().find(|(plan, _)| *plan == name);
         plan.map_or_else(Vec::new, |(_, text)| departures(text))
     }
 
-    fn under(&self, faults: &[&Fault], runs: RunSettings, backend: &str) -> anyhow::Result<Sweep> {
+    fn sweep_under(
+        &self,
+        faults: &[&Fault],
+        runs: RunSettings,
+        backend: &str,
+    ) -> anyhow::Result<Sweep> {
         self.draft(self.name, self.store, faults, runs)?
             .sweep(backend)
     }
@@ -105,29 +111,29 @@ impl System {
             seeds,
         } = runs;
         // Finding lost writes needs arrival events. Other stores report none, so all their keys are read at the end instead.
-        let (base, events) = match self.is_preset() {
-            true => (format!("{PRESETS}{}", self.name), "arrivals"),
-            false => ("redis".to_owned(), "faults"),
+        let (base, events) = if self.is_preset() {
+            (format!("{PRESETS}{}", self.name), "arrivals")
+        } else {
+            ("redis".to_owned(), "faults")
         };
         let mut text = format!(
             "extends = {base:?}\nevents = {events:?}\nduration = \"{duration}\"\nseed = {seed}\n{CONDITIONS}\n\
              [vary]\nseed.count = {seeds}\n"
         );
         // A plan may name a client's clock only if clients stamp their writes.
-        let clocks = match self.is_preset()
+        let clients_stamp = self.is_preset()
             && UnresolvedPlan::read(&base, &[])?
                 .sweep(SIM)?
                 .plan
-                .clients_stamp()
-        {
-            true => "['n1', 'c1']",
-            false => "'n1'",
+                .clients_stamp();
+        let clocks = if clients_stamp {
+            "['n1', 'c1']"
+        } else {
+            "'n1'"
         };
         for fault in faults {
-            let (label, list) = (
-                fault.label,
-                fault.list(duration).replace("{clocks}", clocks),
-            );
+            let label = fault.label;
+            let list = fault.list(duration).replace("{clocks}", clocks);
             writeln!(text, "condition.{label:?} = {{ fault = {list} }}")?;
         }
         let sets: Vec<_> = sets.iter().map(|set| (*set).to_owned()).collect();
@@ -136,7 +142,7 @@ impl System {
 }
 
 impl Fault {
-    /// What happens, and when.
+    /// Describes the fault, and when it is active in a run of this `duration`.
     pub(super) fn about(&self, duration: Span) -> String {
         let (at, length) = self.period(duration);
         match self.extent {
@@ -148,7 +154,7 @@ impl Fault {
         }
     }
 
-    /// The plan's list of faults.
+    /// The value of the plan's key `fault` for a run of this `duration`, as TOML.
     fn list(&self, duration: Span) -> String {
         if self.keys.is_empty() {
             return "[]".to_owned();
@@ -158,7 +164,7 @@ impl Fault {
         format!("[{{ name = {:?}, at = \"{at}\", {keys} }}]", self.label)
     }
 
-    /// When it begins, and how long it lasts.
+    /// When the fault begins, and how long it lasts, in a run of this `duration`.
     fn period(&self, duration: Span) -> (Span, Span) {
         let measured = duration.0.saturating_sub(WARMUP);
         match self.extent {
@@ -321,7 +327,7 @@ pub const FAULTS: &[Fault] = &[
 
 /// The prefix of the names of the presets' plans.
 pub const PRESETS: &str = "systems/";
-/// As in `conditions.toml`.
+/// The warm-up of every run, as in `conditions.toml`.
 pub(super) const WARMUP: Duration = Duration::from_secs(1);
 const CONDITIONS: &str = include_str!("conditions.toml");
 const REAL: &str = "real";

@@ -72,11 +72,12 @@ pub fn run(request: &ShowdownOptions, progress: &Arc<Progress>) -> anyhow::Resul
     let folder = folder.class(ErrorClass::File)?;
     point_latest(&request.out, folder.path());
 
-    let (mut done, mut ended) = (Vec::new(), Ok(Milestone::Ended));
+    let mut done = Vec::new();
+    let mut ended = Ok(Milestone::Ended);
     for (index, sweep) in sweeps.iter().enumerate() {
         eprintln!("showdown: {}", request.remaining(&sweeps[index..]));
         match request.execute(sweep, &folder, progress) {
-            Ok(Some(swept)) => done.push(swept),
+            Ok(Some(completed)) => done.push(completed),
             cut_short => {
                 let context = || format!("the showdown was cut short at {}", sweep.name);
                 ended = cut_short
@@ -96,18 +97,22 @@ pub fn run(request: &ShowdownOptions, progress: &Arc<Progress>) -> anyhow::Resul
     });
     let rows = request.systems.iter();
     let rows = rows.filter_map(|system| Some(request.row(system, named(&done, system.name)?)));
-    let busy = done.iter().filter_map(CompletedSweep::busy);
+    let overloaded = done.iter().filter_map(CompletedSweep::overload_warning);
     let uneven = request.systems.iter().filter_map(|system| {
         let sweep = &named(&done, system.name)?.sweep;
-        let said = uneven_ring([&sweep.plan], &sweep.seeds)?;
-        Some(format!("{}: {said}", sweep.name))
+        let warning = uneven_ring([&sweep.plan], &sweep.seeds)?;
+        Some(format!("{}: {warning}", sweep.name))
     });
     let showdown = Showdown {
         conditions: entrants::conditions(&first.plan),
         seeds: first.seeds.clone(),
         faults: columns.collect(),
         systems: rows.collect(),
-        notes: left_out.into_iter().chain(busy).chain(uneven).collect(),
+        notes: left_out
+            .into_iter()
+            .chain(overloaded)
+            .chain(uneven)
+            .collect(),
         claims: claims::judged(request, &done),
         took: time(started.elapsed().as_secs_f64()),
     };
@@ -122,13 +127,14 @@ pub fn run(request: &ShowdownOptions, progress: &Arc<Progress>) -> anyhow::Resul
 impl ShowdownOptions {
     /// The sweeps to carry out, and a sentence for each system that cannot take part.
     fn sweeps(&self) -> anyhow::Result<(Vec<Sweep>, Vec<String>)> {
-        let least = Span(2 * entrants::WARMUP);
-        if self.runs.duration < least {
+        let shortest = Span(2 * entrants::WARMUP);
+        if self.runs.duration < shortest {
             let duration = self.runs.duration;
-            let error = anyhow!("--duration is {duration}; choose {least} or more");
+            let error = anyhow!("--duration is {duration}; choose {shortest} or more");
             return Err(error).class(ErrorClass::Usage);
         }
-        let (mut sweeps, mut left_out) = (Vec::new(), Vec::new());
+        let mut sweeps = Vec::new();
+        let mut left_out = Vec::new();
         for system in &self.systems {
             let Some(sweep) = system.sweep(&self.faults, self.runs, &self.backend)? else {
                 let name = system.name;
@@ -146,6 +152,7 @@ impl ShowdownOptions {
         Ok((sweeps, left_out))
     }
 
+    /// How many simulated and how many real runs to carry out at a time.
     fn jobs(&self) -> Parallelism {
         let simulated = jobs(SIM, self.jobs);
         // On two cores, a second real cluster doubled etcd's p99, and a third made it ten times as long.
@@ -178,15 +185,20 @@ impl ShowdownOptions {
         progress: &Arc<Progress>,
     ) -> anyhow::Result<Option<CompletedSweep>> {
         // `tidemark run` accepts the folder of a run or a sweep in place of a plan.
-        let again =
+        let replay_of_folder =
             |path: PathBuf| format!("{} run {}", program(), quoted(&path.to_string_lossy()));
-        let begun = folder.begin_sweep(sweep, again(folder.path().join(&sweep.name)));
+        let begun = folder.begin_sweep(sweep, replay_of_folder(folder.path().join(&sweep.name)));
         let (folder, record) = begun.class(ErrorClass::File)?;
-        let own = |cell: &plan::Cell, seed| {
-            again(folder.path().join(SweepFolder::run_path(&cell.slug, seed)))
+        let replay_of_run = |cell: &plan::Cell, seed| {
+            replay_of_folder(folder.path().join(SweepFolder::run_path(&cell.slug, seed)))
         };
-        let (samples, ended) =
-            sweep::execute(sweep, (&folder, &record), self.jobs(), progress, &own);
+        let (samples, ended) = sweep::execute(
+            sweep,
+            (&folder, &record),
+            self.jobs(),
+            progress,
+            &replay_of_run,
+        );
         if ended? == Milestone::Interrupted {
             return Ok(None);
         }
@@ -198,13 +210,14 @@ impl ShowdownOptions {
         }))
     }
 
-    fn row(&self, system: &'static System, swept: &CompletedSweep) -> SystemRow {
+    /// The row of the matrix for one system, from its completed sweep.
+    fn row(&self, system: &'static System, completed: &CompletedSweep) -> SystemRow {
         let cell = |fault: &&'static Fault| {
-            let index = swept.place(fault.label)?;
-            let seeds = swept.samples[index].keys();
-            let reports = seeds.map(|seed| (*seed, swept.report(index, *seed)));
+            let index = completed.cell_index(fault.label)?;
+            let seeds = completed.samples[index].keys();
+            let reports = seeds.map(|seed| (*seed, completed.report(index, *seed)));
             Some(Cell {
-                figures: FIGURES.map(|(metric, _)| swept.counted(index, metric)),
+                figures: FIGURES.map(|(metric, _)| completed.counted(index, metric)),
                 reports: reports.collect(),
                 replay: self.replay(&[system], &[fault], self.runs),
             })
@@ -212,7 +225,7 @@ impl ShowdownOptions {
         SystemRow {
             name: system.name,
             about: system.about,
-            backend: swept.sweep.backend.clone(),
+            backend: completed.sweep.backend.clone(),
             report: format!("{}/report.html", system.name),
             cells: self.faults.iter().map(cell).collect(),
         }
@@ -237,7 +250,7 @@ impl ShowdownOptions {
 
 impl CompletedSweep {
     /// The index of the cell with this label.
-    fn place(&self, label: &str) -> Option<usize> {
+    fn cell_index(&self, label: &str) -> Option<usize> {
         let mut cells = self.sweep.cells.iter();
         cells.position(|cell| cell.label == label)
     }
@@ -247,18 +260,19 @@ impl CompletedSweep {
         estimate.expect("a sweep has every figure for every cell")
     }
 
+    /// The estimate of a metric in a cell, with the counts behind it.
     fn counted(&self, cell: usize, metric: &str) -> CountedEstimate {
         CountedEstimate::new(self.estimate(cell, metric).clone(), &self.samples[cell])
     }
 
     /// A warning if real processes were slow or unavailable without any fault.
-    fn busy(&self) -> Option<String> {
-        let calm = self.place(FAULTS[0].label)?;
+    fn overload_warning(&self) -> Option<String> {
+        let calm = self.cell_index(FAULTS[0].label)?;
         let value = |metric| self.estimate(calm, metric).value;
-        let is_well = value("availability")? >= 0.99
+        let is_healthy = value("availability")? >= 0.99
             && value("latency_get_ok_p99_ms").is_some_and(|p99| p99 < CALM_P99_MS);
         let name = &self.sweep.name;
-        (self.sweep.backend != SIM && !is_well).then(|| {
+        (self.sweep.backend != SIM && !is_healthy).then(|| {
             format!(
                 "The results for {name} are unreliable: it was slow or failed without any fault, probably because the machine was busy. \
                  Run it again on an idle machine, or with --jobs 1."
@@ -273,8 +287,9 @@ impl CompletedSweep {
     }
 }
 
+/// Finds the completed sweep called `name`.
 fn named<'a>(done: &'a [CompletedSweep], name: &str) -> Option<&'a CompletedSweep> {
-    done.iter().find(|swept| swept.sweep.name == name)
+    done.iter().find(|completed| completed.sweep.name == name)
 }
 
 /// The default duration and seeds.

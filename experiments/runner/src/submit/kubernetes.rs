@@ -1,12 +1,13 @@
 //! Runs shards as an Indexed Job on Kubernetes. They write to a shared volume, from which a pod sends the results back.
 
-use super::{Job, JobScheduler, JobState, ask};
+use super::{Job, JobScheduler, JobState, run_command};
 use anyhow::Context as _;
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
 use tidemark_support::bundle;
 
+/// The Kubernetes scheduler, which is driven through `kubectl`.
 pub struct Kubernetes {
     /// A container image with this version of the program.
     pub image: String,
@@ -32,7 +33,8 @@ impl Kubernetes {
             "--sort-by=.lastTimestamp",
             "--output=json",
         ];
-        let events: Value = serde_json::from_str(&ask(&mut self.kubectl(&words), "").ok()?).ok()?;
+        let events: Value =
+            serde_json::from_str(&run_command(&mut self.kubectl(&words), "").ok()?).ok()?;
         let is_own = |event: &&Value| {
             event["involvedObject"]["name"]
                 .as_str()
@@ -42,23 +44,26 @@ impl Kubernetes {
         latest["message"].as_str().map(str::to_owned)
     }
 
-    fn shown(&self, words: &str) -> String {
+    /// A `kubectl` command with these words and the user's options, as text for the user to run.
+    fn shown_command(&self, words: &str) -> String {
         let options = self
             .options
             .iter()
-            .map(|it| tidemark_support::program::quoted(it) + " ");
+            .map(|option| tidemark_support::program::quoted(option) + " ");
         format!("kubectl {}{words}", options.collect::<String>())
     }
 }
 
 impl JobScheduler for Kubernetes {
     fn text(&self, job: &Job) -> anyhow::Result<String> {
-        let (name, record) = (job.name(), &job.shards.record);
+        let name = job.name();
+        let record = &job.shards.record;
         let plan = json!({ "name": record.name, "plan_toml": record.plan_toml });
         // Kubernetes counts from 0.
         let command = job.command(
             Path::new("tidemark"),
-            (Path::new("/plan"), Path::new(RESULTS)),
+            Path::new("/plan"),
+            Path::new(RESULTS),
             "$((JOB_COMPLETION_INDEX + 1))",
         );
         let template = match self.claim {
@@ -74,20 +79,20 @@ impl JobScheduler for Kubernetes {
             ("COMMAND", json!(command)),
             ("PLAN", json!(plan.to_string())),
         ];
-        Ok(filled(&template, &values))
+        Ok(fill_template(&template, &values))
     }
 
     fn submit(&self, job: &Job, text: &str) -> anyhow::Result<()> {
         // A job that is over cannot be restarted. Its volume stays, so complete shards end at once.
-        ask(
+        run_command(
             &mut self.kubectl(&["delete", "job", &job.name(), "--ignore-not-found"]),
             "",
         )?;
-        ask(&mut self.kubectl(&["apply", "--filename", "-"]), text).map(drop)
+        run_command(&mut self.kubectl(&["apply", "--filename", "-"]), text).map(drop)
     }
 
     fn state(&self, job: &Job) -> anyhow::Result<JobState> {
-        let found = ask(
+        let description = run_command(
             &mut self.kubectl(&[
                 "get",
                 "job",
@@ -98,13 +103,15 @@ impl JobScheduler for Kubernetes {
             ]),
             "",
         )?;
-        if found.trim().is_empty() {
+        if description.trim().is_empty() {
             return Ok(JobState::Absent);
         }
-        let found: Value = serde_json::from_str(&found).context("kubectl printed no JSON")?;
-        let status = &found["status"];
-        let is_end = |it: &Value| {
-            (it["type"] == "Complete" || it["type"] == "Failed") && it["status"] == "True"
+        let description: Value =
+            serde_json::from_str(&description).context("kubectl printed no JSON")?;
+        let status = &description["status"];
+        let is_end = |condition: &Value| {
+            (condition["type"] == "Complete" || condition["type"] == "Failed")
+                && condition["status"] == "True"
         };
         let is_over = status["conditions"]
             .as_array()
@@ -118,7 +125,7 @@ impl JobScheduler for Kubernetes {
         }
         let warning = (running == 0).then(|| self.warning(job)).flatten();
         let warning = warning
-            .map(|it| format!("; Kubernetes warns: {it}"))
+            .map(|warning| format!("; Kubernetes warns: {warning}"))
             .unwrap_or_default();
         Ok(JobState::Running(format!(
             "{done} of {} shards; {running} running{warning}",
@@ -127,24 +134,26 @@ impl JobScheduler for Kubernetes {
     }
 
     fn collect(&self, job: &Job) -> anyhow::Result<()> {
-        let (name, pod) = (job.name(), format!("pod/{}", job.name()));
+        // The results are on the cluster's volume. A temporary pod mounts it, and sends them as a tar archive.
+        let name = job.name();
+        let pod = format!("pod/{}", job.name());
         let values = [
             ("NAME", json!(name)),
             ("CLAIM", json!(self.claim.as_ref().unwrap_or(&name))),
             ("IMAGE", json!(self.image)),
         ];
         let remove = || {
-            ask(
+            run_command(
                 &mut self.kubectl(&["delete", &pod, "--ignore-not-found"]),
                 "",
             )
         };
         remove()?;
-        ask(
+        run_command(
             &mut self.kubectl(&["apply", "--filename", "-"]),
-            &filled(COLLECTOR, &values),
+            &fill_template(COLLECTOR, &values),
         )?;
-        let ready = ask(
+        let ready = run_command(
             &mut self.kubectl(&["wait", &pod, "--for=condition=Ready", "--timeout=10m"]),
             "",
         );
@@ -162,35 +171,38 @@ impl JobScheduler for Kubernetes {
         let unpacked = ready.and_then(|_| job.shards.unpack(&mut self.kubectl(&archive)));
         remove()?;
         unpacked.with_context(|| {
-            let (image, commit) = (&self.image, bundle::commit());
+            let image = &self.image;
+            let commit = bundle::commit();
             format!(
                 "cannot fetch the results; was {image} built from commit {commit}? See {}",
                 self.logs(job)
             )
         })?;
-        let rest = self.shown(&format!(
+        let cleanup_command = self.shown_command(&format!(
             "delete job,configmap,pvc --selector tidemark={name}"
         ));
         if job.missing()?.is_empty() {
-            eprintln!("{name}: fetched the results; to free the cluster's copy, run: {rest}");
+            eprintln!(
+                "{name}: fetched the results; to free the cluster's copy, run: {cleanup_command}"
+            );
         }
         Ok(())
     }
 
     fn cancel(&self, job: &Job) -> String {
-        self.shown(&format!("delete job {}", job.name()))
+        self.shown_command(&format!("delete job {}", job.name()))
     }
 
     fn logs(&self, job: &Job) -> String {
         format!(
             "`{}`",
-            self.shown(&format!("logs --selector job-name={}", job.name()))
+            self.shown_command(&format!("logs --selector job-name={}", job.name()))
         )
     }
 }
 
 /// Replaces each `$NAME` of a YAML template. JSON is valid YAML, so values need no further quoting.
-fn filled(template: &str, values: &[(&str, Value)]) -> String {
+fn fill_template(template: &str, values: &[(&str, Value)]) -> String {
     let mut parts = template.split('$');
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |text, part| {

@@ -19,13 +19,13 @@ use tidemark_results::record::ShardsFolder;
 use tidemark_stats::words::counted;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 
-/// A scheduler.
+/// A batch scheduler that can run the shards of a job, such as Slurm or Kubernetes.
 pub trait JobScheduler {
-    /// What is submitted to it.
+    /// The script or manifest that submits the job.
     fn text(&self, job: &Job) -> anyhow::Result<String>;
-    /// Submits that text.
+    /// Submits the job with the `text` that [`Self::text`] returned.
     fn submit(&self, job: &Job, text: &str) -> anyhow::Result<()>;
-    /// How far the job has come.
+    /// Asks the scheduler for the state of the job.
     fn state(&self, job: &Job) -> anyhow::Result<JobState>;
     /// Brings the results of a job that is over into its folder.
     fn collect(&self, job: &Job) -> anyhow::Result<()>;
@@ -37,7 +37,7 @@ pub trait JobScheduler {
 
 /// What a scheduler knows of a job.
 pub enum JobState {
-    /// It was never submitted, or the scheduler has forgotten it.
+    /// The job was never submitted, or the scheduler has forgotten it.
     Absent,
     /// Shards are waiting or running. The text says how many.
     Running(String),
@@ -57,27 +57,31 @@ pub struct Job {
 }
 
 impl Job {
-    /// Its name in the scheduler. The same work gets the same name, so a second submission finds the first.
+    /// The job's name in the scheduler. The same work gets the same name, so a second submission finds the first.
     fn name(&self) -> String {
         format!("tidemark-{}", self.shards.record.fingerprint)
     }
 
     /// The shell command of one shard. `index` is a shell expression.
-    fn command(&self, program: &Path, (plan, out): (&Path, &Path), index: &str) -> String {
+    fn command(&self, program: &Path, plan: &Path, out: &Path, index: &str) -> String {
         let quoted = |path: &Path| tidemark_support::program::quoted(&path.to_string_lossy());
         let words = self.words.iter().map(|word| match word.as_str() {
             PLAN => quoted(plan),
             word => word.to_owned(),
         });
-        let (words, count, cpus) = (words.collect::<Vec<_>>().join(" "), self.count, self.cpus);
-        let (program, out) = (quoted(program), quoted(out));
-        let (variable, fingerprint) = (ShardsFolder::FINGERPRINT, &self.shards.record.fingerprint);
+        let words = words.collect::<Vec<_>>().join(" ");
+        let count = self.count;
+        let cpus = self.cpus;
+        let program = quoted(program);
+        let out = quoted(out);
+        let variable = ShardsFolder::FINGERPRINT;
+        let fingerprint = &self.shards.record.fingerprint;
         format!(
             "exec env {variable}={fingerprint} {program} {words} --shard \"{index}/{count}\" --jobs {cpus} --out {out}"
         )
     }
 
-    /// The shards that are not complete in its folder.
+    /// The numbers of the shards that are not complete in the job's folder.
     fn missing(&self) -> anyhow::Result<Vec<u32>> {
         let missing = self.shards.missing(self.count)?.into_iter();
         Ok(missing.map(|shard| shard.index).collect())
@@ -86,31 +90,50 @@ impl Job {
     /// Submits the missing shards unless the job is already queued, and waits for it. Returns `false` if the wait was interrupted.
     pub fn see_through(
         &self,
-        engine: &dyn JobScheduler,
+        scheduler: &dyn JobScheduler,
         progress: &Progress,
     ) -> anyhow::Result<bool> {
-        let (name, mut missing) = (self.name(), self.missing()?.len() as u64);
+        let name = self.name();
+        let mut missing = self.missing()?.len() as u64;
         if missing == 0 {
             return Ok(true);
         }
-        let state = engine.state(self)?;
+        let state = scheduler.state(self)?;
         // If the job left nothing to fetch, it is submitted again.
-        if matches!(state, JobState::Over) && engine.collect(self).is_ok() {
+        if matches!(state, JobState::Over) && scheduler.collect(self).is_ok() {
             missing = self.missing()?.len() as u64;
         }
         if missing == 0 {
             return Ok(true);
         } else if let JobState::Running(_) = state {
-            let cancel = engine.cancel(self);
+            let cancel = scheduler.cancel(self);
             eprintln!(
                 "{name} was submitted earlier; to change its options, cancel it first: {cancel}"
             );
         } else {
-            engine.submit(self, &engine.text(self)?)?;
+            scheduler.submit(self, &scheduler.text(self)?)?;
             self.shards.split(self.count)?;
             eprintln!("{name}: submitted {}", counted(missing, "shards"));
         }
-        let (clock, mut said, mut failures) = (Clock::start(), String::new(), 0);
+        if !self.wait(scheduler, progress)? {
+            return Ok(false);
+        }
+        scheduler.collect(self)?;
+        let missing: Vec<_> = self.missing()?.iter().map(u32::to_string).collect();
+        if missing.is_empty() {
+            return Ok(true);
+        }
+        let missing = missing.join(", ");
+        let logs = scheduler.logs(self);
+        Err(anyhow!("these shards did not finish: {missing}; see {logs}, and repeat the command to resume them")).class(ErrorClass::Process)
+    }
+
+    /// Polls the scheduler until the job is over, and prints each change of its state. Returns `false` if the wait was interrupted.
+    fn wait(&self, scheduler: &dyn JobScheduler, progress: &Progress) -> anyhow::Result<bool> {
+        let name = self.name();
+        let clock = Clock::start();
+        let mut last_state = String::new();
+        let mut failures = 0;
         loop {
             // Schedulers are shared, so a long job is asked about less often.
             let due = clock.elapsed() + (clock.elapsed() / 50).clamp(SHORTEST_WAIT, LONGEST_WAIT);
@@ -118,44 +141,38 @@ impl Job {
                 std::thread::sleep(LOOK_EVERY);
             }
             if progress.is_stopped() {
-                let cancel = engine.cancel(self);
+                let cancel = scheduler.cancel(self);
                 eprintln!(
                     "{name} is still running; repeat the command to keep waiting, or cancel it with: {cancel}"
                 );
                 return Ok(false);
             }
-            match engine.state(self) {
-                Ok(JobState::Absent | JobState::Over) => break,
-                Ok(JobState::Running(now)) => {
-                    if now != said {
-                        eprintln!("{name}: {now}");
+            match scheduler.state(self) {
+                Ok(JobState::Absent | JobState::Over) => return Ok(true),
+                Ok(JobState::Running(state)) => {
+                    if state != last_state {
+                        eprintln!("{name}: {state}");
                     }
-                    (said, failures) = (now, 0);
+                    last_state = state;
+                    failures = 0;
                 }
-                Err(_) if failures < MOST_FAILURES => failures += 1,
+                Err(_) if failures < MAX_FAILURES => failures += 1,
                 Err(error) => return Err(error),
             }
         }
-        engine.collect(self)?;
-        let missing: Vec<_> = self.missing()?.iter().map(u32::to_string).collect();
-        if missing.is_empty() {
-            return Ok(true);
-        }
-        let (missing, logs) = (missing.join(", "), engine.logs(self));
-        Err(anyhow!("these shards did not finish: {missing}; see {logs}, and repeat the command to resume them")).class(ErrorClass::Process)
     }
 }
 
 /// The number of shards for `total` runs that take `seconds` on the cores of one shard.
 pub fn shards_for(total: u64, seconds: f64) -> u32 {
     let shards = (seconds / SHORTEST_SHARD.as_secs_f64()) as u64;
-    shards.min(total).clamp(1, MOST_SHARDS) as u32
+    shards.min(total).clamp(1, MAX_SHARDS) as u32
 }
 
 /// Runs a scheduler's command with this input, and returns what it prints.
-fn ask(command: &mut Command, input: &str) -> anyhow::Result<String> {
+fn run_command(command: &mut Command, input: &str) -> anyhow::Result<String> {
     let name = command.get_program().to_string_lossy().into_owned();
-    let asked = (|| {
+    let output_text = (|| {
         let command = command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -164,10 +181,9 @@ fn ask(command: &mut Command, input: &str) -> anyhow::Result<String> {
             .spawn()
             .with_context(|| format!("cannot run {name}; is it installed?"))?;
         // If the command fails before it reads, its own error says more.
-        let _ = child
-            .stdin
-            .take()
-            .map(|mut stdin| stdin.write_all(input.as_bytes()));
+        if let Some(mut stdin) = child.stdin.take() {
+            let _ = stdin.write_all(input.as_bytes());
+        }
         let output = child.wait_with_output()?;
         ensure!(
             output.status.success(),
@@ -176,16 +192,17 @@ fn ask(command: &mut Command, input: &str) -> anyhow::Result<String> {
         );
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     })();
-    asked.class(ErrorClass::Cluster)
+    output_text.class(ErrorClass::Cluster)
 }
 
+/// The placeholder in [`Job::words`] for the folder that holds the plan.
 pub const PLAN: &str = "<plan>";
-/// Starting a task or a pod takes up to about 5 s, which is less than 2% of this.
+/// The least time that a shard should take. Starting a task or a pod takes up to about 5 s, which is less than 2% of this.
 const SHORTEST_SHARD: Duration = Duration::from_secs(300);
 /// Slurm's default limit for a job array.
-const MOST_SHARDS: u64 = 1_000;
+const MAX_SHARDS: u64 = 1_000;
 /// The most status queries that may fail in a row.
-const MOST_FAILURES: u32 = 5;
+const MAX_FAILURES: u32 = 5;
 const SHORTEST_WAIT: Duration = Duration::from_secs(1);
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
 const LOOK_EVERY: Duration = Duration::from_millis(50);

@@ -1,6 +1,6 @@
 //! Runs shards as a Slurm job array. Every node must see the results folder under the same path.
 
-use super::{Job, JobScheduler, JobState, MOST_SHARDS, ask};
+use super::{Job, JobScheduler, JobState, MAX_SHARDS, run_command};
 use anyhow::anyhow;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf, absolute};
@@ -8,6 +8,7 @@ use std::process::Command;
 use tidemark_stats::words::{count, counted};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 
+/// The Slurm scheduler, which is driven through `sbatch` and `squeue`.
 pub struct Slurm {
     /// Further options of `sbatch`.
     pub options: Vec<String>,
@@ -16,27 +17,29 @@ pub struct Slurm {
 }
 
 impl Slurm {
-    /// What to do if the array is larger than Slurm allows by default; `None` if it is not.
+    /// Advice for the user if the job has more shards than Slurm allows in an array by default; otherwise `None`.
     pub fn hint(job: &Job) -> Option<String> {
-        let (shards, most) = (counted(job.count.into(), "shards"), count(MOST_SHARDS));
-        (u64::from(job.count) > MOST_SHARDS).then(|| {
-            format!("{shards} need a larger MaxArraySize than Slurm's default, which allows {most}; see `scontrol show config`, or lower --shards")
+        let shards = counted(job.count.into(), "shards");
+        let limit = count(MAX_SHARDS);
+        (u64::from(job.count) > MAX_SHARDS).then(|| {
+            format!("{shards} need a larger MaxArraySize than Slurm's default, which allows {limit}; see `scontrol show config`, or lower --shards")
         })
     }
 }
 
 impl JobScheduler for Slurm {
     fn text(&self, job: &Job) -> anyhow::Result<String> {
-        let (folder, out) = (absolute(job.shards.path())?, absolute(&self.out)?);
+        let folder = absolute(job.shards.path())?;
+        let out = absolute(&self.out)?;
         let missing = job.missing()?;
-        let stretches = missing.chunk_by(|one, next| one + 1 == *next);
-        let stretches = stretches.map(|stretch| match stretch {
+        let ranges = missing.chunk_by(|index, next| index + 1 == *next);
+        let ranges = ranges.map(|range| match range {
             [first, .., last] => format!("{first}-{last}"),
             single => single[0].to_string(),
         });
-        let own = [
+        let job_options = [
             format!("--job-name={}", job.name()),
-            format!("--array={}", stretches.collect::<Vec<_>>().join(",")),
+            format!("--array={}", ranges.collect::<Vec<_>>().join(",")),
             format!("--cpus-per-task={}", job.cpus),
             format!("--chdir={}", quoted(&folder.to_string_lossy())),
             "--output=shard-%a.log".to_owned(),
@@ -44,41 +47,43 @@ impl JobScheduler for Slurm {
             "--requeue".to_owned(),
         ];
         let mut text = "#!/bin/sh\n".to_owned();
-        for option in own
+        for option in job_options
             .into_iter()
-            .chain(self.options.iter().map(|it| directive(it)))
+            .chain(self.options.iter().map(|option| directive(option)))
         {
             writeln!(text, "#SBATCH {option}")?;
         }
         let command = job.command(
             &job.shards.program()?,
-            (&folder, &out),
+            &folder,
+            &out,
             "$SLURM_ARRAY_TASK_ID",
         );
         Ok(text + &command + "\n")
     }
 
     fn submit(&self, job: &Job, text: &str) -> anyhow::Result<()> {
-        let said = ask(Command::new("sbatch").arg("--parsable"), text);
-        let said = said.map_err(|error| match Self::hint(job) {
+        let output = run_command(Command::new("sbatch").arg("--parsable"), text);
+        let output = output.map_err(|error| match Self::hint(job) {
             Some(hint) => anyhow!("{error:#}; {hint}"),
             None => error,
         });
         // A site's wrapper may print more than the id, and --quiet prints nothing.
-        let said = said.class(ErrorClass::Cluster)?;
-        let mut lines = said.lines().rev();
+        let output = output.class(ErrorClass::Cluster)?;
+        let mut lines = output.lines().rev();
         let id = lines.find_map(|line| line.split_whitespace().last().filter(|word| is_id(word)));
         job.shards.set_job(id)
     }
 
     fn state(&self, job: &Job) -> anyhow::Result<JobState> {
         let states = states(job)?;
-        let (all, record) = (states.len(), &job.shards.record);
+        let tasks = states.len();
+        let record = &job.shards.record;
         let waiting = states.iter().filter(|state| *state == "PD").count();
         let done = count(job.shards.complete()?.count());
         let total = counted(record.total, record.unit());
-        let running = counted((all - waiting) as u64, "shards");
-        Ok(match all {
+        let running = counted((tasks - waiting) as u64, "shards");
+        Ok(match tasks {
             0 => JobState::Absent,
             _ => JobState::Running(format!(
                 "{done} of {total}; {running} running, {waiting} waiting"
@@ -110,7 +115,9 @@ fn states(job: &Job) -> anyhow::Result<Vec<String>> {
     if let Some(id) = job.shards.job() {
         let (number, cluster) = id.split_once(';').unwrap_or((&id, ""));
         let mut options = vec![format!("--jobs={number}"), "--format=%t".to_owned()];
-        options.extend((!cluster.is_empty()).then(|| format!("--clusters={cluster}")));
+        if !cluster.is_empty() {
+            options.push(format!("--clusters={cluster}"));
+        }
         match squeue(&options) {
             Ok(states) if !states.is_empty() => return Ok(states),
             // Slurm forgets a job some minutes after its end.
@@ -125,11 +132,11 @@ fn states(job: &Job) -> anyhow::Result<Vec<String>> {
         format!("--name={}", job.name()),
         "--format=%t %Z".to_owned(),
     ])?;
-    let own = tasks.iter().filter_map(|task| {
-        let (state, place) = task.split_once(' ')?;
-        (Path::new(place).canonicalize().ok()? == folder).then(|| state.to_owned())
+    let states = tasks.iter().filter_map(|task| {
+        let (state, task_folder) = task.split_once(' ')?;
+        (Path::new(task_folder).canonicalize().ok()? == folder).then(|| state.to_owned())
     });
-    Ok(own.collect())
+    Ok(states.collect())
 }
 
 /// Lists the user's tasks, a line each.
@@ -144,8 +151,8 @@ fn squeue(options: &[String]) -> anyhow::Result<Vec<String>> {
             command.env_remove(name);
         }
     }
-    let said = ask(&mut command, "")?;
-    let tasks = said
+    let output = run_command(&mut command, "")?;
+    let tasks = output
         .lines()
         .filter(|line| !line.is_empty() && !line.starts_with("CLUSTER: "));
     Ok(tasks.map(str::to_owned).collect())
@@ -157,32 +164,33 @@ fn is_id(word: &str) -> bool {
     number.parse::<u32>().is_ok()
 }
 
-/// Writes options so that sbatch reads the value of each as one word. Outside quotes, a word like `-t` or `--time` begins an option.
+/// Quotes the values of the options in `text` for an `#SBATCH` line, so that sbatch reads each as one word. Outside quotes, a word like
+/// `-t` or `--time` begins an option.
 fn directive(text: &str) -> String {
     let is_name = |word: &str| {
         let name = word.trim_start_matches('-');
         name != word && name.starts_with(char::is_alphabetic)
     };
-    let is_open = |option: &str| {
-        let value = parts(option).1;
+    let has_open_quote = |option: &str| {
+        let (_name, value) = split_option(option);
         value.starts_with(['"', '\'']) && shlex::split(value).is_none()
     };
     let mut options: Vec<String> = Vec::new();
     for word in text.split(' ') {
         match options.last_mut() {
-            Some(last) if !is_name(word) || is_open(last) => *last += &format!(" {word}"),
+            Some(last) if !is_name(word) || has_open_quote(last) => *last += &format!(" {word}"),
             Some(_) | None => options.push(word.to_owned()),
         }
     }
-    let options = options.iter().map(|option| match parts(option) {
+    let options = options.iter().map(|option| match split_option(option) {
         (_, value) if is_one_word(value) => option.clone(),
         (name, value) => format!("{name}{}", quoted(value)),
     });
     options.collect::<Vec<_>>().join(" ")
 }
 
-/// An option's name with its separator, and its value.
-fn parts(option: &str) -> (&str, &str) {
+/// Splits an option into its name, including the separator, and its value.
+fn split_option(option: &str) -> (&str, &str) {
     let end = option.find(['=', ' ']);
     option.split_at(end.map_or(option.len(), |end| end + 1))
 }
