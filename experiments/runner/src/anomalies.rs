@@ -60,9 +60,11 @@ pub fn execute(
         replay.clone(),
     );
     let (folder, record) = created.class(ErrorClass::File)?;
-    let own = |cell: &Cell, seed| format!("{replay} --cell {} --seed {seed}", quoted(&cell.slug));
+    let replay_of_run =
+        |cell: &Cell, seed| format!("{replay} --cell {} --seed {seed}", quoted(&cell.slug));
     let jobs = Parallelism::simulated(jobs(BACKEND, request.jobs));
-    let (samples, ended) = sweep::execute(&sweep, (&folder, &record), jobs, progress, &own);
+    let (samples, ended) =
+        sweep::execute(&sweep, (&folder, &record), jobs, progress, &replay_of_run);
     if ended? == Milestone::Interrupted {
         return Ok(None);
     }
@@ -74,17 +76,21 @@ pub fn execute(
 
 /// A Markdown table with a row per oracle: what theory expects, what was measured, and what was measured without the cause.
 #[must_use]
-pub fn table(all: &[SweepFigures]) -> String {
-    let mut text = String::from(HEAD);
-    for figures in all {
-        let oracles: Vec<&Oracle> = figures.oracles.iter().map(|one| &one.oracle).collect();
+pub fn table(sweeps: &[SweepFigures]) -> String {
+    let mut text = String::from(TABLE_HEAD);
+    for figures in sweeps {
+        let oracles: Vec<&Oracle> = figures
+            .oracles
+            .iter()
+            .map(|result| &result.oracle)
+            .collect();
         for row in rows(&oracles) {
             let figure = |index: usize| measured(&figures.oracles[index]);
             let ablated = row.ablated.iter().map(|index| {
                 let cell = oracles[*index].cell.as_deref().unwrap_or_default();
                 format!("{cell}: {}", figure(*index))
             });
-            text += &line(&[
+            text += &markdown_row(&[
                 row.anomaly(&figures.facts.plan),
                 expected(row.oracle),
                 row.measured.map_or_else(none, figure),
@@ -96,30 +102,32 @@ pub fn table(all: &[SweepFigures]) -> String {
     text
 }
 
-/// The beginnings of the table's rows: what is known before anything is measured.
+/// The first two columns of the table's rows for a sweep: the anomaly, and what theory expects. They need no measurement.
 #[must_use]
 pub fn expectations(sweep: &Sweep) -> Vec<String> {
     let oracles: Vec<&Oracle> = sweep.oracles.iter().collect();
     let rows = rows(&oracles).into_iter();
-    rows.map(|row| line(&[row.anomaly(&sweep.name), expected(row.oracle)]))
+    rows.map(|row| markdown_row(&[row.anomaly(&sweep.name), expected(row.oracle)]))
         .collect()
 }
 
-fn line(cells: &[String]) -> String {
+/// Formats one row of a Markdown table, and escapes any `|` in its cells.
+fn markdown_row(cells: &[String]) -> String {
     let cells = cells.join("\0").replace('\u{a0}', " ").replace('|', "\\|");
     format!("| {} |", cells.replace('\0', " | "))
 }
 
-/// A row of the table; oracles are named by their index.
+/// A row of the table of anomalies. Its numbers are indices into the sweep's oracles.
 struct AnomalyRow<'a> {
     oracle: &'a Oracle,
-    /// `None` if theory expects something of this metric only without the cause.
+    /// The oracle with the cause present; `None` if theory expects something of this metric only without the cause.
     measured: Option<usize>,
     /// Oracles for the same metric without the cause.
     ablated: Vec<usize>,
 }
 
 impl AnomalyRow<'_> {
+    /// The row's title: the name of the anomaly, and its cell if the oracle is about one.
     fn anomaly(&self, plan: &str) -> String {
         let name = plan.strip_prefix(FOLDER).unwrap_or(plan);
         match (&self.oracle.cell, self.measured) {
@@ -129,23 +137,23 @@ impl AnomalyRow<'_> {
     }
 }
 
-/// A row for each oracle of an anomaly, together with its metric's oracles without the cause; then a row for each that is
-/// left.
+/// Groups oracles into rows. Each oracle with the cause present gets a row, which also lists the ablated oracles of the same metric. Each
+/// remaining ablated oracle gets a row of its own.
 fn rows<'a>(oracles: &[&'a Oracle]) -> Vec<AnomalyRow<'a>> {
-    let places = |is_ablated: bool| {
-        let all = oracles.iter().copied().enumerate();
-        all.filter(move |(_, oracle)| oracle.ablated == is_ablated)
+    let oracles_with = |is_ablated: bool| {
+        let indexed = oracles.iter().copied().enumerate();
+        indexed.filter(move |(_, oracle)| oracle.ablated == is_ablated)
     };
     let mut rows: Vec<AnomalyRow<'a>> = Vec::new();
-    for (index, oracle) in places(false) {
-        let same = places(true).filter(|(_, other)| other.metric == oracle.metric);
+    for (index, oracle) in oracles_with(false) {
+        let same = oracles_with(true).filter(|(_, other)| other.metric == oracle.metric);
         rows.push(AnomalyRow {
             oracle,
             measured: Some(index),
             ablated: same.map(|(index, _)| index).collect(),
         });
     }
-    for (index, oracle) in places(true) {
+    for (index, oracle) in oracles_with(true) {
         if rows.iter().all(|row| !row.ablated.contains(&index)) {
             rows.push(AnomalyRow {
                 oracle,
@@ -157,7 +165,7 @@ fn rows<'a>(oracles: &[&'a Oracle]) -> Vec<AnomalyRow<'a>> {
     rows
 }
 
-/// What was measured, marked if the oracle does not hold.
+/// Formats the measured value of an oracle, with its verdict in bold unless the oracle holds.
 fn measured(checked: &OracleResult) -> String {
     let figure = estimate(&checked.measured);
     match checked.verdict {
@@ -166,10 +174,10 @@ fn measured(checked: &OracleResult) -> String {
     }
 }
 
-/// The prefix of the names of their plans.
+/// The prefix of the names of the anomalies' plans.
 pub const FOLDER: &str = "anomalies/";
 const BACKEND: &str = "sim";
-const HEAD: &str =
+const TABLE_HEAD: &str =
     "| anomaly | expected | measured | with the cause removed |\n|---|---|---|---|\n";
 
 #[cfg(test)]

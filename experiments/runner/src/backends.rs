@@ -23,7 +23,8 @@ pub trait Backend {
     /// Carries out a run and leaves its history in `folder`.
     fn run(&self, run: &RunContext, folder: &RunFolder) -> anyhow::Result<Milestone>;
 
-    /// Like [`Backend::run`], but also returns what it can compute on the way. It may leave out a history that is not kept.
+    /// Like [`Backend::run`], but also returns the results that the back-end computed during the run. It may skip writing a history that
+    /// will not be kept.
     fn execute(
         &self,
         run: &RunContext,
@@ -45,7 +46,7 @@ pub const ENTRIES: &[Entry<Build>] = &[
     entry(NAMESPACES, |_| Box::new(NamespaceBackend)),
 ];
 
-/// How a run ended.
+/// How a run ended, and the results that were computed during it.
 pub struct RunOutcome {
     pub ended: Milestone,
     pub computed: OnlineResults,
@@ -89,7 +90,7 @@ pub fn in_real_time(
     })
 }
 
-/// Carries out a run in real time, and notes in its folder if this machine did not keep up.
+/// Calls `work`, which carries out a run in real time, and notes in the run's folder if this machine was overloaded meanwhile.
 pub(crate) fn monitored<T>(
     run: &RunContext,
     folder: &RunFolder,
@@ -98,9 +99,13 @@ pub(crate) fn monitored<T>(
     let has_pauses = run
         .plan
         .machine_faults()
-        .any(|it| it.kind.name() == "pause");
-    let (progress, warmup) = (Arc::clone(&run.progress), run.plan.warmup.0);
-    let is_loaded = move || matches!(progress.read(), (at, 1..) if at >= warmup);
+        .any(|fault| fault.kind.name() == "pause");
+    let progress = Arc::clone(&run.progress);
+    let warmup = run.plan.warmup.0;
+    let is_loaded = move || {
+        let (elapsed, operations) = progress.read();
+        operations > 0 && elapsed >= warmup
+    };
     let monitor = OverloadMonitor::start(has_pauses, is_loaded);
     let ended = work()?;
     if let Some(overload) = monitor.overload() {
@@ -139,6 +144,7 @@ impl Backend for SimBackend {
     }
 }
 
+/// The registry entry of a back-end, which has no options and makes no promises.
 const fn entry((name, about): (&'static str, &'static str), build: Build) -> Entry<Build> {
     Entry {
         name,

@@ -14,7 +14,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// The manifest of the shards of a search.
 pub fn sharded(request: &FuzzOptions) -> anyhow::Result<ShardsManifest> {
-    let (subject, from) = (SearchSubject::of(request)?, request.from.unwrap_or(FIRST));
+    let subject = SearchSubject::of(request)?;
+    let from = request.from.unwrap_or(FIRST_SEED);
     let identity = format!(
         "{} {} {from} {}",
         subject.name, subject.identity, request.seeds
@@ -28,7 +29,8 @@ pub fn sharded(request: &FuzzOptions) -> anyhow::Result<ShardsManifest> {
     })
 }
 
-/// Tries the seeds of a shard that are still missing. Returns all that the shard has tried, and what it found this time.
+/// Tries the seeds of a shard that are still missing. Returns the folder of the shards, the corpus of everything that this shard has
+/// tried, and the failing seeds that this call found.
 pub fn hunt_shard(
     request: &FuzzOptions,
     shard: Shard,
@@ -38,9 +40,10 @@ pub fn hunt_shard(
     let claim = shards.claim(shard).class(ErrorClass::File)?;
     let folder = SearchDir(RunDir::clone(&claim.folder));
     let corpus = folder.corpus().class(ErrorClass::File)?;
-    let (part, tried) = (shard.part(request.seeds), corpus.plans + corpus.refused);
+    let part = shard.part(request.seeds);
+    let tried = corpus.plans + corpus.refused;
     let rest = FuzzOptions {
-        from: Some(request.from.unwrap_or(FIRST) + part.start + tried),
+        from: Some(request.from.unwrap_or(FIRST_SEED) + part.start + tried),
         seeds: (part.end - part.start).saturating_sub(tried),
         ..request.clone()
     };
@@ -54,21 +57,23 @@ pub fn hunt_shard(
 }
 
 /// Joins complete shards, so that the search below `out` continues after them. Returns what they tried, and the plans that they found.
-pub fn merge(all: &[ShardsFolder], out: &Path) -> anyhow::Result<(Corpus, Vec<PathBuf>)> {
-    let searches = all.iter().map(ShardsFolder::searches);
+pub fn merge(folders: &[ShardsFolder], out: &Path) -> anyhow::Result<(Corpus, Vec<PathBuf>)> {
+    let searches = folders.iter().map(ShardsFolder::searches);
     let mut searches = searches.collect::<anyhow::Result<Vec<_>>>()?.concat();
     searches.retain(|(corpus, _)| !corpus.seeds().is_empty());
     searches.sort_by_key(|(corpus, _)| (corpus.seeds().start, u64::MAX - corpus.next));
     // Copies of a folder may hold the same shard, or an earlier state of it.
-    searches.dedup_by(|later, kept| later.0.next <= kept.0.next);
+    searches.dedup_by(|(later, _), (kept, _)| later.next <= kept.next);
+    let is_contiguous = searches
+        .array_windows()
+        .all(|[(earlier, _), (later, _)]| earlier.next == later.seeds().start);
     ensure!(
-        searches
-            .windows(2)
-            .all(|pair| pair[0].0.next == pair[1].0.seeds().start),
+        is_contiguous,
         "the number of shards differs between these folders, so some seeds would count twice"
     );
-    let folder = SearchDir::open(out, &all[0].record.name)?;
-    let (mut corpus, mut found) = (Corpus::default(), Vec::new());
+    let folder = SearchDir::open(out, &folders[0].record.name)?;
+    let mut corpus = Corpus::default();
+    let mut found = Vec::new();
     for (shard, plans) in searches {
         corpus.absorb(shard);
         for plan in plans {
@@ -77,10 +82,9 @@ pub fn merge(all: &[ShardsFolder], out: &Path) -> anyhow::Result<(Corpus, Vec<Pa
                 .and_then(|stem| stem.to_str()?.parse().ok());
             let text =
                 std::fs::read_to_string(&plan).with_context(|| plan.display().to_string())?;
-            found.extend(
-                seed.map(|seed| folder.write_found(seed, &text))
-                    .transpose()?,
-            );
+            if let Some(seed) = seed {
+                found.push(folder.write_found(seed, &text)?);
+            }
         }
     }
     if !folder.corpus()?.is_past(&corpus) {
@@ -90,4 +94,4 @@ pub fn merge(all: &[ShardsFolder], out: &Path) -> anyhow::Result<(Corpus, Vec<Pa
     Ok((corpus, found))
 }
 
-const FIRST: u64 = 1;
+const FIRST_SEED: u64 = 1;

@@ -3,6 +3,7 @@
 mod observe;
 mod output;
 mod progress;
+mod replay;
 mod shards;
 mod whole_sweep;
 
@@ -17,7 +18,6 @@ use tidemark_harness::backend::RunContext;
 use tidemark_metrics::oracle::Oracle;
 use tidemark_results::record::simulated::{NeededResults, OnlineResults};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
-use tidemark_support::program::{program, quoted};
 use tidemark_support::terminal::escaped;
 
 use anyhow::{Context as _, anyhow, bail};
@@ -25,6 +25,7 @@ use indicatif::MultiProgress;
 use observe::say_sweep;
 use output::say;
 use progress::ProgressDisplay;
+use replay::replay;
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -84,22 +85,22 @@ pub enum OutputFormat {
 }
 
 impl OutputFormat {
-    /// JSON if it is asked for.
+    /// Returns `Json` if `is_asked_for` is true, and otherwise `Text`.
     #[must_use]
     pub fn json(is_asked_for: bool) -> Self {
         if is_asked_for { Self::Json } else { Self::Text }
     }
 }
 
-/// Carries out a single run with `--live` or on other hosts. The last argument makes the run's folder.
+/// A function that carries out a single run with `--live` or on other hosts. Its last argument creates the run's folder.
 pub type LiveRunner = fn(
     &RunOptions,
     &Plan,
     &dyn Fn() -> anyhow::Result<(RunFolder, RunManifest)>,
 ) -> anyhow::Result<Milestone>;
 
-/// Runs a plan, with all its cells and seeds, and prints the result. Returns how it ended. `single` says what becomes of the
-/// history of a single run.
+/// Runs a plan, with all its cells and seeds, prints the result, and returns how it ended. `single` says whether a single run keeps its
+/// history, and `length` how much of a sweep's summary is printed. `steered` carries out a run with `--live` or on other hosts.
 pub fn run(
     request: &RunOptions,
     (single, length): (HistoryRetention, Verbosity),
@@ -109,25 +110,28 @@ pub fn run(
         return shards::run(request, shard);
     }
     match planned(request)? {
-        RunOrSweep::One(one, backend) => run_single(request, (*one, single), backend, steered),
+        RunOrSweep::One(single_run, backend) => {
+            run_single(request, *single_run, single, backend, steered)
+        }
         RunOrSweep::Sweep(..) if request.live || request.hosts.is_some() => {
             let plan = &request.plan;
             Err(anyhow!("{plan} is a sweep, but only a single run can be watched or deployed; choose one with --cell")).class(ErrorClass::Usage)
         }
         RunOrSweep::Sweep(sweep, backends) => {
-            whole_sweep::run(request, &backends, (&sweep, single), length)
+            whole_sweep::run(request, &backends, &sweep, single, length)
         }
     }
 }
 
-/// What a request asks for.
+/// What a request resolves to: a single run or a sweep.
 enum RunOrSweep {
     /// One run, and its back-end.
     One(Box<SingleRun>, &'static str),
-    /// A sweep, and the back-ends that the command to repeat it names.
+    /// A sweep, and the back-ends that its replay command names.
     Sweep(Box<Sweep>, Vec<String>),
 }
 
+/// Reads the plan of a request, prints its warnings, and decides whether it is a single run or a sweep.
 fn planned(request: &RunOptions) -> anyhow::Result<RunOrSweep> {
     let draft = UnresolvedPlan::read(&request.plan, &request.sets())?;
     for (file, column) in draft.latencies() {
@@ -144,32 +148,43 @@ fn planned(request: &RunOptions) -> anyhow::Result<RunOrSweep> {
         carriers = draft.carriers()?;
     }
     if let Some(cell) = &request.cell {
-        let measured = carriers.iter().find(|it| !it.predicts());
-        say_other_goals(&draft, measured.map_or(PLANNED_FOR, |it| it.name), cell);
+        let measured = carriers.iter().find(|carrier| !carrier.predicts());
+        warn_of_skipped_goals(
+            &draft,
+            measured.map_or(PLANNED_FOR, |carrier| carrier.name),
+            cell,
+        );
     }
     let carrier = match carriers.as_slice() {
         [] => DEFAULT_BACKEND,
         [carrier] if !carrier.predicts() => carrier.name,
+        // Several back-ends, or a prediction, make a sweep that compares them.
         _ => {
             let asked = (request.cell.as_deref(), request.seed);
             let sweep = draft.beside(&carriers, asked)?;
-            return checked(sweep, request.backends.clone());
+            return checked_sweep(sweep, request.backends.clone());
         }
     };
     let backend = find("back-end", ENTRIES, carrier)?;
     let sweep = draft.sweep(backend.name)?;
-    let one = match &request.cell {
+    let single_run = match &request.cell {
         None if sweep.varies() => {
-            return checked(sweep, vec![backend.name.to_owned()]);
+            return checked_sweep(sweep, vec![backend.name.to_owned()]);
         }
         None => SingleRun::whole(sweep.plots_toml()?, sweep),
         // Several seeds make a sweep of a single cell.
         Some(cell) if sweep.varies() && request.has_seeds() => {
-            let (label, slug) = (sweep.cell(cell)?.label.clone(), &sweep.cell(cell)?.slug);
+            let label = sweep.cell(cell)?.label.clone();
+            let slug = &sweep.cell(cell)?.slug;
             let mut sweep = draft.cells(backend.name, |name| name == slug)?;
-            let is_of = |oracle: &Oracle| oracle.cell.as_ref().is_none_or(|of| *of == label);
-            sweep.oracles.retain(is_of);
-            return checked(sweep, vec![backend.name.to_owned()]);
+            let is_about_cell = |oracle: &Oracle| {
+                oracle
+                    .cell
+                    .as_ref()
+                    .is_none_or(|oracle_cell| *oracle_cell == label)
+            };
+            sweep.oracles.retain(is_about_cell);
+            return checked_sweep(sweep, vec![backend.name.to_owned()]);
         }
         Some(cell) if sweep.varies() => {
             SingleRun::of(&sweep, cell, request.seed.unwrap_or(sweep.plan.seed))?
@@ -179,12 +194,14 @@ fn planned(request: &RunOptions) -> anyhow::Result<RunOrSweep> {
             request.plan
         ),
     };
-    Ok(RunOrSweep::One(Box::new(one), backend.name))
+    Ok(RunOrSweep::One(Box::new(single_run), backend.name))
 }
 
+/// Carries out a single run, prints its figures, and removes its history unless it is to be kept.
 fn run_single(
     request: &RunOptions,
-    (one, history): (SingleRun, HistoryRetention),
+    single_run: SingleRun,
+    history: HistoryRetention,
     backend: &str,
     steered: LiveRunner,
 ) -> anyhow::Result<Milestone> {
@@ -195,11 +212,12 @@ fn run_single(
         oracles,
         cell,
         plots,
-    } = one;
+    } = single_run;
     say_unhonoured([&plan]);
     let carrier = [backend.name.to_owned()];
     let replayed = replay(request, &carrier, cell.as_deref(), Some(plan.seed));
-    let (out, backend_name) = (&request.out, backend.name);
+    let out = &request.out;
+    let backend_name = backend.name;
     let create = || {
         let (folder, mut record) = RunFolder::create(
             out,
@@ -225,9 +243,10 @@ fn run_single(
     let (folder, record) = create()?;
     let record = RunManifest { history, ..record };
     // Promises are checked against the files.
-    let needs = match plan.check_promises {
-        true => NeededResults::History,
-        false => NeededResults::Report,
+    let needs = if plan.check_promises {
+        NeededResults::History
+    } else {
+        NeededResults::Report
     };
     let ended = run_one(
         &mut |run, folder, record| backend.execute(run, folder, record, needs),
@@ -244,7 +263,7 @@ fn run_single(
     ended
 }
 
-/// Carries out a run, and leaves its history in its folder.
+/// A callback that carries out a run, and leaves its history in its folder.
 pub(crate) type RunExecutor<'a> =
     &'a mut dyn FnMut(&RunContext, &RunFolder, &RunManifest) -> anyhow::Result<RunOutcome>;
 
@@ -261,13 +280,13 @@ pub fn run_one(
         progress: Arc::clone(&progress),
     };
     let name = format!("{} · {}", record.name, record.backend);
-    let shown = ProgressDisplay::start(&run.plan, name, progress, &MultiProgress::new());
+    let display = ProgressDisplay::start(&run.plan, name, progress, &MultiProgress::new());
     let _running = folder.mark_running().class(ErrorClass::File)?;
     let (ended, computed) = match execute(&run, &folder, &record) {
         Ok(RunOutcome { ended, computed }) => (Ok(ended), computed),
         Err(error) => (Err(error), OnlineResults::default()),
     };
-    shown.end();
+    display.end();
     // A run that could not start has no history, and so no figures.
     if ended.is_err() && folder.operations().unwrap_or(0) == 0 {
         return ended;
@@ -283,25 +302,31 @@ pub fn run_one(
     self::ended(ended, conclude(&folder, &record, computed, how))
 }
 
-/// How a run or a sweep ended: being interrupted comes before a missed goal.
-fn ended(ended: anyhow::Result<Milestone>, said: anyhow::Result<()>) -> anyhow::Result<Milestone> {
+/// Combines how a run or a sweep ended with the result of reporting it. An error of the run comes first, and an interruption hides a
+/// missed goal.
+fn ended(
+    ended: anyhow::Result<Milestone>,
+    reported: anyhow::Result<()>,
+) -> anyhow::Result<Milestone> {
     match ended? {
         Milestone::Interrupted => Ok(Milestone::Interrupted),
-        milestone => said.map(|()| milestone),
+        milestone => reported.map(|()| milestone),
     }
 }
 
+/// One run of a plan, or of one of its cells.
 struct SingleRun {
     name: String,
     plan: Plan,
     oracles: Vec<Oracle>,
-    /// Its `[[plot]]` tables.
+    /// The plan's `[[plot]]` tables, as TOML.
     plots: String,
     /// The cell's name in paths; `None` if the plan varies nothing.
     cell: Option<String>,
 }
 
 impl SingleRun {
+    /// The only run of a plan that varies nothing.
     fn whole(plots: String, sweep: Sweep) -> Self {
         Self {
             name: sweep.name,
@@ -312,6 +337,7 @@ impl SingleRun {
         }
     }
 
+    /// The run of the cell `slug` with `seed`.
     fn of(sweep: &Sweep, slug: &str, seed: u64) -> anyhow::Result<Self> {
         let cell = sweep.cell(slug)?;
         Ok(Self {
@@ -325,18 +351,19 @@ impl SingleRun {
 }
 
 impl RunOptions {
-    /// The manifest of its sweep.
+    /// The manifest of the sweep that these options ask for.
     fn record(&self, backends: &[String], sweep: &Sweep) -> anyhow::Result<SweepManifest> {
         // People look at a single run per back-end as at an ordinary run, so its history is kept.
-        let history = match sweep.by_backend && sweep.axes.len() == 1 && sweep.seeds.len() == 1 {
-            true => HistoryRetention::Kept,
-            false => self.history,
+        let history = if sweep.by_backend && sweep.axes.len() == 1 && sweep.seeds.len() == 1 {
+            HistoryRetention::Kept
+        } else {
+            self.history
         };
         let replayed = replay(self, backends, self.cell.as_deref(), self.seed);
         SweepManifest::new(sweep, history, replayed)
     }
 
-    /// The command that repeats one run of its sweep.
+    /// The command that repeats the run of `cell` with `seed`.
     fn replay_of(&self, cell: &Cell, seed: u64) -> String {
         let backend = std::slice::from_ref(&cell.backend);
         replay(self, backend, cell.own.as_deref(), Some(seed))
@@ -344,21 +371,22 @@ impl RunOptions {
 
     /// Whether the command line asks for several seeds.
     fn has_seeds(&self) -> bool {
-        self.sets.iter().any(|set| set.starts_with(SEEDS))
+        self.sets.iter().any(|set| set.starts_with(SEEDS_KEY))
     }
 
-    /// Changes to the plan; the seed is one of them, unless it chooses a cell's run.
+    /// The `--set` arguments for the plan. `--seed` becomes one of them, unless it picks one run of the cell that `--cell` names.
     fn sets(&self) -> Vec<String> {
-        let seed = self
-            .seed
-            .filter(|_| self.cell.is_none() || self.has_seeds());
-        let seed = seed.map(|seed| format!("seed={seed}"));
+        let seed_changes_plan = self.cell.is_none() || self.has_seeds();
+        let seed = match self.seed {
+            Some(seed) if seed_changes_plan => Some(format!("seed={seed}")),
+            _ => None,
+        };
         self.sets.iter().cloned().chain(seed).collect()
     }
 }
 
-/// Refuses a sweep that cannot be carried out.
-fn checked(sweep: Sweep, backends: Vec<String>) -> anyhow::Result<RunOrSweep> {
+/// Returns the sweep, unless it cannot be carried out: it checks promises, or the model cannot predict one of its cells.
+fn checked_sweep(sweep: Sweep, backends: Vec<String>) -> anyhow::Result<RunOrSweep> {
     if sweep.cells.iter().any(|cell| cell.plan.check_promises) {
         let error = anyhow!(
             "check_promises is true, but sweeps and predictions cannot be checked; make a single run, or add --set check_promises=false"
@@ -367,20 +395,23 @@ fn checked(sweep: Sweep, backends: Vec<String>) -> anyhow::Result<RunOrSweep> {
     }
     for cell in sweep.cells.iter().filter(|cell| cell.backend == PREDICT) {
         let cannot = || format!("{} cannot be predicted", sweep.name);
-        let told = quorums(&cell.plan).with_context(cannot);
-        told.class(ErrorClass::Plan)?;
+        quorums(&cell.plan)
+            .with_context(cannot)
+            .class(ErrorClass::Plan)?;
     }
     Ok(RunOrSweep::Sweep(Box::new(sweep), backends))
 }
 
-/// Names the goals that are only about other cells than this one. Errors are left to the run.
-fn say_other_goals(draft: &UnresolvedPlan, backend: &str, cell: &str) {
+/// Warns of each goal that is left out because it is only about other cells than `cell`. Errors in the plan are left for the run to
+/// report.
+fn warn_of_skipped_goals(draft: &UnresolvedPlan, backend: &str, cell: &str) {
     if draft.aside().contains_key("goal")
         && let Ok(sweep) = draft.sweep(backend)
         && let Ok(cell) = sweep.cell(cell)
     {
-        let goals =
-            |all: &[Oracle]| BTreeSet::from_iter(all.iter().filter(|it| it.goal).map(expected));
+        let goals = |oracles: &[Oracle]| {
+            BTreeSet::from_iter(oracles.iter().filter(|oracle| oracle.goal).map(expected))
+        };
         for goal in goals(&sweep.oracles).difference(&goals(&sweep.facts().oracles_of(&cell.label)))
         {
             eprintln!(
@@ -391,6 +422,7 @@ fn say_other_goals(draft: &UnresolvedPlan, backend: &str, cell: &str) {
     }
 }
 
+/// Warns of the settings in workload files that Tidemark ignores.
 fn say_unhonoured<'a>(plans: impl IntoIterator<Item = &'a Plan>) {
     let plans = plans.into_iter();
     let notes: BTreeSet<_> = plans.flat_map(|plan| unhonoured(&plan.workload)).collect();
@@ -400,7 +432,7 @@ fn say_unhonoured<'a>(plans: impl IntoIterator<Item = &'a Plan>) {
     }
 }
 
-/// What follows every single run: its files, its summary and its exit code.
+/// Finishes a single run: writes its files, prints its summary, and fails unless its claims held.
 pub fn conclude(
     folder: &RunFolder,
     record: &RunManifest,
@@ -422,6 +454,7 @@ pub fn summarise(
     Ok(analysis.verdict)
 }
 
+/// Whether to print in colour: only on a terminal, and only if `NO_COLOR` is not set.
 pub fn style() -> ColourMode {
     use std::io::IsTerminal as _;
     let is_plain = !std::io::stdout().is_terminal() || std::env::var_os("NO_COLOR").is_some();
@@ -432,39 +465,5 @@ pub fn style() -> ColourMode {
     }
 }
 
-/// The command that repeats a run, a cell of a sweep, or a whole sweep.
-fn replay(
-    request: &RunOptions,
-    backends: &[String],
-    cell: Option<&str>,
-    seed: Option<u64>,
-) -> String {
-    let mut words = match &request.hosts {
-        Some(hosts) => vec![
-            program(),
-            "deploy".to_owned(),
-            quoted(&hosts.to_string_lossy()),
-        ],
-        None => vec![program(), "run".to_owned()],
-    };
-    words.push(quoted(&request.plan));
-    if !backends.is_empty() && request.hosts.is_none() {
-        words.extend(["--backend".to_owned(), backends.join(",")]);
-    }
-    if let Some(cell) = cell {
-        words.extend(["--cell".to_owned(), quoted(cell)]);
-    }
-    if let Some(seed) = seed {
-        words.extend(["--seed".to_owned(), seed.to_string()]);
-    }
-    for set in &request.sets {
-        words.extend(["--set".to_owned(), quoted(set)]);
-    }
-    if request.live {
-        words.push(" # without the faults that were added by hand".to_owned());
-    }
-    words.join(" ")
-}
-
 pub const DEFAULT_BACKEND: &str = "real";
-const SEEDS: &str = "vary.seed";
+const SEEDS_KEY: &str = "vary.seed";

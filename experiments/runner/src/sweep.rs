@@ -49,13 +49,15 @@ pub fn execute(
     progress: &Arc<Progress>,
     replay: &(dyn Fn(&Cell, u64) -> String + Sync),
 ) -> (RunsByCell, anyhow::Result<Milestone>) {
-    // Seeds that a precision has added are left to its rounds, so that a resumed sweep ends like any other.
+    // Only the plan's own seeds run here. Seeds that were added to reach a precision are left to the later rounds, so that a resumed
+    // sweep ends like any other.
     let mut samples = vec![BTreeMap::new(); sweep.cells.len()];
-    let all: Vec<_> = (0..(sweep.cells.len() * sweep.seeds.len()) as u64).collect();
-    let ended = collect(
+    let numbers: Vec<_> = (0..(sweep.cells.len() * sweep.seeds.len()) as u64).collect();
+    let ended = run_missing(
         sweep,
         (folder, record),
-        (&all, &mut samples),
+        &numbers,
+        &mut samples,
         jobs,
         progress,
         replay,
@@ -73,25 +75,27 @@ pub(crate) fn carry_out_to_precision(
 ) -> (RunsByCell, anyhow::Result<Milestone>) {
     let (mut samples, mut ended) = execute(sweep, (folder, record), jobs, progress, replay);
     while let (Some(precision), Ok(Milestone::Ended)) = (&sweep.precision, &ended) {
-        let wanted: Vec<_> = samples.iter().map(|it| precision.seeds_for(it)).collect();
-        if let Err(error) = folder.extend(record, wanted.iter().copied().max().unwrap_or(0)) {
+        let wanted_seeds: Vec<_> = samples
+            .iter()
+            .map(|runs_of_cell| precision.seeds_for(runs_of_cell))
+            .collect();
+        if let Err(error) = folder.extend(record, wanted_seeds.iter().copied().max().unwrap_or(0)) {
             return (samples, Err(error));
         }
         let is_missing = |number: &u64| {
-            let ((cell, seed), index) = (
-                run_of(&record.sweep, *number),
-                *number as usize / wanted.len(),
-            );
-            index < wanted[cell] && !samples[cell].contains_key(&seed)
+            let (cell, seed) = run_of(&record.sweep, *number);
+            let seed_index = *number as usize / wanted_seeds.len();
+            seed_index < wanted_seeds[cell] && !samples[cell].contains_key(&seed)
         };
         let missing: Vec<_> = (0..runs(&record.sweep)).filter(is_missing).collect();
         if missing.is_empty() {
             break;
         }
-        ended = collect(
+        ended = run_missing(
             sweep,
             (folder, record),
-            (&missing, &mut samples),
+            &missing,
+            &mut samples,
             jobs,
             progress,
             replay,
@@ -100,11 +104,12 @@ pub(crate) fn carry_out_to_precision(
     (samples, ended)
 }
 
-/// Carries out the runs with these numbers, unless the folder has them, and adds them to the samples.
-fn collect(
+/// Adds the runs with these `numbers` to `samples`. A run that the folder already has is read; the others are carried out.
+fn run_missing(
     sweep: &Sweep,
     (folder, record): (&SweepFolder, &SweepManifest),
-    (numbers, samples): (&[u64], &mut RunsByCell),
+    numbers: &[u64],
+    samples: &mut RunsByCell,
     jobs: Parallelism,
     progress: &Arc<Progress>,
     replay: &(dyn Fn(&Cell, u64) -> String + Sync),
@@ -113,7 +118,9 @@ fn collect(
     for number in numbers {
         let (cell, seed) = run_of(&record.sweep, *number);
         match folder.reusable(&sweep.cells[cell], seed) {
-            Some(sample) => _ = samples[cell].insert(seed, sample),
+            Some(sample) => {
+                samples[cell].insert(seed, sample);
+            }
             None => missing.push(*number),
         }
     }
@@ -127,7 +134,8 @@ fn collect(
     carry_out_some(
         sweep,
         (folder, record),
-        (&missing, &keep),
+        &missing,
+        &keep,
         jobs,
         progress,
         replay,
@@ -140,30 +148,39 @@ pub fn runs(sweep: &SweepFacts) -> u64 {
     (sweep.cells.len() * sweep.seeds.len()) as u64
 }
 
-/// Receives the number and the sample of each complete run.
+/// A callback that receives the number and the summary of each complete run.
 pub(crate) type SampleCallback<'a> = &'a (dyn Fn(u64, RunSummary) -> anyhow::Result<()> + Sync);
 
-/// Carries out the runs with these numbers.
+/// Carries out the runs with these `numbers`, the simulated ones first, and passes each result to `keep`. The first error stops all runs.
 pub(crate) fn carry_out_some(
     sweep: &Sweep,
     (folder, record): (&SweepFolder, &SweepManifest),
-    (numbers, keep): (&[u64], SampleCallback<'_>),
+    numbers: &[u64],
+    keep: SampleCallback<'_>,
     jobs: Parallelism,
     progress: &Arc<Progress>,
     replay: &(dyn Fn(&Cell, u64) -> String + Sync),
 ) -> anyhow::Result<Milestone> {
-    let is_real = |number: &u64| is_real(&sweep.cells[run_of(&record.sweep, *number).0].backend);
+    let is_real = |number: &u64| {
+        let (cell, _seed) = run_of(&record.sweep, *number);
+        is_real(&sweep.cells[cell].backend)
+    };
     let (real, simulated): (Vec<_>, Vec<_>) = numbers.iter().copied().partition(is_real);
     let wanted = jobs.simulated.min(simulated.len());
-    let at_once = fitting_jobs(wanted, sweep.cells.iter().map(|it| &it.plan), free_memory());
+    let at_once = fitting_jobs(
+        wanted,
+        sweep.cells.iter().map(|cell| &cell.plan),
+        free_memory(),
+    );
     if at_once < wanted {
         eprintln!(
             "tidemark: the free memory is enough for {} at a time, not for {wanted}",
             counted(at_once as u64, "runs")
         );
     }
-    let shown = shown(sweep, numbers.len());
-    let failed = OnceLock::new();
+    let bar = progress_bar(sweep, numbers.len());
+    let first_error = OnceLock::new();
+    // Each worker takes the next run from `numbers` until none is left.
     let work = |numbers: &[u64], next: &AtomicUsize| {
         while !progress.is_stopped() {
             let Some(number) = numbers.get(next.fetch_add(1, Ordering::Relaxed)) else {
@@ -181,33 +198,34 @@ pub(crate) fn carry_out_some(
             );
             let kept = ran.and_then(|sample| sample.map_or(Ok(()), |sample| keep(*number, sample)));
             if let Err(error) = kept {
-                failed.get_or_init(|| {
+                first_error.get_or_init(|| {
                     error.context(format!("the cell “{}” with seed {seed}", cell.label))
                 });
                 progress.stop();
             }
-            shown.inc(1);
+            bar.inc(1);
         }
     };
-    let over = AtomicBool::new(false);
+    let is_over = AtomicBool::new(false);
     let real_began = OnceLock::new();
     thread::scope(|scope| {
         let watch = scope.spawn(|| {
             let mut next_line = LINE_EVERY;
-            while !over.load(Ordering::Relaxed) {
-                let done = shown.position() as usize;
+            while !is_over.load(Ordering::Relaxed) {
+                let done = bar.position() as usize;
                 let spent =
-                    (shown.elapsed()).saturating_sub(*real_began.get().unwrap_or(&Duration::ZERO));
+                    (bar.elapsed()).saturating_sub(*real_began.get().unwrap_or(&Duration::ZERO));
                 let left = time_left(done, (simulated.len(), real.len()), spent);
-                shown.set_message(format!("{left} · {} operations", progress.read().1));
+                let (_, operations) = progress.read();
+                bar.set_message(format!("{left} · {operations} operations"));
                 // Without a terminal, such as in CI, lines take the bar's place.
-                if shown.is_hidden() && shown.elapsed() >= next_line {
+                if bar.is_hidden() && bar.elapsed() >= next_line {
                     next_line += LINE_EVERY;
                     eprintln!(
                         "{}: {done} of {} runs{}",
-                        shown.prefix(),
+                        bar.prefix(),
                         numbers.len(),
-                        shown.message()
+                        bar.message()
                     );
                 }
                 thread::park_timeout(SHOWN_EVERY);
@@ -219,7 +237,7 @@ pub(crate) fn carry_out_some(
                 scope.spawn(|| work(&simulated, &next));
             }
         });
-        real_began.get_or_init(|| shown.elapsed());
+        real_began.get_or_init(|| bar.elapsed());
         // Starting a cluster takes far more CPU than running it, so none starts while another is being measured.
         for group in real.chunks(jobs.real) {
             let next = AtomicUsize::new(0);
@@ -229,11 +247,11 @@ pub(crate) fn carry_out_some(
                 }
             });
         }
-        over.store(true, Ordering::Relaxed);
+        is_over.store(true, Ordering::Relaxed);
         watch.thread().unpark();
     });
-    shown.finish_and_clear();
-    match failed.into_inner() {
+    bar.finish_and_clear();
+    match first_error.into_inner() {
         Some(error) => Err(error),
         None if progress.is_stopped() => Ok(Milestone::Interrupted),
         None => Ok(Milestone::Ended),
@@ -255,13 +273,17 @@ fn run(
         return predicted.map(Some);
     }
     let backend = find("back-end", ENTRIES, &cell.backend)?;
-    let (place, own) = folder.begin_run(record, cell, seed, replay)?;
+    let (run_folder, run_record) = folder.begin_run(record, cell, seed, replay)?;
     let run = RunContext {
-        plan: own.plan.clone().scaled(),
+        plan: run_record.plan.clone().scaled(),
         progress: Arc::clone(progress),
     };
-    let executed =
-        (backend.build)(&Options::new()).execute(&run, &place, &own, record.needs(&own))?;
+    let executed = (backend.build)(&Options::new()).execute(
+        &run,
+        &run_folder,
+        &run_record,
+        record.needs(&run_record),
+    )?;
     match executed.ended {
         Milestone::Ended => {
             let predicted = plan_of(PREDICT).map(|plan| Plan {
@@ -270,18 +292,19 @@ fn run(
             });
             let ended = folder.end_observed_run(
                 record,
-                (&place, &own),
+                (&run_folder, &run_record),
                 executed.computed,
                 predicted.as_ref(),
             );
             ended.map(Some)
         }
-        Milestone::Interrupted => folder.drop_run(&place).map(|()| None),
+        Milestone::Interrupted => folder.drop_run(&run_folder).map(|()| None),
         other => bail!("it did not complete: it ended as {other:?}"),
     }
 }
 
-fn shown(sweep: &Sweep, runs: usize) -> ProgressBar {
+/// Creates the progress bar of a sweep. Without a terminal, prints the number of runs instead.
+fn progress_bar(sweep: &Sweep, runs: usize) -> ProgressBar {
     let bar = ProgressBar::new(runs as u64);
     if let Ok(style) = ProgressStyle::with_template("{prefix} {bar:40} {pos} of {len} runs{msg}") {
         bar.set_style(style);
@@ -294,9 +317,8 @@ fn shown(sweep: &Sweep, runs: usize) -> ProgressBar {
     bar
 }
 
-/// How long the runs of the current kind will go on, if one of them is done. `spent` is the time since the first of them began.
-///
-/// Simulated runs say nothing about the length of real ones.
+/// Estimates the time left for the runs of the current kind, simulated or real; empty until one of them is done. `spent` is the time
+/// since the first of them began. The kinds are kept apart, because simulated runs say nothing about the length of real ones.
 fn time_left(done: usize, (simulated, real): (usize, usize), spent: Duration) -> String {
     let (done, runs, goal) = match done.checked_sub(simulated) {
         Some(done) => (done, real, "left"),
@@ -322,7 +344,7 @@ mod tests {
     #[test]
     fn the_time_left_of_real_runs_comes_from_real_runs() {
         let minute = Duration::from_mins(1);
-        for (done, runs, said) in [
+        for (done, runs, expected) in [
             (0, (20, 0), ""),
             (5, (20, 0), ", about 3 minutes left"),
             (5, (20, 6), ", about 3 minutes until the real runs begin"),
@@ -330,7 +352,11 @@ mod tests {
             (21, (20, 6), ", about 5 minutes left"),
             (1, (0, 6), ", about 5 minutes left"),
         ] {
-            assert_eq!(time_left(done, runs, minute), said, "{done} of {runs:?}");
+            assert_eq!(
+                time_left(done, runs, minute),
+                expected,
+                "{done} of {runs:?}"
+            );
         }
     }
 }

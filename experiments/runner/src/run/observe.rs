@@ -15,16 +15,16 @@ use tidemark_support::terminal::print;
 use tidemark_sweep::{RunsByCell, SweepFigures};
 
 /// Recomputes the figures of a run or a sweep from its files, and prints them.
-pub fn observe(path: &Path, how: (OutputFormat, Verbosity)) -> anyhow::Result<()> {
+pub fn observe(path: &Path, (format, verbosity): (OutputFormat, Verbosity)) -> anyhow::Result<()> {
     if let Some((folder, record)) = SweepFolder::open(path) {
         let samples = folder.samples(&record).class(ErrorClass::File)?;
-        return say_sweep(&folder, &record, &samples, how);
+        return say_sweep(&folder, &record, &samples, (format, verbosity));
     }
     let (folder, record) = RunFolder::open(path).class(ErrorClass::File)?;
-    conclude(&folder, &record, OnlineResults::default(), how.0)
+    conclude(&folder, &record, OnlineResults::default(), format)
 }
 
-/// Prints the figures of a stored sweep with these goals or this report in place of its own. It changes no file.
+/// Judges a stored sweep by other `goals`, or reports other figures of it, and prints the result. It changes no file.
 pub fn judge(
     path: &Path,
     goals: &[Goal],
@@ -50,17 +50,20 @@ pub fn judge(
     }
     let mut facts = record.sweep.clone();
     if !report.is_empty() {
-        facts.report = report.iter().map(|it| it.name().to_owned()).collect();
+        facts.report = report
+            .iter()
+            .map(|metric| metric.name().to_owned())
+            .collect();
     }
     let samples = folder.stored(&record).class(ErrorClass::File)?;
     let mut figures = SweepFigures::new(facts, &samples);
     let preface = folder
         .preface(&record, &mut figures, &samples)
         .class(ErrorClass::File)?;
-    say(&record, &figures, &preface, how)
+    print_summary(&record, &figures, &preface, how)
 }
 
-/// The oracles of a stored sweep, with these goals in place of its own.
+/// The oracles of a stored sweep, with `goals` in place of the plan's own goals.
 fn oracles(record: &SweepManifest, goals: &[Goal], path: &Path) -> anyhow::Result<Vec<Oracle>> {
     let draft = UnresolvedPlan::inner(
         &record.sweep.plan,
@@ -81,6 +84,7 @@ fn oracles(record: &SweepManifest, goals: &[Goal], path: &Path) -> anyhow::Resul
     Ok(oracles)
 }
 
+/// Writes a sweep's tables and reports, prints its summary, and fails unless its claims held.
 pub(super) fn say_sweep(
     folder: &SweepFolder,
     record: &SweepManifest,
@@ -88,10 +92,11 @@ pub(super) fn say_sweep(
     how: (OutputFormat, Verbosity),
 ) -> anyhow::Result<()> {
     let (figures, preface) = folder.conclude(record, samples).class(ErrorClass::File)?;
-    say(record, &figures, &preface, how)
+    print_summary(record, &figures, &preface, how)
 }
 
-fn say(
+/// Prints a sweep's summary, and fails unless its claims held.
+fn print_summary(
     record: &SweepManifest,
     figures: &SweepFigures,
     preface: &PlanSummary,

@@ -10,25 +10,29 @@ use tidemark_results::record::analysis::Analysis;
 use tidemark_support::name::shortened;
 use tidemark_support::terminal::print;
 
+/// Prints the summary of a single run or a measurement, as text or as JSON.
 pub(super) fn say(
     (folder, record): (&RunFolder, &RunManifest),
     analysis: &Analysis,
     how: OutputFormat,
 ) -> anyhow::Result<()> {
-    let (figures, prediction) = (&analysis.figures, analysis.prediction.as_ref());
+    let figures = &analysis.figures;
+    let prediction = analysis.prediction.as_ref();
     let verdict = &analysis.verdict;
     print(&match (how, folder.servers()?) {
         (OutputFormat::Json, None) => exit::json(figures, verdict)?,
         (OutputFormat::Json, Some(servers)) => {
-            let mut all = serde_json::to_value(figures)?;
-            all["servers"] = serde_json::to_value(servers)?;
-            exit::json(&all, verdict)?
+            let mut json = serde_json::to_value(figures)?;
+            json["servers"] = serde_json::to_value(servers)?;
+            exit::json(&json, verdict)?
         }
         (OutputFormat::Text, servers) => {
             let prediction = prediction
                 .map(|prediction| prediction.text())
                 .unwrap_or_default();
-            let (question, manifest, style) = (&record.plan.question, &record.manifest, style());
+            let question = &record.plan.question;
+            let manifest = &record.manifest;
+            let style = style();
             let oracles = summary::theory(&figures.oracles, style);
             let text = if record.backend == RUNNING {
                 summary::measured(

@@ -14,6 +14,7 @@ use tidemark_plan::Plan;
 use tidemark_plan::backends::PLANNED_FOR;
 use tokio::signal::unix::{SignalKind, signal};
 
+/// Returns a new `Progress` that is stopped at Ctrl-C, at `SIGTERM`, or when the terminal closes.
 pub fn stopped_by_ctrlc() -> anyhow::Result<Arc<Progress>> {
     let progress = Arc::new(Progress::default());
     let mut listeners = listeners()?;
@@ -25,38 +26,40 @@ pub fn stopped_by_ctrlc() -> anyhow::Result<Arc<Progress>> {
 /// Calls `stop` at the first Ctrl-C, or when the terminal closes. Another one, at least a second later, ends the process at once:
 /// `timeout` signals both a process and its group, which is a single request to stop.
 pub fn ctrlc(stop: impl Fn() + Send + 'static) -> anyhow::Result<()> {
-    listeners()?.others.push(Box::new(stop));
+    listeners()?.callbacks.push(Box::new(stop));
     Ok(())
 }
 
-/// Who is told of signals. One thread serves all, since a process may make any number of runs.
+/// Everything that is notified of a signal. One thread serves all listeners, since a process may make any number of runs.
 struct SignalListeners {
-    is_served: bool,
+    has_thread: bool,
     runs: Vec<Weak<Progress>>,
-    others: Vec<Box<dyn Fn() + Send>>,
+    callbacks: Vec<Box<dyn Fn() + Send>>,
 }
 
 static LISTENERS: Mutex<SignalListeners> = Mutex::new(SignalListeners {
-    is_served: false,
+    has_thread: false,
     runs: Vec::new(),
-    others: Vec::new(),
+    callbacks: Vec::new(),
 });
 
+/// Locks the listeners, and starts the signal thread on first use.
 fn listeners() -> anyhow::Result<MutexGuard<'static, SignalListeners>> {
     let mut listeners = LISTENERS.lock().unwrap_or_else(PoisonError::into_inner);
-    if !listeners.is_served {
-        serve()?;
-        listeners.is_served = true;
+    if !listeners.has_thread {
+        spawn_signal_thread()?;
+        listeners.has_thread = true;
     }
     Ok(listeners)
 }
 
-fn serve() -> anyhow::Result<()> {
+/// Starts the thread that notifies the listeners of each signal, and ends the process at a second request to stop.
+fn spawn_signal_thread() -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
     let signals = runtime.block_on(async {
-        let hang_up = heeds_hang_up().then(|| signal(SignalKind::hangup()));
+        let hang_up = may_handle_hang_up().then(|| signal(SignalKind::hangup()));
         anyhow::Ok((
             signal(SignalKind::interrupt())?,
             signal(SignalKind::terminate())?,
@@ -76,31 +79,33 @@ fn serve() -> anyhow::Result<()> {
                         Some(()) = async { hang_up.as_mut()?.recv().await } => {}
                     }
                     let listeners = LISTENERS.lock().unwrap_or_else(PoisonError::into_inner);
-                    listeners
-                        .runs
-                        .iter()
-                        .filter_map(Weak::upgrade)
-                        .for_each(|run| run.stop());
-                    listeners.others.iter().for_each(|stop| stop());
-                    if first.get_or_insert_with(Instant::now).elapsed() >= ONE_REQUEST {
+                    for run in listeners.runs.iter().filter_map(Weak::upgrade) {
+                        run.stop();
+                    }
+                    for stop in &listeners.callbacks {
+                        stop();
+                    }
+                    if first.get_or_insert_with(Instant::now).elapsed() >= SAME_REQUEST_WINDOW {
                         break;
                     }
                 }
             });
-            std::process::exit(130);
+            std::process::exit(EXIT_INTERRUPTED);
         })?;
     Ok(())
 }
 
-/// Whether the process is known not to run under `nohup`, which a handler would undo.
-fn heeds_hang_up() -> bool {
+/// True if the process is known not to ignore `SIGHUP`. Under `nohup` it does, and installing a handler would undo that.
+fn may_handle_hang_up() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    // The lowest bit of the mask stands for `SIGHUP`.
     ignored.is_some_and(|mask| u64::from_str_radix(mask.trim(), 16).is_ok_and(|mask| mask & 1 == 0))
 }
 
+/// The progress bar of a single run, which its own thread redraws.
 pub(super) struct ProgressDisplay {
-    over: Arc<AtomicBool>,
+    is_over: Arc<AtomicBool>,
     thread: std::thread::JoinHandle<()>,
 }
 
@@ -123,35 +128,39 @@ impl ProgressDisplay {
             eprintln!("{name}: takes {:.0} s", total.as_secs_f64());
         }
         bar.set_prefix(name);
-        let over = Arc::new(AtomicBool::new(false));
-        let ended = Arc::clone(&over);
+        let is_over = Arc::new(AtomicBool::new(false));
+        let ended = Arc::clone(&is_over);
         let thread = std::thread::spawn(move || {
             let mut next_line = LINE_EVERY;
             while !ended.load(Ordering::Relaxed) {
                 let (elapsed, operations) = progress.read();
                 bar.set_position(u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX));
-                let (now, end) = (elapsed.as_secs_f64(), total.as_secs_f64());
+                let now = elapsed.as_secs_f64();
+                let end = total.as_secs_f64();
                 bar.set_message(format!("{now:.1} of {end:.0} s · {operations} operations"));
                 if bar.is_hidden() && bar.elapsed() >= next_line {
                     next_line += LINE_EVERY;
                     eprintln!("{}: {}", bar.prefix(), bar.message());
                 }
-                std::thread::park_timeout(SHOWN_EVERY);
+                std::thread::park_timeout(REDRAW_EVERY);
             }
             bar.finish_and_clear();
         });
-        Self { over, thread }
+        Self { is_over, thread }
     }
 
     pub(super) fn end(self) {
-        self.over.store(true, Ordering::Relaxed);
+        self.is_over.store(true, Ordering::Relaxed);
         self.thread.thread().unpark();
         // If the line could not be drawn, the run is still good.
         let _ = self.thread.join();
     }
 }
 
+/// The exit code of a process that `SIGINT` has ended: 128 plus the signal's number.
+const EXIT_INTERRUPTED: i32 = 130;
+/// Without a terminal, how often a line of progress is printed.
 const LINE_EVERY: Duration = Duration::from_secs(30);
-const SHOWN_EVERY: Duration = Duration::from_millis(100);
+const REDRAW_EVERY: Duration = Duration::from_millis(100);
 /// Signals within this time count as one.
-const ONE_REQUEST: Duration = Duration::from_secs(1);
+const SAME_REQUEST_WINDOW: Duration = Duration::from_secs(1);

@@ -42,7 +42,9 @@ pub fn sharded(
         return Err(error).class(ErrorClass::Usage);
     }
     let record = request.record(&backends, &sweep)?;
-    let (version, commit) = (&record.manifest.version, &record.manifest.commit);
+    let version = &record.manifest.version;
+    let commit = &record.manifest.commit;
+    // The fingerprint covers everything that decides the results, so that only shards of the same work share a folder.
     let mut identity = serde_json::to_string(&(version, commit, record.history, &record.sweep))?;
     for cell in &sweep.cells {
         // `--seeds` and `--vary` remove the question from the sweep's plan, but not from its cells.
@@ -67,7 +69,8 @@ pub(super) fn run(request: &RunOptions, shard: Shard) -> anyhow::Result<Mileston
     say_unhonoured(sweep.cells.iter().map(|cell| &cell.plan));
     let shards = ShardsFolder::join(&request.out, shards).class(ErrorClass::File)?;
     let claim = shards.claim(shard).class(ErrorClass::File)?;
-    let (folder, total) = (SweepFolder::of(&shards), shards.record.total);
+    let folder = SweepFolder::of(&shards);
+    let total = shards.record.total;
     let complete = shards.complete().class(ErrorClass::File)?;
     // A machine that lost its power may have lost files of a run that it had completed.
     let is_missing = |number: &u64| {
@@ -80,7 +83,8 @@ pub(super) fn run(request: &RunOptions, shard: Shard) -> anyhow::Result<Mileston
         let ended = carry_out_some(
             &sweep,
             (&folder, &record),
-            (&missing, &|number, _| claim.complete(number)),
+            &missing,
+            &|number, _| claim.complete(number),
             Parallelism::simulated(jobs(PLANNED_FOR, request.jobs)),
             &stopped_by_ctrlc()?,
             &|cell: &Cell, seed| request.replay_of(cell, seed),
@@ -90,12 +94,12 @@ pub(super) fn run(request: &RunOptions, shard: Shard) -> anyhow::Result<Mileston
             return Ok(Milestone::Interrupted);
         }
     }
-    let own = shard.part(total).count() as u64;
+    let shard_runs = shard.part(total).count() as u64;
     print(&format!(
         "shard {shard} is complete: {} of the sweep's {}; {} were done earlier\nonce all shards are complete, run: {} merge {}\n",
-        count(own),
+        count(shard_runs),
         counted(total, "runs"),
-        count(own - missing.len() as u64),
+        count(shard_runs - missing.len() as u64),
         program(),
         quoted(&shards.path().to_string_lossy())
     ))?;
@@ -104,12 +108,12 @@ pub(super) fn run(request: &RunOptions, shard: Shard) -> anyhow::Result<Mileston
 
 /// Makes a sweep's folder below `out` from shards that together are complete, and prints its figures.
 pub fn merge(
-    all: &[ShardsFolder],
+    folders: &[ShardsFolder],
     record: &SweepManifest,
     out: &Path,
     how: OutputFormat,
 ) -> anyhow::Result<()> {
-    let complete = all.iter().map(ShardsFolder::complete);
+    let complete = folders.iter().map(ShardsFolder::complete);
     let complete = complete
         .collect::<anyhow::Result<Vec<_>>>()
         .class(ErrorClass::File)?;
@@ -118,14 +122,15 @@ pub fn merge(
     for number in 0..runs(&record.sweep) {
         let (cell, seed) = run_of(&record.sweep, number);
         let slug = &record.sweep.cells[cell].slug;
-        let copies = all
+        let copies = folders
             .iter()
             .zip(&complete)
-            .filter(|(_, it)| it.covers(&(number..number + 1)));
+            .filter(|(_, completed)| completed.covers(&(number..number + 1)));
         let read = copies.map(|(shards, _)| {
             let source = SweepFolder::of(shards);
             source.sample(slug, seed).map(|sample| (source, sample))
         });
+        // Several folders may have a copy of the run. Take the first that is not damaged.
         let read = read
             .reduce(|first, next| first.or(next))
             .context("a run is missing")?;

@@ -14,7 +14,7 @@ use tidemark_results::record::{SweepFolder, SweepManifest, point_latest, unrecor
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::terminal::escaped;
 
-/// Completes the newest unfinished sweep that the same request began.
+/// Completes the newest unfinished sweep that the same request began. `single` and `length` are as in [`super::run()`].
 pub fn resume(
     request: &RunOptions,
     (single, length): (HistoryRetention, Verbosity),
@@ -29,7 +29,7 @@ pub fn resume(
     let found =
         SweepFolder::unfinished(&request.out, &manifest(request, &backends, &sweep, single)?);
     let out = request.out.display();
-    let none = || {
+    let not_found = || {
         format!(
             "{out} has no unfinished sweep that this program began with this plan and these options"
         )
@@ -37,21 +37,24 @@ pub fn resume(
     complete(
         request,
         &sweep,
-        found.with_context(none).class(ErrorClass::File)?,
+        found.with_context(not_found).class(ErrorClass::File)?,
         length,
     )
 }
 
+/// Carries out a sweep in a new folder, and prints its figures.
 pub(super) fn run(
     request: &RunOptions,
     backends: &[String],
-    (sweep, single): (&Sweep, HistoryRetention),
+    sweep: &Sweep,
+    single: HistoryRetention,
     length: Verbosity,
 ) -> anyhow::Result<Milestone> {
     let created = SweepFolder::anew(&request.out, manifest(request, backends, sweep, single)?);
     complete(request, sweep, created.class(ErrorClass::File)?, length)
 }
 
+/// The manifest of the sweep. If `single` says that even single runs keep no history, its runs keep none either.
 fn manifest(
     request: &RunOptions,
     backends: &[String],
@@ -84,21 +87,26 @@ fn complete(
     if sweep.cells.iter().all(|cell| cell.backend != REAL.0) {
         jobs.real = request.jobs.map_or(1, NonZeroUsize::get);
     }
-    let own = |cell: &Cell, seed| request.replay_of(cell, seed);
-    let (samples, ended) =
-        carry_out_to_precision(sweep, (&folder, &mut record), jobs, &progress, &own);
+    let replay_of_run = |cell: &Cell, seed| request.replay_of(cell, seed);
+    let (samples, ended) = carry_out_to_precision(
+        sweep,
+        (&folder, &mut record),
+        jobs,
+        &progress,
+        &replay_of_run,
+    );
     match ended {
         Ok(Milestone::Ended) => folder.finish().class(ErrorClass::File)?,
         _ => eprintln!(
             "tidemark: the sweep is unfinished; to go on, repeat the command with --resume"
         ),
     }
-    let said = say_sweep(&folder, &record, &samples, (request.say, length));
+    let reported = say_sweep(&folder, &record, &samples, (request.say, length));
     let cut = || {
         format!(
             "the sweep was cut short; {} has the runs that were complete",
             folder.path().display()
         )
     };
-    super::ended(ended.with_context(cut), said)
+    super::ended(ended.with_context(cut), reported)
 }
