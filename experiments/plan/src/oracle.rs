@@ -16,8 +16,8 @@ use tidemark_support::diagnostic::error::{PlanError, meant};
 use tidemark_support::diagnostic::path::Path;
 use toml::{Table, Value as Toml};
 
-/// The goals and oracles of a plan. `cells` is empty if the plan varies nothing. A goal without a cell applies to each cell.
-/// `faults` has the names of all faults, if they are known.
+/// Reads the goals and oracles of a plan. A goal without a cell applies to each cell. `cells` has the labels of the sweep's cells, and is
+/// empty if the plan varies nothing. `faults` has the names of all faults, if they are known.
 pub(super) fn read(
     draft: &Layers,
     cells: &[&str],
@@ -25,7 +25,7 @@ pub(super) fn read(
 ) -> Result<Vec<Oracle>, Vec<PlanError>> {
     let goals = listed(draft, GOAL, cells, faults)?;
     let oracles = listed(draft, ORACLE, cells, faults)?;
-    let each = goals.into_iter().chain(oracles).flat_map(|oracle| {
+    let per_cell = goals.into_iter().chain(oracles).flat_map(|oracle| {
         let cells = match &oracle.cell {
             None if cells.len() > 1 => cells.iter().copied().map(Some).collect(),
             None => vec![None],
@@ -36,19 +36,20 @@ pub(super) fn read(
             ..oracle.clone()
         })
     });
-    Ok(each.collect())
+    Ok(per_cell.collect())
 }
 
-/// The cell with this label, or else all cells that have each of the cases in it.
+/// The cells that `name` selects: the one with exactly this label, or else every cell that has all the cases that `name` lists.
 fn named<'a>(name: &str, cells: &[&'a str]) -> Vec<&'a str> {
     if let Some(cell) = cells.iter().find(|cell| **cell == name) {
         return vec![cell];
     }
-    let has = |cell: &str, case| cell.split(" · ").any(|own| own == case);
+    let has = |cell: &str, case| cell.split(" · ").any(|cell_case| cell_case == case);
     let has_all = |cell: &&str| name.split(" · ").all(|case| has(cell, case));
     cells.iter().copied().filter(has_all).collect()
 }
 
+/// Reads and checks the plan's list `goal` or `oracle`, as `list` says.
 fn listed(
     draft: &Layers,
     list: &str,
@@ -65,8 +66,8 @@ fn listed(
     }
     let root = Path::default().key(list);
     let errors: Vec<_> = (oracles.iter().enumerate())
-        .flat_map(|(place, oracle)| {
-            let path = root.index(place);
+        .flat_map(|(position, oracle)| {
+            let path = root.index(position);
             let expectation = match FigureDefinition::named(&oracle.metric) {
                 Some(metric) => expectation(&path, oracle, &metric),
                 None => Some(no_metric(path.key("metric"), &oracle.metric)),
@@ -85,16 +86,17 @@ fn listed(
     }
 }
 
+/// Reads and checks the plan's `report`: the names of the figures that a sweep shows.
 pub(super) fn report(draft: &Layers) -> Result<Vec<String>, Vec<PlanError>> {
     let schema = json!({ "type": "array", "items": { "type": "string" } });
     let names: Vec<String> = checked(draft, REPORT, &schema)?;
     let names: Vec<_> = names.iter().map(|text| name(text)).collect();
     let root = Path::default().key(REPORT);
-    let wrong = |(place, name): (usize, &String)| match FigureDefinition::named(name) {
-        Some(_) => site(draft, root.index(place), name),
-        None => Some(no_metric(root.index(place), name)),
+    let error_of = |(position, name): (usize, &String)| match FigureDefinition::named(name) {
+        Some(_) => site(draft, root.index(position), name),
+        None => Some(no_metric(root.index(position), name)),
     };
-    let errors: Vec<_> = names.iter().enumerate().filter_map(wrong).collect();
+    let errors: Vec<_> = names.iter().enumerate().filter_map(error_of).collect();
     if errors.is_empty() {
         Ok(names)
     } else {
@@ -102,7 +104,7 @@ pub(super) fn report(draft: &Layers) -> Result<Vec<String>, Vec<PlanError>> {
     }
 }
 
-/// Refuses a figure of a site that neither the cluster nor any of its variants has.
+/// Returns an error if `metric` is about a site that neither the cluster nor any of its variants has.
 pub(super) fn site(draft: &Layers, path: Path, metric: &str) -> Option<PlanError> {
     let site = FigureDefinition::named(metric)?.site()?;
     let name = Toml::from(site).to_string();
@@ -113,7 +115,7 @@ pub(super) fn site(draft: &Layers, path: Path, metric: &str) -> Option<PlanError
     (!tables.any(|table| table.to_string().contains(&name))).then(|| PlanError::new(path, reason))
 }
 
-/// The name of a figure that may be called as reports do: `read latency p99`. An unknown one stays as it is.
+/// Converts a figure's label in reports, such as `read latency p99`, to its name. Unknown text is returned unchanged.
 fn name(text: &str) -> String {
     match text.parse::<short_forms::MetricName>() {
         Ok(figure) => figure.name().to_owned(),
@@ -121,7 +123,7 @@ fn name(text: &str) -> String {
     }
 }
 
-/// Removes the oracles from a plan, but still reports their figures.
+/// Removes the oracles from a plan. Unless the plan has its own `report`, their figures become that, so that they are still shown.
 pub(super) fn leave_out(plan: &mut Table) {
     let Some(Toml::Array(oracles)) = plan.remove(ORACLE) else {
         return;
@@ -137,7 +139,7 @@ pub(super) fn leave_out(plan: &mut Table) {
     }
 }
 
-/// The value of a key, checked by a schema; the default if the plan does not have the key.
+/// Reads the top-level `key` of the plan, after checking it against `schema`. Returns the default if the plan does not have the key.
 pub(super) fn checked<T: DeserializeOwned + Default>(
     draft: &Layers,
     key: &str,
@@ -158,6 +160,7 @@ pub(super) fn checked<T: DeserializeOwned + Default>(
     serde_json::from_value(value).map_err(unreadable)
 }
 
+/// The error for a `name` that no metric has, with a suggestion.
 fn no_metric(path: Path, name: &str) -> PlanError {
     if name.contains(IN)
         && !name.contains(DURING)
@@ -171,7 +174,7 @@ fn no_metric(path: Path, name: &str) -> PlanError {
     suggested(PlanError::new(path, reason), name, names.rev()).help(choices())
 }
 
-/// Refuses a metric of a phase that no run can have.
+/// Returns an error if `metric` is about a phase that no run with these `faults` can have.
 pub(super) fn phase(path: Path, metric: &str, faults: &BTreeSet<String>) -> Option<PlanError> {
     let (_, phase) = metric.split_once(DURING)?;
     if phase == WHOLE && faults.contains(phase) {
@@ -207,6 +210,7 @@ pub(super) fn phase(path: Path, metric: &str, faults: &BTreeSet<String>) -> Opti
     Some(suggested(error, phase, names.into_iter()))
 }
 
+/// Adds “did you mean …?” to `error` if one of `choices` is similar to `name`.
 fn suggested<'a>(
     error: PlanError,
     name: &str,
@@ -218,6 +222,8 @@ fn suggested<'a>(
     }
 }
 
+/// Checks the bounds of an oracle or a goal. Returns an error if it has none, if they contradict each other, or if one is outside the
+/// metric's range.
 fn expectation(path: &Path, oracle: &Oracle, metric: &FigureDefinition<'_>) -> Option<PlanError> {
     let given = [
         ("value", oracle.value),
@@ -238,20 +244,20 @@ fn expectation(path: &Path, oracle: &Oracle, metric: &FigureDefinition<'_>) -> O
             let reason = format!("{path} has both value and {other}; leave one of them out");
             return Some(PlanError::new(path.key(other), reason).of_key());
         }
-        [(_, least), (_, most)] if least > most => {
-            let reason = format!("{path}.at_most is {most}, but {path}.at_least is {least}");
+        [(_, min), (_, max)] if min > max => {
+            let reason = format!("{path}.at_most is {max}, but {path}.at_least is {min}");
             return Some(PlanError::new(path.key("at_most"), reason));
         }
         _ => {}
     }
-    let (least, most) = metric.unit.bounds();
+    let (min, max) = metric.unit.bounds();
     let (key, bound) = given
         .into_iter()
-        .find(|(_, bound)| !(least..=most).contains(bound))?;
-    let range = if most.is_finite() {
-        format!("from {least} to {most}")
+        .find(|(_, bound)| !(min..=max).contains(bound))?;
+    let range = if max.is_finite() {
+        format!("from {min} to {max}")
     } else {
-        format!("{least} or more")
+        format!("{min} or more")
     };
     let reason = format!("{path}.{key} is {bound}, but {} is {range}", metric.name);
     let error = PlanError::new(path.key(key), reason);
@@ -261,6 +267,7 @@ fn expectation(path: &Path, oracle: &Oracle, metric: &FigureDefinition<'_>) -> O
     })
 }
 
+/// Returns an error if the oracle names no cell although the sweep has several, or names one that does not exist.
 fn cell(path: &Path, oracle: &Oracle, cells: &[&str]) -> Option<PlanError> {
     let choices = format!("choose one of: {}", cells.join(", "));
     match &oracle.cell {

@@ -15,7 +15,7 @@ use toml::{Table, Value};
 pub struct MetricName(String);
 
 impl MetricName {
-    /// Its name in `summary.csv`.
+    /// The figure's name in `summary.csv`.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.0
@@ -34,62 +34,64 @@ impl FromStr for MetricName {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let text = text.trim();
-        if let Some((of_whole, phase)) = text.split_once(DURING) {
-            let Self(of_whole) = of_whole.parse()?;
+        if let Some((base_metric, phase)) = text.split_once(DURING) {
+            let Self(base_metric) = base_metric.parse()?;
             let phase = phase.trim_matches(['“', '”', '"', ' ']);
-            let name = format!("{of_whole}{DURING}{phase}");
+            let name = format!("{base_metric}{DURING}{phase}");
             return match figure::FigureDefinition::named(&name) {
                 Some(_) => Ok(Self(name)),
                 None => Err(format!(
-                    "{of_whole} is not computed for single phases; choose goodput, availability, stale, siblings, \
+                    "{base_metric} is not computed for single phases; choose goodput, availability, stale, siblings, \
                          a rate, a counter, messages, or a figure of latency, t-staleness or k-staleness"
                 )),
             };
         }
-        let said = figure::FigureDefinition::known().find(|metric| metric.about() == text);
-        if let Some((of_all, site)) = text.split_once(IN).filter(|_| said.is_none())
-            && let Ok(Self(of_all)) = of_all.parse()
+        let by_label = figure::FigureDefinition::known().find(|metric| metric.about() == text);
+        if let Some((base_metric, site)) = text.split_once(IN).filter(|_| by_label.is_none())
+            && let Ok(Self(base_metric)) = base_metric.parse()
         {
-            return match figure::FigureDefinition::named(&of_all).is_some_and(|it| it.has_sites()) {
-                true => Ok(Self(format!("{of_all}{IN}{}", site.trim()))),
+            return match figure::FigureDefinition::named(&base_metric)
+                .is_some_and(|metric| metric.has_sites())
+            {
+                true => Ok(Self(format!("{base_metric}{IN}{}", site.trim()))),
                 false => Err(format!(
-                    "{of_all} is not computed for single sites; choose one of: {}",
+                    "{base_metric} is not computed for single sites; choose one of: {}",
                     OF_SITES.join(", ")
                 )),
             };
         }
-        let name = said.map_or_else(|| joined(text), |metric| metric.name.to_owned());
+        let name = by_label.map_or_else(|| joined(text), |metric| metric.name.to_owned());
         if figure::FigureDefinition::named(&name).is_some() {
             return Ok(Self(name));
         }
-        let meant = similar_metrics(text);
-        Err(if meant.is_empty() {
+        let suggestions = similar_metrics(text);
+        Err(if suggestions.is_empty() {
             format!("there is no metric {text:?}; {}", choices())
         } else {
             format!(
                 "there is no metric {text:?}; did you mean {}?",
-                meant.join(" or ")
+                suggestions.join(" or ")
             )
         })
     }
 }
 
-/// The metrics that a user may mean by a text that names none.
+/// Suggests metrics for a `text` that names none: those whose labels have all its words, or else one with a similar name.
 pub(super) fn similar_metrics(text: &str) -> Vec<String> {
     let text = text.split(DURING).next().unwrap_or(text).trim();
     let names = figure::FigureDefinition::known().map(|metric| metric.name);
     let labels = figure::FigureDefinition::known().map(|metric| metric.about());
-    let mut meant: Vec<_> = labels
+    let mut suggestions: Vec<_> = labels
         .filter(|label| text.contains(' ') && has_words(label, text))
-        .take(MOST_MEANT)
+        .take(MAX_SUGGESTIONS)
         .collect();
-    if meant.is_empty() {
-        meant.extend(error::meant(&joined(text), names.rev()).map(str::to_owned));
+    if suggestions.is_empty() {
+        suggestions.extend(error::meant(&joined(text), names.rev()).map(str::to_owned));
     }
-    meant
+    suggestions
 }
 
-/// The metrics that people ask for most, and where the others are listed.
+/// A help text that lists the most common metrics, and says how to list the others.
 pub(super) fn choices() -> String {
     let all = figure::FigureDefinition::all();
     let names = all.filter(|metric| metric.shown == Visibility::Always);
@@ -101,7 +103,7 @@ pub(super) fn choices() -> String {
     )
 }
 
-/// The words as a name: `fresh at 50 ms` is `fresh_at_50ms`.
+/// Joins the words of `text` into a metric's name: `fresh at 50 ms` becomes `fresh_at_50ms`.
 fn joined(text: &str) -> String {
     let mut words: Vec<String> = Vec::new();
     for word in text.split_whitespace() {
@@ -116,7 +118,7 @@ fn joined(text: &str) -> String {
 
 /// Whether `text` has all of these words, in any order.
 fn has_words(text: &str, words: &str) -> bool {
-    let has = |word| text.split(' ').any(|own| own == word);
+    let has = |word| text.split(' ').any(|text_word| text_word == word);
     words.split_whitespace().all(has)
 }
 
@@ -167,11 +169,13 @@ impl FromStr for SweepAxis {
     }
 }
 
-/// A goal, as it was given and as an element of a plan's list `goal`.
+/// A goal from the command line, such as `stale <= 1%`. It keeps both the user's text and its form in a plan's list `goal`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Goal {
     given: String,
+    /// The goal as an inline TOML table.
     element: String,
+    /// True if the goal has `<` or `>`, and the figure may well equal the bound.
     may_mislead: bool,
 }
 
@@ -183,7 +187,7 @@ impl Goal {
         format!("goal=[{}]", goals.join(", "))
     }
 
-    /// Says that `<` and `>` allow equality, if the figure may well equal this goal's bound.
+    /// A warning that `<` and `>` allow equality; `None` unless the goal uses one of them and the figure may well equal its bound.
     #[doc(hidden)]
     pub fn warning(&self) -> Option<String> {
         self.may_mislead.then(|| format!("the goal “{}” is also met if the figure equals its bound, because < means ≤ here, and > means ≥", self.given))
@@ -217,9 +221,9 @@ impl FromStr for Goal {
         };
         let (MetricName(name), bound) = (name.parse()?, bound.trim());
         let unit = figure::FigureDefinition::named(&name).map_or(Unit::Share, |metric| metric.unit);
-        let (least, most) = unit.bounds();
+        let (min, max) = unit.bounds();
         let number = value(bound, unit);
-        if let Some(share) = number.filter(|it| most <= 1.0 && !(least..=most).contains(it)) {
+        if let Some(share) = number.filter(|number| max <= 1.0 && !(min..=max).contains(number)) {
             return Err(format!(
                 "{bound:?} is more than 100%; write {share}% or a share up to 1"
             ));
@@ -233,8 +237,8 @@ impl FromStr for Goal {
             format!("{bound:?} is not a value of {name}; write one like {like}")
         })?;
         let key = if sign.is_upper { "at_most" } else { "at_least" };
-        // Other figures hardly ever equal their bound.
-        let may_mislead = sign.is_strict && (unit == Unit::Count || [least, most].contains(&bound));
+        // Only a count, or a figure at an end of its range, is likely to equal its bound exactly.
+        let may_mislead = sign.is_strict && (unit == Unit::Count || [min, max].contains(&bound));
         let element = format!("{{ metric = {name:?}, {key} = {bound:?}{cell} }}");
         Ok(Self {
             given,
@@ -272,9 +276,10 @@ pub fn value(text: &str, unit: Unit) -> Option<f64> {
     value.is_finite().then_some(value)
 }
 
-/// Between a goal and the cases of a sweep that it is limited to.
+/// The word that separates a goal from the cases of a sweep that it is limited to.
 const WHEN: &str = " when ";
-const MOST_MEANT: usize = 3;
+/// The most metrics that are suggested for an unknown name.
+const MAX_SUGGESTIONS: usize = 3;
 
 #[cfg(test)]
 mod tests {
