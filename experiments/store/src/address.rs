@@ -1,4 +1,4 @@
-//! Where a server listens, and how to log in there. It is read from what people give the store's own client.
+//! The address of a server: where it listens, and how to log in there. Addresses are written as for the store's own client.
 
 use super::login::{LoginGuard, PasswordSource};
 use super::scheme::{AddressDialect, StoreKind, THROUGH_PROGRAM, dialects};
@@ -11,7 +11,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The address of a server. It is shown without its password.
+/// The address of a server, with its login. `Display` and `Debug` leave out the password.
 #[derive(Clone)]
 pub struct Address {
     scheme: &'static str,
@@ -19,16 +19,17 @@ pub struct Address {
     pub(super) host: String,
     pub(super) port: u16,
     pub login: Credentials,
-    /// As it was given.
+    /// The URL that the address was parsed from.
     url: Arc<Url>,
     pub(super) tls: Option<TlsConfig>,
+    /// The maximum number of connections that a measurement holds to the server.
     connections: NonZeroU16,
     pub(super) logins: LoginGuard,
-    /// Whether it was one of several in a list, whose order says nothing about their roles.
+    /// True if the address was one of several hosts in one URL. The order of such hosts says nothing about their roles.
     pub(super) is_listed: bool,
-    /// Whether connections go in turn to all IP addresses of its name.
+    /// True if connections go round-robin to all IP addresses that the host name resolves to.
     pub(super) is_spread: bool,
-    /// Whether others use its server too.
+    /// True if the server is a running one that is being measured, so that other clients use it too.
     pub(super) is_measured: bool,
 }
 
@@ -36,18 +37,19 @@ pub struct Address {
 #[derive(Clone, Default)]
 pub struct Credentials {
     pub user: Option<String>,
-    /// Whether what stands for the user may be a password instead.
+    /// True if `user` may really be a password, as in `redis://word@host`. It is then kept secret.
     pub is_user_doubtful: bool,
     pub password: PasswordSource,
     pub database: Option<String>,
     pub security: AddressTls,
-    /// How long connecting may take; `None` for the default.
+    /// The timeout for connecting; `None` for the default.
     pub within: Option<Duration>,
-    /// What only the store's adapter understands, by plain names.
+    /// Store-specific options, which only the store's adapter understands. Their names are in lower case, without `-` and `_`.
     pub options: BTreeMap<String, String>,
 }
 
 impl Address {
+    /// Creates an address. Without a port, the store's default port is used.
     pub fn new(
         system: &StoreKind,
         (host, port): (String, Option<u16>),
@@ -68,13 +70,14 @@ impl Address {
         }
     }
 
-    /// A server of a run, at `host:port`. Neither environment variables nor files apply.
+    /// The address of a server that a run has started, from `place` in the form `host:port`. Environment variables and configuration files
+    /// are not consulted.
     pub fn of_run(system: &StoreKind, place: &str, login: Credentials) -> anyhow::Result<Self> {
         let place = super::url::host(place).map_err(|why| anyhow::anyhow!("{place} {why}"))?;
         Ok(Self::new(system, place, login))
     }
 
-    /// Reads `host:port`, which only a client program connects to. Errors repeat nothing, because it may hold a password.
+    /// Parses the `host:port` of a server that only a client program connects to. Errors never quote `text`, which may hold a password.
     pub fn through_program(text: &str) -> Result<Self, String> {
         match super::url::host(text) {
             Ok(place @ (_, Some(_))) if !text.contains(['@', '/', '?', '#']) => {
@@ -88,18 +91,21 @@ impl Address {
         self.port
     }
 
-    /// Reads an address that may name several servers. Errors repeat nothing that may be a password.
+    /// Parses a URL that may name several servers, and returns one address for each. Errors never quote a possible password.
     pub fn all(text: &str) -> Result<Vec<Self>, String> {
         let refuse = |why: String| format!("the address {why}");
-        let example = |why: &str| {
+        let with_example = |why: &str| {
             let StoreKind { scheme, port, .. } = dialects()[0].system;
             refuse(format!(
                 "{why}; write an address like {scheme}://127.0.0.1:{port}"
             ))
         };
-        let unknown = || {
-            let schemes: Vec<_> = dialects().iter().map(|it| it.system.scheme).collect();
-            example(&format!(
+        let unknown_scheme = || {
+            let schemes: Vec<_> = dialects()
+                .iter()
+                .map(|dialect| dialect.system.scheme)
+                .collect();
+            with_example(&format!(
                 "does not begin with one of {}",
                 schemes.join(", ")
             ))
@@ -108,36 +114,45 @@ impl Address {
         if let Some((scheme, _)) = text.split_once("://")
             && let Some(comma) = text.find(&format!(",{scheme}://"))
         {
-            let all = [Self::all(&text[..comma])?, Self::all(&text[comma + 1..])?];
+            let addresses = [Self::all(&text[..comma])?, Self::all(&text[comma + 1..])?];
             let listed = |address| Self {
                 is_listed: true,
                 ..address
             };
-            return Ok(all.into_iter().flatten().map(listed).collect());
+            return Ok(addresses.into_iter().flatten().map(listed).collect());
         }
-        let url = Url::parse(text).ok_or_else(unknown)?;
-        let url = Arc::new(url.map_err(|why| example(&why))?);
-        let of = |name| dialects().iter().find(|it| it.schemes.contains(&name));
-        // SQLAlchemy adds the name of a driver, as in `mysql+pymysql`.
-        let is_driver = |(_, end): &(&str, &str)| !end.contains("ssl") && !end.contains("tls");
-        let driven = url
-            .scheme
-            .split_once('+')
-            .filter(is_driver)
-            .and_then(|(name, _)| of(name));
-        let driven = driven.filter(|dialect| dialect.system.has_databases);
-        let dialect = of(&url.scheme).or(driven).ok_or_else(unknown)?;
-        let all = (dialect.read)(&url).map_err(refuse)?;
-        if all.is_empty() {
-            return Err(example(NO_HOST));
+        let url = Url::parse(text).ok_or_else(unknown_scheme)?;
+        let url = Arc::new(url.map_err(|why| with_example(&why))?);
+        let dialect = Self::dialect_of_scheme(&url.scheme).ok_or_else(unknown_scheme)?;
+        let addresses = (dialect.read)(&url).map_err(refuse)?;
+        if addresses.is_empty() {
+            return Err(with_example(NO_HOST));
         }
-        let is_listed = all.len() > 1;
+        let is_listed = addresses.len() > 1;
         let complete = |address| Self {
             url: Arc::clone(&url),
             is_listed,
             ..address
         };
-        Ok(all.into_iter().map(complete).collect())
+        Ok(addresses.into_iter().map(complete).collect())
+    }
+
+    /// Finds the kind of store that a URL's scheme names.
+    fn dialect_of_scheme(scheme: &str) -> Option<&'static AddressDialect> {
+        let find = |name: &str| {
+            dialects()
+                .iter()
+                .find(|dialect| dialect.schemes.contains(&name))
+        };
+        if let Some(dialect) = find(scheme) {
+            return Some(dialect);
+        }
+        // SQLAlchemy adds the name of a driver, as in `mysql+pymysql`. A suffix that asks for encryption must not be dropped.
+        let (name, suffix) = scheme.split_once('+')?;
+        if suffix.contains("ssl") || suffix.contains("tls") {
+            return None;
+        }
+        find(name).filter(|dialect| dialect.system.has_databases)
     }
 
     /// Whether the URL asks for encryption.
@@ -146,7 +161,7 @@ impl Address {
         self.login.security.mode() >= TlsMode::Require
     }
 
-    /// The same address, with encrypted connections.
+    /// Returns this address with TLS turned on, and the server's certificate fully verified.
     #[must_use]
     pub fn encrypted(mut self, tls: TlsConfig) -> Self {
         self.login.security.mode = Some(TlsMode::VerifyFull);
@@ -154,15 +169,15 @@ impl Address {
         self
     }
 
-    /// Applies the options for TLS to addresses, and reads their certificates. An address that says nothing about TLS follows the
-    /// first one that asks for it.
-    pub fn secure(all: &mut [Self], encryption: &TlsOptions) -> anyhow::Result<()> {
-        let asking = all.iter().find(|address| address.wants_tls());
-        let asking = asking.map(|address| address.login.security.clone());
-        for address in all.iter_mut().filter(|address| !address.is_socket()) {
+    /// Applies the command line's TLS options to the addresses, and loads their certificates. An address that names no TLS mode takes the
+    /// settings of the first address that demands TLS.
+    pub fn secure(addresses: &mut [Self], encryption: &TlsOptions) -> anyhow::Result<()> {
+        let first_tls = addresses.iter().find(|address| address.wants_tls());
+        let first_tls = first_tls.map(|address| address.login.security.clone());
+        for address in addresses.iter_mut().filter(|address| !address.is_socket()) {
             let security = &mut address.login.security;
-            if let (None, Some(asking)) = (security.mode, &asking) {
-                security.clone_from(asking);
+            if let (None, Some(first_tls)) = (security.mode, &first_tls) {
+                security.clone_from(first_tls);
             }
             security.add(encryption);
             if security.mode() > TlsMode::Disable {
@@ -172,7 +187,7 @@ impl Address {
         Ok(())
     }
 
-    /// The same address, with a limit on the connections that a measurement holds.
+    /// Returns this address with another limit on the connections that a measurement holds.
     pub fn limited(self, connections: NonZeroU16) -> Self {
         Self {
             connections,
@@ -180,11 +195,12 @@ impl Address {
         }
     }
 
-    /// Another server with the same login, which this one has named.
+    /// Returns the address of another server with the same login, such as a replica that this server has reported.
     pub fn beside(&self, host: &str, port: u16) -> Self {
-        let host = match host.contains(':') {
-            true => format!("[{host}]"),
-            false => host.to_owned(),
+        let host = if host.contains(':') {
+            format!("[{host}]")
+        } else {
+            host.to_owned()
         };
         Self {
             host,
@@ -194,6 +210,7 @@ impl Address {
         }
     }
 
+    /// The maximum number of connections that a measurement holds to the server.
     pub fn connections(&self) -> NonZeroU16 {
         self.connections
     }
@@ -204,6 +221,7 @@ impl Address {
         self.dialect().system
     }
 
+    /// The parser and the checks for this address's kind of store.
     pub fn dialect(&self) -> &'static AddressDialect {
         let mut dialects = dialects().iter().chain([&THROUGH_PROGRAM]);
         let dialect = dialects.find(|dialect| dialect.system.scheme == self.scheme);
@@ -213,16 +231,19 @@ impl Address {
     /// Host and port, or the path of a socket.
     #[must_use]
     pub fn place(&self) -> String {
-        match self.is_socket() {
-            true => self.host.clone(),
-            false => format!("{}:{}", self.host, self.port),
+        if self.is_socket() {
+            self.host.clone()
+        } else {
+            format!("{}:{}", self.host, self.port)
         }
     }
 
+    /// The host, without the brackets of an IPv6 address.
     pub fn host(&self) -> &str {
         self.host.trim_matches(['[', ']'])
     }
 
+    /// True if the address was one of several hosts in one URL.
     pub fn is_listed(&self) -> bool {
         self.is_listed
     }
@@ -231,23 +252,25 @@ impl Address {
         self.host.starts_with('/')
     }
 
-    /// An option that only the store's adapter understands, by its plain name.
+    /// Returns a store-specific option. `name` is in lower case, without `-` and `_`.
     pub fn option(&self, name: &str) -> Option<&str> {
         self.login.options.get(name).map(String::as_str)
     }
 
-    /// The address as it was given, but without passwords. The servers of a list have the same one.
+    /// The URL as the user typed it, but without passwords. All addresses from one list of hosts return the same URL.
     pub fn repeated(&self) -> String {
-        let is_user = !self.login.is_user_doubtful || self.logins.is_user_confirmed();
-        self.url.repeated(is_user)
+        let may_show_user = !self.login.is_user_doubtful || self.logins.is_user_confirmed();
+        self.url.repeated(may_show_user)
     }
 }
 
 impl fmt::Display for Address {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}://{}", self.scheme, self.place())?;
-        let mut database = self.login.database.iter();
-        database.try_for_each(|database| write!(f, "/{database}"))
+        if let Some(database) = &self.login.database {
+            write!(f, "/{database}")?;
+        }
+        Ok(())
     }
 }
 
@@ -260,12 +283,12 @@ impl fmt::Debug for Address {
 impl FromStr for Address {
     type Err = String;
 
-    /// Errors repeat nothing that may be a password.
+    /// Parses the address of exactly one server. Errors never quote a possible password.
     fn from_str(text: &str) -> Result<Self, String> {
-        let [one] = Self::all(text)?
+        let [address] = Self::all(text)?
             .try_into()
             .map_err(|_| "the address names several servers; write an address for each")?;
-        Ok(one)
+        Ok(address)
     }
 }
 

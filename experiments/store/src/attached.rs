@@ -1,11 +1,11 @@
-//! Servers that others use too, while they are measured. All keys get the measurement's prefix, and are removed at the end.
+//! Measures running servers that others use too, by writing to them. All keys get the measurement's prefix, and are removed at the end.
 
 use super::budget::WriteBudget;
-use super::limiter::{ASKED_WITHIN, CallKind, ConcurrencyLimiter, ServerUsage};
+use super::limiter::{CallKind, QUERY_TIMEOUT, ServerUsage};
 use super::measurement_name::{BEAT, MeasurementName, beat, read_beat};
 use super::monitoring::{
-    ClusterSurvey, ConnectionChoice, HeartbeatRead, MeasurementRole, MonitoredCluster,
-    MonitoredServer, UNCHECKED_SERVER, WritableCluster, WritePermissions,
+    ClusterSurvey, ConnectionChoice, HeartbeatRead, LimitedServer, MeasurementRole,
+    MonitoredCluster, MonitoredServer, UNCHECKED_SERVER, WritableCluster, WritePermissions,
 };
 use super::register::late;
 use super::scheme::THROUGH_PROGRAM;
@@ -23,32 +23,38 @@ use tidemark_core::id::NodeId;
 use tidemark_replica::request::{Refusal, Reply, Request, RequestKind, StatusCode};
 use tokio::time::timeout;
 
+/// A primary and its replicas, which were running before the measurement, and which it may write to.
 pub(super) struct AttachedServers(Arc<AttachedState>);
 
 struct AttachedState {
-    all: Vec<(Box<dyn MonitoredServer>, Arc<ConcurrencyLimiter>)>,
+    /// The servers in the order of the survey, the primary first.
+    servers: Vec<LimitedServer>,
     survey: ClusterSurvey,
     mark: MeasurementName,
-    /// What its keys begin with.
+    /// The prefix of all keys of this measurement.
     prefix: String,
+    /// The keys to remove at the end, with their prefix.
     written: Mutex<BTreeSet<Bytes>>,
     /// Whether the primary has become a replica. Some replicas take writes all the same, which breaks their replication.
     is_demoted: AtomicBool,
     budget: Arc<WriteBudget>,
+    /// True if `--force` was given, so that a server that is nearly full does not stop the writes.
     is_forced: bool,
+    /// The reason why the measurement has stopped writing, once it has.
     halt: OnceLock<String>,
+    /// Messages for the user about data that was removed or left behind.
     notes: Mutex<Vec<String>>,
 }
 
 impl AttachedServers {
     pub(super) fn new(
-        all: Vec<(Box<dyn MonitoredServer>, Arc<ConcurrencyLimiter>)>,
+        servers: Vec<LimitedServer>,
         survey: ClusterSurvey,
         setup: &WritePermissions,
         prefix: String,
     ) -> Self {
         Self(Arc::new(AttachedState {
-            all,
+            servers,
             survey,
             mark: setup.mark,
             budget: Arc::clone(&setup.budget),
@@ -61,26 +67,33 @@ impl AttachedServers {
         }))
     }
 
-    /// Makes a call to a server, through its gate.
-    fn pass<T: Send + 'static, F: Future<Output = Result<T, Refusal>> + Send + 'static>(
+    /// Makes a call to the server with this index, through its concurrency limiter. A write first passes [`AttachedState::write`].
+    fn call_server<T: Send + 'static, F: Future<Output = Result<T, Refusal>> + Send + 'static>(
         &self,
-        (server, errand, within): (usize, CallKind, Duration),
+        server: usize,
+        kind: CallKind,
+        within: Duration,
         call: impl FnOnce(Arc<AttachedState>) -> F,
     ) -> BoxFuture<Result<T, Refusal>> {
-        let (shared, call) = (Arc::clone(&self.0), call(Arc::clone(&self.0)));
+        let shared = Arc::clone(&self.0);
+        let call = call(Arc::clone(&self.0));
         let call = async move {
-            match errand {
+            match kind {
                 CallKind::Write | CallKind::Beat => shared.write(call).await,
                 CallKind::Read | CallKind::Look | CallKind::Ask => call.await,
             }
         };
-        Box::pin(Arc::clone(&self.0.all[server].1).pass(errand, within, call))
+        Box::pin(Arc::clone(&self.0.servers[server].limiter).run(kind, within, call))
     }
 }
 
 impl AttachedState {
-    /// Returns the key with the prefix, and remembers to remove it.
-    fn own(&self, key: &[u8]) -> Bytes {
+    fn primary(&self) -> &dyn MonitoredServer {
+        &*self.servers[PRIMARY].client
+    }
+
+    /// Returns the key with the measurement's prefix, and records it for the cleanup.
+    fn register_key(&self, key: &[u8]) -> Bytes {
         let key = Bytes::from([self.prefix.as_bytes(), key].concat());
         self.written().insert(key.clone());
         key
@@ -90,7 +103,7 @@ impl AttachedState {
         self.written.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes a write, unless there is a reason to stop.
+    /// Awaits the write `call`, unless the primary was demoted, the budget is spent, or a server has run short of resources.
     async fn write<T>(&self, call: impl Future<Output = Result<T, Refusal>>) -> Result<T, Refusal> {
         let refuse = |why: &str| Err(Refusal::new(StatusCode::FailedPrecondition, why.to_owned()));
         if self.is_demoted.load(Ordering::Relaxed) {
@@ -103,13 +116,14 @@ impl AttachedState {
             return refuse("the measurement has stopped writing");
         }
         call.await.inspect_err(|refusal| {
-            if self.all[0].0.is_shortage(refusal) {
-                self.halt_at(0, &refusal.message);
+            if self.primary().is_shortage(refusal) {
+                self.halt_for_shortage(PRIMARY, &refusal.message);
             }
         })
     }
 
-    fn halt_at(&self, server: usize, why: &str) {
+    /// Stops all further writes because a server lacks resources. Only the first reason is kept.
+    fn halt_for_shortage(&self, server: usize, why: &str) {
         self.halt.get_or_init(|| {
             format!(
                 "{} is short of space, memory or locks: {why}",
@@ -125,13 +139,16 @@ impl AttachedState {
             .push(note);
     }
 
-    /// Whether dropping the table of a measurement could break something at any server. If so, a note says that the table stays.
-    async fn must_stay(&self, mark: MeasurementName) -> bool {
-        for (number, (server, _)) in self.all.iter().enumerate() {
-            let behind = self.survey.servers[number].behind.len();
-            let harm = timeout(DROP_JUDGED_WITHIN, server.harm_of_drop(mark, behind)).await;
-            if let Some(harm) = harm.unwrap_or((behind > 1).then_some(UNCHECKED_SERVER)) {
-                let (table, place) = (mark.table(), self.survey.name(number));
+    /// True if dropping the table of the measurement `mark` could break something at any server. The user then gets a note about it.
+    async fn table_must_stay(&self, mark: MeasurementName) -> bool {
+        for (number, server) in self.servers.iter().enumerate() {
+            let servers_behind = self.survey.servers[number].behind.len();
+            let check = server.client.harm_of_drop(mark, servers_behind);
+            let harm_if_late = (servers_behind > 1).then_some(UNCHECKED_SERVER);
+            let harm = timeout(DROP_CHECK_TIMEOUT, check).await;
+            if let Some(harm) = harm.unwrap_or(harm_if_late) {
+                let table = mark.table();
+                let place = self.survey.name(number);
                 self.note(format!("The table {table} stays, because dropping it could break {harm} at {place}. A later measurement will drop it."));
                 return true;
             }
@@ -141,58 +158,69 @@ impl AttachedState {
 
     /// Lets no more calls through, and waits for those in progress.
     async fn close(&self) {
-        for (_, gate) in &self.all {
-            gate.close(CALLS_END_WITHIN).await;
+        for server in &self.servers {
+            server.limiter.close(DRAIN_TIMEOUT).await;
         }
     }
 
-    /// Cleans the primary, and each replica that has become one.
+    /// Removes the measurement's data from the primary, and from each replica that was promoted meanwhile.
     async fn clean(&self) -> anyhow::Result<()> {
         self.close().await;
         let keys: Vec<_> = std::mem::take(&mut *self.written()).into_iter().collect();
         if keys.is_empty() {
             return Ok(());
         }
-        if let Some(table) = self.all[0].0.own_table()
-            && self.must_stay(table).await
+        if let Some(table) = self.primary().own_table()
+            && self.table_must_stay(table).await
         {
             return Ok(());
         }
-        let servers = self.all.iter().zip(&self.survey.servers);
-        let mut servers = servers.map(|((server, _), surveyed)| (server, surveyed));
-        let (first, surveyed) = servers.next().expect("there is a server");
-        let primary = match tried(&surveyed.address, first.facts(ConnectionChoice::Any)).await {
-            Ok(now) if now.is_demoted(self.survey.primary()) => {
-                self.is_demoted.store(true, Ordering::Relaxed);
-                Err(anyhow!(DEMOTED))
-            }
-            Ok(_) => Ok(first),
-            Err(error) => Err(error),
-        };
         let clean = async |server: &dyn MonitoredServer| {
-            let cleaned = timeout(CLEANED_WITHIN, server.clean(keys.clone())).await;
+            let cleaned = timeout(CLEANUP_TIMEOUT, server.clean(keys.clone())).await;
             let cleaned = cleaned.unwrap_or_else(|_| Err(late()));
             cleaned.map_err(|refusal| anyhow!("{}", refusal.message))
         };
-        let is_there = primary.is_ok();
-        let mut cleaned = match primary {
-            Ok(primary) => clean(&**primary).await,
-            Err(error) => Err(error),
-        };
-        for (server, surveyed) in servers.filter(|_| !is_there || first.promotion_is_final()) {
-            if first.is_symmetric() && cleaned.is_err() {
-                cleaned = tried(&surveyed.address, server.sweep(self.mark)).await;
+        let primary = self.primary();
+        let mut result = self.confirm_primary().await;
+        let is_still_primary = result.is_ok();
+        if is_still_primary {
+            result = clean(primary).await;
+        }
+
+        for (server, surveyed) in self.servers.iter().zip(&self.survey.servers).skip(1) {
+            // A promoted replica that may still follow the old primary must not be cleaned separately.
+            if is_still_primary && !primary.promotion_is_final() {
+                continue;
             }
-            let now = timeout(ASKED_WITHIN, server.facts(ConnectionChoice::Any)).await;
-            let is_promoted = matches!(now, Ok(Ok(now)) if now.role == Role::Primary)
-                && (surveyed.behind.iter())
-                    .all(|before| matches!(before.role, Role::Replica | Role::Detached));
-            if is_promoted {
-                let before = cleaned.or_else(|error| if is_there { Err(error) } else { Ok(()) });
-                cleaned = before.and(clean(&**server).await);
+            let server = &*server.client;
+            // If every server takes writes, any of them can do the cleanup that has failed so far.
+            if primary.is_symmetric() && result.is_err() {
+                result = tried(&surveyed.address, server.sweep(self.mark)).await;
+            }
+            let status = timeout(QUERY_TIMEOUT, server.facts(ConnectionChoice::Any)).await;
+            let is_primary_now = matches!(status, Ok(Ok(status)) if status.role == Role::Primary);
+            let was_replica = surveyed
+                .behind
+                .iter()
+                .all(|before| matches!(before.role, Role::Replica | Role::Detached));
+            if is_primary_now && was_replica {
+                // The loss of the old primary is no error if its successor can be cleaned.
+                let earlier_result = if is_still_primary { result } else { Ok(()) };
+                result = earlier_result.and(clean(server).await);
             }
         }
-        cleaned
+        result
+    }
+
+    /// Fails if the primary does not answer, or has become a replica.
+    async fn confirm_primary(&self) -> anyhow::Result<()> {
+        let address = &self.survey.servers[PRIMARY].address;
+        let status = tried(address, self.primary().facts(ConnectionChoice::Any)).await?;
+        if status.is_demoted(self.survey.primary()) {
+            self.is_demoted.store(true, Ordering::Relaxed);
+            return Err(anyhow!(DEMOTED));
+        }
+        Ok(())
     }
 }
 
@@ -206,14 +234,18 @@ impl Store for AttachedServers {
         within: Duration,
     ) -> Option<BoxFuture<Reply>> {
         let server = usize::from(node.number()).checked_sub(1)?;
-        self.0.all.get(server)?;
-        let errand = match request.call {
+        self.0.servers.get(server)?;
+        let kind = match request.call {
             RequestKind::Get { .. } | RequestKind::Probe => CallKind::Read,
             _ => CallKind::Write,
         };
-        request.key = self.0.own(&request.key);
-        let reply = self.pass((server, errand, within), |shared| async move {
-            match shared.all[server].0.answer(node, request, within).await {
+        request.key = self.0.register_key(&request.key);
+        let reply = self.call_server(server, kind, within, |shared| async move {
+            match shared.servers[server]
+                .client
+                .answer(node, request, within)
+                .await
+            {
                 Reply::Refused(refusal) => Err(refusal),
                 reply => Ok(reply),
             }
@@ -224,26 +256,26 @@ impl Store for AttachedServers {
     }
 
     fn is_slow(&self) -> bool {
-        self.0.all.iter().any(|(_, gate)| gate.is_slow())
+        self.0.servers.iter().any(|server| server.limiter.is_slow())
     }
 }
 
 impl AttachedStore for AttachedServers {
     fn clean(&self) -> BoxFuture<anyhow::Result<()>> {
         let shared = Arc::clone(&self.0);
-        let left = match shared.survey.servers[0].address.system().scheme
-            == THROUGH_PROGRAM.system.scheme
-        {
-            true => format!(
+        let scheme = shared.survey.servers[PRIMARY].address.system().scheme;
+        let failure = if scheme == THROUGH_PROGRAM.system.scheme {
+            format!(
                 "the keys that begin with {} could not be removed",
                 shared.prefix
-            ),
-            false => format!(
+            )
+        } else {
+            format!(
                 "what {} wrote could not be removed, which the next measurement will do",
                 shared.mark
-            ),
+            )
         };
-        Box::pin(async move { shared.clean().await.context(left) })
+        Box::pin(async move { shared.clean().await.context(failure) })
     }
 }
 
@@ -251,8 +283,9 @@ impl WritableCluster for AttachedServers {
     fn prepare(&self) -> BoxFuture<anyhow::Result<()>> {
         let shared = Arc::clone(&self.0);
         Box::pin(async move {
-            let (primary, key) = (&shared.all[0].0, shared.own(BEAT.as_bytes()));
-            let address = &shared.survey.servers[0].address;
+            let primary = shared.primary();
+            let key = shared.register_key(BEAT.as_bytes());
+            let address = &shared.survey.servers[PRIMARY].address;
             let write = async {
                 primary.prepare().await?;
                 primary.write(&key, beat(0)).await
@@ -269,12 +302,14 @@ impl WritableCluster for AttachedServers {
 
     fn pause(&self) -> BoxFuture<anyhow::Result<()>> {
         let shared = Arc::clone(&self.0);
-        if shared.all[0].0.own_table().is_none() {
+        if shared.primary().own_table().is_none() {
             return self.clean();
         }
         Box::pin(async move {
             shared.close().await;
-            shared.all.iter().for_each(|(server, _)| server.narrow(0));
+            for server in &shared.servers {
+                server.client.narrow(0);
+            }
             Ok(())
         })
     }
@@ -282,21 +317,21 @@ impl WritableCluster for AttachedServers {
     fn sweep(&self) -> BoxFuture<()> {
         let shared = Arc::clone(&self.0);
         Box::pin(async move {
-            let (primary, before) = (&shared.all[0].0, &shared.survey.leftovers);
-            if before.is_empty() || shared.is_demoted.load(Ordering::Relaxed) {
+            let primary = shared.primary();
+            let leftovers_at_start = &shared.survey.leftovers;
+            if leftovers_at_start.is_empty() || shared.is_demoted.load(Ordering::Relaxed) {
                 return;
             }
-            let address = &shared.survey.servers[0].address;
-            for left in tried(address, primary.leftovers())
-                .await
-                .unwrap_or_default()
-            {
-                if before.contains(&left) && left.has_ended() {
-                    if shared.must_stay(left.mark).await {
+            let address = &shared.survey.servers[PRIMARY].address;
+            let leftovers = tried(address, primary.leftovers()).await;
+            for leftover in leftovers.unwrap_or_default() {
+                // The comparison includes the heartbeat, so it shows that the other measurement has been silent since the survey.
+                if leftovers_at_start.contains(&leftover) && leftover.has_ended() {
+                    if shared.table_must_stay(leftover.mark).await {
                         break;
                     }
-                    let what = format!("an earlier measurement has left ({})", left.mark);
-                    shared.note(match tried(address, primary.sweep(left.mark)).await {
+                    let what = format!("an earlier measurement has left ({})", leftover.mark);
+                    shared.note(match tried(address, primary.sweep(leftover.mark)).await {
                         Ok(()) => format!("Removed what {what}."),
                         Err(error) => format!("Could not remove what {what}: {error}."),
                     });
@@ -316,42 +351,44 @@ impl MonitoredCluster for AttachedServers {
     }
 
     fn beat(&self, number: u64) -> BoxFuture<Result<(), Refusal>> {
-        let key = self.0.own(BEAT.as_bytes());
-        self.pass((0, CallKind::Beat, BEATEN_WITHIN), |shared| async move {
-            shared.all[0].0.write(&key, beat(number)).await
-        })
-    }
-
-    fn look(&self, server: usize, clock: Clock) -> BoxFuture<Result<HeartbeatRead, Refusal>> {
-        self.pass(
-            (server, CallKind::Look, ASKED_WITHIN),
-            |shared| async move {
-                let (key, began) = (shared.prefix.clone() + BEAT, clock.elapsed());
-                let (identity, value) = shared.all[server].0.look(key.as_bytes()).await?;
-                let number = value.as_deref().and_then(read_beat);
-                Ok(HeartbeatRead {
-                    identity,
-                    number: number.map(|(number, _)| number),
-                    began,
-                    answered: None,
-                })
-            },
+        let key = self.0.register_key(BEAT.as_bytes());
+        self.call_server(
+            PRIMARY,
+            CallKind::Beat,
+            HEARTBEAT_TIMEOUT,
+            |shared| async move { shared.primary().write(&key, beat(number)).await },
         )
     }
 
+    fn look(&self, server: usize, clock: Clock) -> BoxFuture<Result<HeartbeatRead, Refusal>> {
+        self.call_server(server, CallKind::Look, QUERY_TIMEOUT, |shared| async move {
+            let key = shared.prefix.clone() + BEAT;
+            let began = clock.elapsed();
+            let (identity, value) = shared.servers[server].client.look(key.as_bytes()).await?;
+            let heartbeat = value.as_deref().and_then(read_beat);
+            Ok(HeartbeatRead {
+                identity,
+                number: heartbeat.map(|heartbeat| heartbeat.number),
+                began,
+                answered: None,
+            })
+        })
+    }
+
     fn facts(&self, server: usize) -> BoxFuture<Option<ServerStatus>> {
-        let facts = self.pass((server, CallKind::Ask, ASKED_WITHIN), |shared| async move {
-            let facts = shared.all[server].0.facts(ConnectionChoice::Any).await?;
-            if server == 0 {
+        let facts = self.call_server(server, CallKind::Ask, QUERY_TIMEOUT, |shared| async move {
+            let facts = shared.servers[server]
+                .client
+                .facts(ConnectionChoice::Any)
+                .await?;
+            if server == PRIMARY {
                 let is_demoted = facts.is_demoted(shared.survey.primary());
                 shared.is_demoted.store(is_demoted, Ordering::Relaxed);
             }
-            if let Some(why) = facts
-                .space
-                .and_then(|it| it.lack(0))
-                .filter(|_| !shared.is_forced)
+            if let Some(why) = facts.space.and_then(|space| space.lack(0))
+                && !shared.is_forced
             {
-                shared.halt_at(server, &why);
+                shared.halt_for_shortage(server, &why);
             }
             Ok(facts)
         });
@@ -359,7 +396,7 @@ impl MonitoredCluster for AttachedServers {
     }
 
     fn usage(&self, server: usize) -> ServerUsage {
-        self.0.all[server].1.usage()
+        self.0.servers[server].limiter.usage()
     }
 
     fn writable(&self) -> Option<Arc<dyn WritableCluster>> {
@@ -367,9 +404,11 @@ impl MonitoredCluster for AttachedServers {
     }
 }
 
+/// The index of the primary among the servers.
+const PRIMARY: usize = 0;
 const DEMOTED: &str = "it is no longer the primary";
-const DROP_JUDGED_WITHIN: Duration = Duration::from_secs(5);
-/// Long, because a heartbeat that is given up may arrive after the next one.
-const BEATEN_WITHIN: Duration = Duration::from_secs(10);
-const CALLS_END_WITHIN: Duration = Duration::from_secs(5);
-const CLEANED_WITHIN: Duration = Duration::from_secs(30);
+const DROP_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
+/// The timeout for writing a heartbeat. It is long, because an abandoned heartbeat may arrive after the next one.
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(10);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(30);

@@ -1,62 +1,65 @@
-//! Finds out who answers behind an address, and how many connections it has to spare.
+//! Finds out which servers answer behind an address, which may be a load balancer's, and how many connections they can spare.
 
 use super::monitoring::{ConnectionChoice, MonitoredServer, SurveyedServer};
 use super::server_status::ServerStatus;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-/// What further connections to an address have shown.
+/// The result of opening several connections to one address.
 #[derive(Clone, Copy, Default)]
 pub(super) struct BalancerProbe {
-    /// How many were open at once.
+    /// The number of connections that were open at once.
     pub(super) opened: usize,
-    /// Whether the measurement would take the only one that is free.
+    /// True if the measurement would take the server's last free connection.
     pub(super) is_last: bool,
-    /// Whether some fail even while no other is open, as those do that a balancer gives to a dead server.
+    /// True if some connections fail even while no other is open. That happens if a load balancer sends them to a dead server.
     pub(super) has_dead_server: bool,
 }
 
-/// Opens a few more connections, since a balancer may give each to another server.
+/// Opens a few more connections, since a load balancer may send each to another server. Adds the servers that answer to `surveyed`.
 pub(super) async fn look_behind(
     server: &dyn MonitoredServer,
     surveyed: &mut SurveyedServer,
 ) -> BalancerProbe {
     let is_last = surveyed.behind[0].free_connections == Some(0);
-    let mut reach = BalancerProbe {
+    let mut probe = BalancerProbe {
         opened: 1,
         is_last,
         ..BalancerProbe::default()
     };
-    while reach.opened < surveyed.connections.min(tries(surveyed)) {
-        if connect(server, surveyed).await {
-            reach.opened += 1;
+    while probe.opened < surveyed.connections.min(connections_to_try(surveyed)) {
+        if try_connect(server, surveyed).await {
+            probe.opened += 1;
             continue;
         }
-        reach.has_dead_server = fails_alone(server, surveyed).await;
-        if reach.has_dead_server {
-            for _ in 0..surveyed.connections.min(tries(surveyed)) - 1 {
+        // Either the balancer has chosen a dead server, or the connections that are already open have reached a limit.
+        probe.has_dead_server = fails_alone(server, surveyed).await;
+        if probe.has_dead_server {
+            for _ in 0..surveyed.connections.min(connections_to_try(surveyed)) - 1 {
                 sleep(BETWEEN_TRIES).await;
-                connect(server, surveyed).await;
+                try_connect(server, surveyed).await;
             }
         } else {
             // A pooler lets a client wait if it has no connection left. Others need them too.
-            (surveyed.connections, reach.is_last) = (reach.opened.div_ceil(2), reach.opened == 1);
+            surveyed.connections = probe.opened.div_ceil(2);
+            probe.is_last = probe.opened == 1;
         }
-        return reach;
+        return probe;
     }
+    // With a single known server behind the address, the extra connections lead nowhere new.
     if matches!(&surveyed.behind[..], [only] if !only.is_anonymous()) {
         server.narrow(1);
     }
-    reach
+    probe
 }
 
-/// Connects several times, with no other connection open.
+/// True if one of several connection attempts fails although no other connection is open.
 async fn fails_alone(server: &dyn MonitoredServer, surveyed: &mut SurveyedServer) -> bool {
     let mut tried = 0;
-    while tried < tries(surveyed).min(MOST_TRIES) {
+    while tried < connections_to_try(surveyed).min(MAX_TRIES) {
         server.narrow(0);
         sleep(BETWEEN_TRIES).await;
-        if !connect(server, surveyed).await {
+        if !try_connect(server, surveyed).await {
             return true;
         }
         tried += 1;
@@ -64,8 +67,8 @@ async fn fails_alone(server: &dyn MonitoredServer, surveyed: &mut SurveyedServer
     false
 }
 
-/// Opens a connection, and notes its server if that is new.
-async fn connect(server: &dyn MonitoredServer, surveyed: &mut SurveyedServer) -> bool {
+/// Opens a connection, and adds its server to `surveyed` if it is new. Returns `false` if the connection fails.
+async fn try_connect(server: &dyn MonitoredServer, surveyed: &mut SurveyedServer) -> bool {
     let Ok(Ok(facts)) = timeout(surveyed.another_within, server.facts(ConnectionChoice::New)).await
     else {
         return false;
@@ -77,11 +80,12 @@ async fn connect(server: &dyn MonitoredServer, surveyed: &mut SurveyedServer) ->
     true
 }
 
-/// Four, and two for each server that was found.
-fn tries(surveyed: &SurveyedServer) -> usize {
+/// How many connections to open in search of further servers: four, plus two for each server found so far.
+fn connections_to_try(surveyed: &SurveyedServer) -> usize {
     4 + 2 * surveyed.behind.len()
 }
 
-const MOST_TRIES: usize = 32;
-/// Longer than the pause after a failed login. Meanwhile, the server frees the slot of a closed connection.
+const MAX_TRIES: usize = 32;
+/// The pause between connection attempts. It outlasts the back-off after a failed login, and lets the server free the slot of a closed
+/// connection.
 const BETWEEN_TRIES: Duration = Duration::from_millis(300);

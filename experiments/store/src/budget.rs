@@ -14,9 +14,9 @@ pub struct WriteBudget {
 pub struct StorageLimit {
     /// What the store calls the limit.
     pub name: &'static str,
-    /// In bytes.
+    /// The bytes in use.
     pub used: u64,
-    /// In bytes.
+    /// The limit, in bytes.
     pub limit: u64,
 }
 
@@ -29,7 +29,7 @@ impl WriteBudget {
         }
     }
 
-    /// How much of it these writes take, in words.
+    /// Describes how much of the budget this number of writes takes: "about 5 MB of its budget of 1000 MB".
     pub fn share(&self, writes: u64) -> String {
         format!(
             "about {} of its budget of {}",
@@ -38,7 +38,7 @@ impl WriteBudget {
         )
     }
 
-    /// Why there is not enough left for these writes.
+    /// Returns the message for the user if this number of writes would exceed the budget; otherwise `None`.
     pub fn lack(&self, writes: u64) -> Option<String> {
         let spent = self.spent.load(Ordering::Relaxed);
         (spent.saturating_add(bytes(writes)) > self.total).then(|| {
@@ -47,9 +47,11 @@ impl WriteBudget {
         })
     }
 
-    /// Counts a write, or says why it must not be made.
+    /// Charges one write to the budget. Fails with a message for the user if the budget is spent.
     pub(super) fn spend(&self) -> Result<(), String> {
-        self.lack(1).map_or(Ok(()), Err)?;
+        if let Some(why) = self.lack(1) {
+            return Err(why);
+        }
         self.spent.fetch_add(WRITE_BYTES, Ordering::Relaxed);
         Ok(())
     }
@@ -62,7 +64,7 @@ impl Default for WriteBudget {
 }
 
 impl StorageLimit {
-    /// Says so if these writes would leave the application less than a quarter of the limit.
+    /// Returns the message for the user if this number of writes would leave less than a quarter of the limit free; otherwise `None`.
     pub(super) fn lack(&self, writes: u64) -> Option<String> {
         (self.used.saturating_add(bytes(writes)) > self.limit - self.limit / 4).then(|| {
             let [used, limit] = [self.used, self.limit].map(megabytes);
@@ -71,6 +73,7 @@ impl StorageLimit {
     }
 }
 
+/// The bytes that this number of writes is charged with.
 const fn bytes(writes: u64) -> u64 {
     writes.saturating_mul(WRITE_BYTES)
 }
@@ -79,7 +82,8 @@ fn megabytes(bytes: u64) -> String {
     format!("{:.1} MB", bytes as f64 / 1e6).replace(".0 ", " ")
 }
 
-/// Half of etcd's default quota.
+/// The default write budget in megabytes, which is half of etcd's default quota.
 pub const BUDGET_MB: u32 = 1_000;
-/// What a write is counted as. With its key, index and log record, it takes about that much in an SQL database, and less elsewhere.
+/// The bytes charged for each write. With its key, index and log record, a write takes about this much in an SQL database, and less
+/// elsewhere.
 const WRITE_BYTES: u64 = 512;

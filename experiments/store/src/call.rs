@@ -8,7 +8,7 @@ use tidemark_network::Fate;
 use tidemark_replica::request::{Refusal, Reply, StatusCode};
 use tonic::transport::Channel;
 
-/// Makes the call and waits up to `timeout` for its answer. `k` is its message number on its lane, if the caller counts.
+/// Makes a gRPC call, and waits up to `timeout` for the reply. `k`, if given, numbers the caller's messages of this method to this node.
 pub async fn call(kv: KvClient<Channel>, call: Call, k: Option<u64>, timeout: Duration) -> Reply {
     let reply = try_call(kv, call, k, timeout).await;
     reply.unwrap_or_else(|status| Reply::Refused(refusal(&status)))
@@ -22,22 +22,31 @@ pub async fn try_call(
     timeout: Duration,
 ) -> Result<Reply, tonic::Status> {
     Ok(Reply::from(match call {
-        Call::Get(get) => Replied::Get(kv.get(dressed(get, k, timeout)).await?.into_inner()),
-        Call::Put(put) => Replied::Put(kv.put(dressed(put, k, timeout)).await?.into_inner()),
-        Call::Delete(delete) => {
-            Replied::Put(kv.delete(dressed(delete, k, timeout)).await?.into_inner())
+        Call::Get(get) => Replied::Get(kv.get(grpc_request(get, k, timeout)).await?.into_inner()),
+        Call::Put(put) => Replied::Put(kv.put(grpc_request(put, k, timeout)).await?.into_inner()),
+        Call::Delete(delete) => Replied::Put(
+            kv.delete(grpc_request(delete, k, timeout))
+                .await?
+                .into_inner(),
+        ),
+        Call::Update(update) => Replied::Update(
+            kv.update(grpc_request(update, k, timeout))
+                .await?
+                .into_inner(),
+        ),
+        Call::Scan(scan) => {
+            Replied::Scan(kv.scan(grpc_request(scan, k, timeout)).await?.into_inner())
         }
-        Call::Update(update) => {
-            Replied::Update(kv.update(dressed(update, k, timeout)).await?.into_inner())
-        }
-        Call::Scan(scan) => Replied::Scan(kv.scan(dressed(scan, k, timeout)).await?.into_inner()),
-        Call::Changes(changes) => {
-            Replied::Changes(kv.changes(dressed(changes, k, timeout)).await?.into_inner())
-        }
+        Call::Changes(changes) => Replied::Changes(
+            kv.changes(grpc_request(changes, k, timeout))
+                .await?
+                .into_inner(),
+        ),
     }))
 }
 
-fn dressed<T>(message: T, k: Option<u64>, timeout: Duration) -> tonic::Request<T> {
+/// Wraps a message in a gRPC request with a timeout, and with the message number `k` as metadata.
+fn grpc_request<T>(message: T, k: Option<u64>, timeout: Duration) -> tonic::Request<T> {
     let mut request = tonic::Request::new(message);
     if let Some(k) = k {
         request.metadata_mut().insert("tidemark-k", k.into());
@@ -46,7 +55,7 @@ fn dressed<T>(message: T, k: Option<u64>, timeout: Duration) -> tonic::Request<T
     request
 }
 
-/// The core's own type for a status that is not OK.
+/// Converts the status of a failed gRPC call to a [`Refusal`].
 #[must_use]
 pub fn refusal(status: &tonic::Status) -> Refusal {
     let code = match status.code() {
@@ -68,7 +77,7 @@ pub fn refusal(status: &tonic::Status) -> Refusal {
     Refusal::new(code, message.to_owned())
 }
 
-/// What a client is told if a rule ends its call; otherwise `None`.
+/// Returns the refusal that a client sees if a network rule resets its call or answers in the node's place; otherwise `None`.
 #[must_use]
 pub fn intercepted(fate: &Fate) -> Option<Refusal> {
     if fate.reset {

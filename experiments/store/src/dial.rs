@@ -26,41 +26,45 @@ impl Address {
     /// Connects, and encrypts the connection from its first byte if the address demands TLS.
     pub async fn dial(&self) -> io::Result<Socket> {
         let socket = self.dial_plainly().await?;
-        match self.mode() >= TlsMode::Require {
-            true => self.encrypt(socket).await,
-            false => Ok(Either::Left(socket)),
+        if self.mode() >= TlsMode::Require {
+            self.encrypt(socket).await
+        } else {
+            Ok(Either::Left(socket))
         }
     }
 
-    /// Connects. In some protocols, client and server first agree to encrypt the connection.
+    /// Connects without encryption. Protocols that negotiate TLS first call [`Self::encrypt`] afterwards.
     pub async fn dial_plainly(&self) -> io::Result<PlainSocket> {
-        static DIALLED: AtomicUsize = AtomicUsize::new(0);
+        static NEXT_ROTATION: AtomicUsize = AtomicUsize::new(0);
         if self.is_socket() {
             return UnixStream::connect(&self.host).await.map(Either::Right);
         }
         let host = self.option("hostaddr").unwrap_or(self.host());
-        let mut all: Vec<_> = lookup_host((host, self.port)).await?.collect();
-        if self.is_spread && all.len() > 1 {
-            all.sort();
-            let first = DIALLED.fetch_add(1, Ordering::Relaxed) % all.len();
-            all.rotate_left(first);
+        let mut ip_addresses: Vec<_> = lookup_host((host, self.port)).await?.collect();
+        if self.is_spread && ip_addresses.len() > 1 {
+            ip_addresses.sort();
+            let first = NEXT_ROTATION.fetch_add(1, Ordering::Relaxed) % ip_addresses.len();
+            ip_addresses.rotate_left(first);
         }
-        let mut last = io::Error::other("the name has no address");
-        for one in all {
-            match timeout(self.dialled_within(), TcpStream::connect(one)).await {
+        let mut last_error = io::Error::other("the name has no address");
+        for ip_address in ip_addresses {
+            match timeout(self.dialled_within(), TcpStream::connect(ip_address)).await {
                 Ok(Ok(socket)) => return socket.set_nodelay(true).map(|()| Either::Left(socket)),
-                Ok(Err(error)) => last = error,
-                Err(_) => last = io::Error::new(io::ErrorKind::TimedOut, "no connection in time"),
+                Ok(Err(error)) => last_error = error,
+                Err(_) => {
+                    last_error = io::Error::new(io::ErrorKind::TimedOut, "no connection in time")
+                }
             }
         }
-        Err(last)
+        Err(last_error)
     }
 
-    /// How much the address wants TLS. No client encrypts a Unix socket.
+    /// The TLS mode for connections to this address. It is `Disable` for a Unix socket, which no client encrypts.
     pub fn mode(&self) -> TlsMode {
-        match self.is_socket() {
-            true => TlsMode::Disable,
-            false => self.login.security.mode(),
+        if self.is_socket() {
+            TlsMode::Disable
+        } else {
+            self.login.security.mode()
         }
     }
 
@@ -72,17 +76,21 @@ impl Address {
         let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
         let encrypted = TlsConnector::from(config).connect(name, socket);
         let encrypted = encrypted.await.map_err(|error| {
-            let said = error.to_string();
-            let is_unknown = [
+            let message = error.to_string();
+            let unknown_issuer_errors = [
                 "UnknownIssuer",
                 "CaUsedAsEndEntity",
                 "UnsupportedCertVersion",
             ];
-            let advice = match is_unknown.iter().any(|word| said.contains(word)) {
-                true => "; use --ca to name the authority that signed its certificate",
-                false => "",
+            let advice = if unknown_issuer_errors
+                .iter()
+                .any(|word| message.contains(word))
+            {
+                "; use --ca to name the authority that signed its certificate"
+            } else {
+                ""
             };
-            io::Error::new(error.kind(), format!("TLS: {said}{advice}"))
+            io::Error::new(error.kind(), format!("TLS: {message}{advice}"))
         })?;
         Ok(Either::Right(Box::new(encrypted)))
     }
@@ -96,12 +104,13 @@ impl Address {
         }))
     }
 
+    /// The timeout for connecting.
     pub(super) fn dialled_within(&self) -> Duration {
-        self.login.within.unwrap_or(DIALLED_WITHIN)
+        self.login.within.unwrap_or(DEFAULT_CONNECT_TIMEOUT)
     }
 }
 
-/// Whether a connection is open and the server has sent nothing, as it should be before the next request.
+/// True if an idle connection is still usable: it is open, and the server has sent nothing unasked.
 pub fn is_silent(socket: &Socket) -> bool {
     let transport = match socket {
         Either::Left(plain) => plain,
@@ -114,4 +123,4 @@ pub fn is_silent(socket: &Socket) -> bool {
     read.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
 }
 
-const DIALLED_WITHIN: Duration = Duration::from_secs(5);
+const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);

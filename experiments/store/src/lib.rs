@@ -4,9 +4,9 @@
 //!
 //! Begin with [`Store`] and [`system::ForeignSystem`].
 //!
-//! What clients can do with any store: read and write its keys.
+//! Clients only need to read and write a store's keys.
 //!
-//! The observer needs nothing else, because every value names the operation that wrote it.
+//! That is enough for the observer, because every value names the operation that wrote it.
 
 mod address;
 mod attached;
@@ -61,7 +61,7 @@ use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_replica::request::{Refusal, Reply, Request};
 
-/// The clients of a store.
+/// The interface through which a run's clients send requests to a store.
 pub trait Store: Send + Sync {
     /// Sends a request from a client to a node, and returns the reply; `None` if there is no such link. `k` counts the client's
     /// messages with this method to this node.
@@ -91,9 +91,9 @@ pub trait Store: Send + Sync {
 
 /// A store that was running before, and must be left as it was.
 pub trait AttachedStore: Store {
-    /// Removes every key that was written.
+    /// Removes every key that was written through this store.
     fn clean(&self) -> BoxFuture<anyhow::Result<()>>;
 }
 
-/// A future in a box.
+/// A boxed future that can be sent to another thread.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;

@@ -1,4 +1,4 @@
-//! The way to a server that others use too. It lets only a few calls through at once, and counts them.
+//! Protects a server that others use too: limits the number of concurrent calls to it, and counts them.
 
 use super::register::late;
 use std::collections::BTreeMap;
@@ -10,22 +10,23 @@ use tokio::sync::{RwLock, Semaphore};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+/// Limits the concurrent calls to one server. The limit starts low, and rises to `max_connections` while calls have to queue.
 pub(super) struct ConcurrencyLimiter {
-    most: usize,
+    max_connections: usize,
     /// A call holds a permit until the server has answered, even after its timeout. A stalled server may keep a closed connection's
     /// slot, so replacing that connection would take more and more of them.
     permits: Semaphore,
-    /// One more for heartbeats, since their time in a queue would count as lag.
+    /// One extra permit that only heartbeats may use, since their time in a queue would count as lag.
     reserved: Semaphore,
     /// Calls in progress hold read locks. Cleaning waits for them, or a late write would bring its key back.
     calls: Arc<RwLock<()>>,
-    /// Gives up the calls that are still unanswered when the measurement is over.
+    /// Cancels the calls that are still unanswered when the measurement is over.
     ended: CancellationToken,
     clock: Clock,
     state: Mutex<LimiterState>,
 }
 
-/// What a measurement has asked of a server.
+/// The load that a measurement has put on one server.
 #[derive(Clone, Debug, Default)]
 pub struct ServerUsage {
     pub reads: CallCounts,
@@ -34,14 +35,16 @@ pub struct ServerUsage {
     pub connections: usize,
 }
 
+/// How many calls of one kind were made, and how many of them failed.
 #[derive(Clone, Debug, Default)]
 pub struct CallCounts {
     pub count: u64,
     pub failed: u64,
-    /// How often calls failed with each of the first few messages.
+    /// The number of failures for each error message. Only the first few distinct messages are kept.
     pub errors: BTreeMap<String, u64>,
 }
 
+/// The purpose of a call, which decides how it is counted and whether it may use the reserved permit.
 #[derive(Clone, Copy)]
 pub(super) enum CallKind {
     Read,
@@ -50,7 +53,7 @@ pub(super) enum CallKind {
     Look,
     /// Writes the heartbeat, or asks the primary for its position.
     Beat,
-    /// A question about the server itself. It is not counted.
+    /// Fetches the server's status. Such calls are not counted in the usage.
     Ask,
 }
 
@@ -58,19 +61,21 @@ pub(super) enum CallKind {
 struct LimiterState {
     usage: ServerUsage,
     /// When the server last answered.
-    answered: Duration,
-    /// How many calls may pass at once by now.
+    last_answer_at: Duration,
+    /// The current limit on concurrent calls, including the reserved permit.
     allowed: usize,
 }
 
 impl ConcurrencyLimiter {
-    /// `opened` connections were open at once during the check.
-    pub(super) fn new(most: usize, opened: usize) -> Arc<Self> {
-        let (mut state, reserved) = (LimiterState::default(), usize::from(most > 1));
-        (state.usage.connections, state.allowed) = (opened, most.min(AT_FIRST));
+    /// Creates a limiter for up to `max_connections` concurrent calls. `opened` is the number of connections that the survey held at once.
+    pub(super) fn new(max_connections: usize, opened: usize) -> Arc<Self> {
+        let mut state = LimiterState::default();
+        let reserved = usize::from(max_connections > 1);
+        state.usage.connections = opened;
+        state.allowed = max_connections.min(INITIAL_CONNECTIONS);
         Arc::new(Self {
-            most,
-            permits: Semaphore::new(most.min(AT_FIRST) - reserved),
+            max_connections,
+            permits: Semaphore::new(max_connections.min(INITIAL_CONNECTIONS) - reserved),
             reserved: Semaphore::new(reserved),
             calls: Arc::default(),
             ended: CancellationToken::new(),
@@ -79,10 +84,10 @@ impl ConcurrencyLimiter {
         })
     }
 
-    /// Makes a call as soon as a connection is free.
-    pub(super) async fn pass<T: Send + 'static>(
+    /// Makes a call as soon as a connection is free, and counts its outcome. Fails if the answer takes longer than `within`.
+    pub(super) async fn run<T: Send + 'static>(
         self: Arc<Self>,
-        errand: CallKind,
+        kind: CallKind,
         within: Duration,
         call: impl Future<Output = Result<T, Refusal>> + Send + 'static,
     ) -> Result<T, Refusal> {
@@ -91,48 +96,51 @@ impl ConcurrencyLimiter {
             let over = "the measurement is over";
             return Err(Refusal::new(StatusCode::FailedPrecondition, over));
         };
-        let gate = Arc::clone(&self);
+        let limiter = Arc::clone(&self);
         let work = self.ended.clone().run_until_cancelled_owned(async move {
             let _in_progress = in_progress;
             let permit = async {
                 tokio::select! {
                     biased;
-                    permit = gate.reserved.acquire(), if matches!(errand, CallKind::Look | CallKind::Beat) => permit,
-                    permit = gate.permits.acquire() => permit,
+                    permit = limiter.reserved.acquire(), if matches!(kind, CallKind::Look | CallKind::Beat) => permit,
+                    permit = limiter.permits.acquire() => permit,
                 }
             };
-            let (mut permit, asked) = (std::pin::pin!(permit), gate.clock.elapsed());
-            let mut taken = timeout(WIDENED_AFTER, &mut permit).await;
+            let mut permit = std::pin::pin!(permit);
+            let queued_at = limiter.clock.elapsed();
+            let mut taken = timeout(WIDEN_AFTER, &mut permit).await;
             if taken.is_err() {
-                gate.widen(asked);
+                limiter.widen(queued_at);
                 taken = timeout(within / 2, permit).await;
             }
             let Ok(_permit) = taken else {
                 let busy = "it answered on none of its connections";
                 return Err(Refusal::new(StatusCode::ResourceExhausted, busy));
             };
-            let in_use = gate.in_use();
+            let in_use = limiter.in_use();
             let answer = call.await;
-            let mut state = gate.state();
+            let mut state = limiter.state();
             state.usage.connections = state.usage.connections.max(in_use);
-            state.answered = gate.clock.elapsed();
+            state.last_answer_at = limiter.clock.elapsed();
             answer
         });
+        // As a task of its own, the call keeps its permit after the timeout, until the server answers.
         let answer = match timeout(within, tokio::spawn(work)).await {
             Ok(Ok(Some(answer))) => answer,
             Ok(Ok(None) | Err(_)) | Err(_) => Err(late()),
         };
-        self.count(errand, answer.as_ref().err());
+        self.count(kind, answer.as_ref().err());
         answer
     }
 
-    /// Whether the server answers, but so slowly that all connections are in use. A server that does not answer at all is not
-    /// spared: calls to it fail without reaching it, and must be counted.
+    /// True if the server answers, but so slowly that all connections are in use.
+    ///
+    /// A server that does not answer at all is not slow: clients must go on calling, so that their failures are counted.
     pub(super) fn is_slow(&self) -> bool {
         let state = self.state();
         self.permits.available_permits() == 0
-            && state.allowed == self.most
-            && self.clock.elapsed() < state.answered + STALLED_AFTER
+            && state.allowed == self.max_connections
+            && self.clock.elapsed() < state.last_answer_at + STALLED_AFTER
     }
 
     pub(super) fn usage(&self) -> ServerUsage {
@@ -141,7 +149,7 @@ impl ConcurrencyLimiter {
         usage
     }
 
-    /// Lets no more calls through. Waits for those in progress, and gives them up after this time.
+    /// Refuses all further calls. Waits up to `within` for the calls in progress, and then cancels them.
     pub(super) async fn close(&self, within: Duration) {
         let waited = timeout(within, self.calls.write()).await;
         self.ended.cancel();
@@ -150,10 +158,10 @@ impl ConcurrencyLimiter {
         }
     }
 
-    /// Allows one more connection if the server has answered since this time. More of them would not help one that stalls.
+    /// Allows one more connection if the server has answered after `since`. More connections would not help a stalled server.
     fn widen(&self, since: Duration) {
         let mut state = self.state();
-        if state.allowed < self.most && state.answered > since {
+        if state.allowed < self.max_connections && state.last_answer_at > since {
             state.allowed += 1;
             self.permits.add_permits(1);
         }
@@ -164,9 +172,10 @@ impl ConcurrencyLimiter {
         state.allowed - self.permits.available_permits() - self.reserved.available_permits()
     }
 
-    fn count(&self, errand: CallKind, refusal: Option<&Refusal>) {
+    /// Adds a finished call to the usage; `refusal` is its error, if it failed.
+    fn count(&self, kind: CallKind, refusal: Option<&Refusal>) {
         let usage = &mut self.state().usage;
-        let calls = match errand {
+        let calls = match kind {
             CallKind::Read | CallKind::Look => &mut usage.reads,
             CallKind::Write | CallKind::Beat => &mut usage.writes,
             CallKind::Ask => return,
@@ -176,7 +185,7 @@ impl ConcurrencyLimiter {
             return;
         };
         calls.failed += 1;
-        if calls.errors.len() < MOST_ERRORS || calls.errors.contains_key(&**message) {
+        if calls.errors.len() < MAX_ERRORS || calls.errors.contains_key(&**message) {
             *calls.errors.entry(message.to_string()).or_default() += 1;
         }
     }
@@ -186,9 +195,12 @@ impl ConcurrencyLimiter {
     }
 }
 
-pub(super) const ASKED_WITHIN: Duration = Duration::from_secs(2);
-/// A near server never needs more connections, and those behind a pooler may be scarce.
-const AT_FIRST: usize = 5;
-const WIDENED_AFTER: Duration = Duration::from_millis(20);
+/// The timeout for reading a server's heartbeat, position or status.
+pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
+/// The initial limit on concurrent calls. A nearby server never needs more, and connections behind a pooler may be scarce.
+const INITIAL_CONNECTIONS: usize = 5;
+/// If a call has queued for this long, one more connection may be allowed.
+const WIDEN_AFTER: Duration = Duration::from_millis(20);
+/// A server that has not answered for this long counts as stalled rather than slow.
 const STALLED_AFTER: Duration = Duration::from_millis(500);
-const MOST_ERRORS: usize = 16;
+const MAX_ERRORS: usize = 16;

@@ -14,17 +14,18 @@ pub enum PasswordSource {
     #[default]
     None,
     Given(String),
-    /// It is looked up for every login, because a file may hold a token that is replaced before it expires.
+    /// A function that looks up the password. It is called for every login, because a file may hold a token that is rotated.
     Kept(Arc<dyn Fn() -> Option<String> + Send + Sync>),
 }
 
 impl PasswordSource {
-    /// The password that was given, unless it is empty.
+    /// Wraps a password that the user has given. An empty password counts as none.
     pub fn given(password: Option<String>) -> Self {
         let password = password.filter(|password| !password.is_empty());
         password.map_or(Self::None, Self::Given)
     }
 
+    /// Returns the password to use for the next login.
     pub fn current(&self) -> Option<String> {
         match self {
             Self::None => None,
@@ -34,21 +35,23 @@ impl PasswordSource {
     }
 }
 
-/// Why there is no connection.
+/// Why a login failed.
 pub enum LoginError {
-    /// The server refused the user or the password, in these words.
+    /// The server refused the user or the password, with this message.
     Denied(String),
-    /// Anything else. Another attempt may succeed.
+    /// The login failed for another reason, such as a network error. A later attempt may succeed.
     Failed(String),
 }
 
-/// What all copies of an address, and the addresses that its server has named, know about their logins.
+/// Remembers failed logins. It is shared by all clones of an address, and by the addresses made from it with [`Address::beside`].
 #[derive(Clone, Default)]
 pub(super) struct LoginGuard(Arc<SharedLogins>);
 
 #[derive(Default)]
 struct SharedLogins {
+    /// The state for each `host:port`.
     by_place: Mutex<BTreeMap<String, LoginState>>,
+    /// True once a login has shown that the user name in the URL is not a password.
     is_user_confirmed: AtomicBool,
 }
 
@@ -56,10 +59,25 @@ struct SharedLogins {
 struct LoginState {
     /// Held during a login, so that a wrong password is tried only once.
     turn: Arc<tokio::sync::Mutex<()>>,
-    /// The password that was refused last, and the server's words.
-    denial: Option<(String, String)>,
-    /// Since when, and why, the last attempt has failed for another reason.
-    failure: Option<(Clock, String)>,
+    /// The last login whose password was refused.
+    denial: Option<Denial>,
+    /// The last login that failed for another reason.
+    failure: Option<Failure>,
+}
+
+/// A password that a server has refused, with the server's message.
+#[derive(Clone)]
+struct Denial {
+    password: String,
+    message: String,
+}
+
+/// A failed login that may be tried again.
+#[derive(Clone)]
+struct Failure {
+    /// Started at the time of the failure.
+    clock: Clock,
+    message: String,
 }
 
 impl LoginGuard {
@@ -67,81 +85,93 @@ impl LoginGuard {
         self.0.is_user_confirmed.load(Ordering::Relaxed)
     }
 
-    fn all(&self) -> MutexGuard<'_, BTreeMap<String, LoginState>> {
-        let all = self.0.by_place.lock();
-        all.unwrap_or_else(PoisonError::into_inner)
+    fn states(&self) -> MutexGuard<'_, BTreeMap<String, LoginState>> {
+        let states = self.0.by_place.lock();
+        states.unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Address {
-    /// Makes an attempt to log in with the current password, unless that was refused before.
+    /// Calls `attempt` with the current password to log in, unless the server has refused that password before.
     ///
-    /// No request was sent yet when this fails.
+    /// If this fails, no request has been sent, so the operation has certainly not happened.
     pub async fn log_in<C, F: Future<Output = Result<C, LoginError>>>(
         &self,
         attempt: impl FnOnce(Option<String>) -> F,
     ) -> Result<C, Refusal> {
         let refuse = |why: String| Refusal::new(StatusCode::FailedPrecondition, why);
         let denied = |why: &str| refuse(format!("the login was refused: {why}"));
-        let (place, password) = (self.place(), self.secret());
-        let turn = Arc::clone(&self.logins.all().entry(place.clone()).or_default().turn);
+        let place = self.place();
+        let password = self.secret();
+        let turn = Arc::clone(&self.logins.states().entry(place.clone()).or_default().turn);
         let _turn = match password {
             Some(_) => Some(turn.lock().await),
             None => None,
         };
-        let before = self.logins.all()[&place].denial.clone();
-        if let Some((_, why)) = before.filter(|(refused, _)| Some(refused) == password.as_ref()) {
-            return Err(denied(&why));
+        let last_denial = self.logins.states()[&place].denial.clone();
+        if let Some(denial) = last_denial
+            && Some(&denial.password) == password.as_ref()
+        {
+            return Err(denied(&denial.message));
         }
         // A server that is starting or full would get hundreds of logins a second.
-        let failure = self.logins.all()[&place].failure.clone();
-        if let Some((_, why)) =
-            failure.filter(|(since, _)| self.is_measured && since.elapsed() < AFTER_FAILURE)
+        let last_failure = self.logins.states()[&place].failure.clone();
+        if let Some(failure) = last_failure
+            && self.is_measured
+            && failure.clock.elapsed() < BACKOFF_AFTER_FAILURE
         {
-            return Err(refuse(why));
+            return Err(refuse(failure.message));
         }
-        attempt(password.clone().filter(|_| !self.login.is_user_doubtful))
-            .await
-            .map_err(|why| match why {
-                LoginError::Denied(why) => {
-                    if let Some(password) = password {
-                        self.logins.all().entry(place).or_default().denial =
-                            Some((password, why.clone()));
-                    }
-                    denied(&why)
+        // If the secret is the doubtful user name, the adapter takes it from the address, and tries it both ways.
+        let password_to_send = if self.login.is_user_doubtful {
+            None
+        } else {
+            password.clone()
+        };
+        attempt(password_to_send).await.map_err(|why| match why {
+            LoginError::Denied(why) => {
+                if let Some(password) = password {
+                    self.logins.states().entry(place).or_default().denial = Some(Denial {
+                        password,
+                        message: why.clone(),
+                    });
                 }
-                LoginError::Failed(why) => {
-                    self.logins.all().entry(place).or_default().failure =
-                        Some((Clock::start(), why.clone()));
-                    refuse(why)
-                }
-            })
-    }
-
-    /// The server that has refused the current password, and its words.
-    pub fn denial(&self) -> Option<(String, String)> {
-        let password = self.secret()?;
-        self.logins.all().iter().find_map(|(place, state)| {
-            let (refused, why) = state.denial.as_ref()?;
-            (*refused == password).then(|| (place.clone(), why.clone()))
+                denied(&why)
+            }
+            LoginError::Failed(why) => {
+                self.logins.states().entry(place).or_default().failure = Some(Failure {
+                    clock: Clock::start(),
+                    message: why.clone(),
+                });
+                refuse(why)
+            }
         })
     }
 
-    /// The current password, or the word that may be one.
-    fn secret(&self) -> Option<String> {
-        let word = self
-            .login
-            .user
-            .clone()
-            .filter(|_| self.login.is_user_doubtful);
-        word.or_else(|| self.login.password.current())
+    /// If a server has refused the current password, returns its `host:port` and its message.
+    pub fn denial(&self) -> Option<(String, String)> {
+        let password = self.secret()?;
+        self.logins.states().iter().find_map(|(place, state)| {
+            let denial = state.denial.as_ref()?;
+            (denial.password == password).then(|| (place.clone(), denial.message.clone()))
+        })
     }
 
-    /// Notes that what stands for the user is no password.
+    /// Returns the current password, or the user name if that may be a password.
+    fn secret(&self) -> Option<String> {
+        if self.login.is_user_doubtful
+            && let Some(user) = &self.login.user
+        {
+            return Some(user.clone());
+        }
+        self.login.password.current()
+    }
+
+    /// Records that the user name in the URL is not a password, so that it may be shown.
     pub fn confirm_user(&self) {
         let is_confirmed = &self.logins.0.is_user_confirmed;
         is_confirmed.store(true, Ordering::Relaxed);
     }
 }
 
-const AFTER_FAILURE: Duration = Duration::from_millis(250);
+const BACKOFF_AFTER_FAILURE: Duration = Duration::from_millis(250);

@@ -1,4 +1,4 @@
-//! The name that marks all that a measurement writes, and whether the measurement behind such a name has ended.
+//! The name that marks all data of one measurement, and how to tell whether the measurement with such a name has ended.
 //!
 //! A lock in the store would not do: behind a pooler, it outlives its client. So each measurement writes a heartbeat.
 
@@ -18,11 +18,11 @@ pub struct MeasurementName {
     started_us: u64,
 }
 
-/// What another measurement has in the store.
+/// The keys or the table that another measurement has in the store. That measurement may have crashed, or may still be running.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeftoverData {
     pub mark: MeasurementName,
-    /// The value of its heartbeat.
+    /// The value of that measurement's heartbeat key, if there is one.
     pub beat: Option<Bytes>,
 }
 
@@ -36,24 +36,25 @@ impl MeasurementName {
         }
     }
 
-    /// The measurement that a key or a table belongs to.
+    /// Parses the measurement's name from the name of a key or a table; `None` if no measurement has made it.
     pub fn of(name: &str) -> Option<Self> {
-        let own = name.split(':').next()?.replace('_', "-");
-        let mut parts = own.strip_prefix("tidemark-")?.split('-');
+        let dashed_name = name.split(':').next()?.replace('_', "-");
+        let mut parts = dashed_name.strip_prefix("tidemark-")?.split('-');
         let mark = Self {
             machine: u32::from_str_radix(parts.next()?, 16).ok()?,
             process: parts.next()?.parse().ok()?,
             started_us: u64::from_str_radix(parts.next()?, 16).ok()?,
         };
-        (mark.to_string() == own).then_some(mark)
+        // Only the exact spelling counts, or somebody's table with a similar name might be dropped.
+        (mark.to_string() == dashed_name).then_some(mark)
     }
 
-    /// What its keys begin with.
+    /// The prefix of the measurement's keys.
     pub fn prefix(self) -> String {
         format!("{self}:")
     }
 
-    /// The name of its table.
+    /// The name of the measurement's table.
     pub fn table(self) -> String {
         self.to_string().replace('-', "_")
     }
@@ -67,42 +68,56 @@ impl Default for MeasurementName {
 
 impl fmt::Display for MeasurementName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (machine, process, started) = (self.machine, self.process, self.started_us);
+        let machine = self.machine;
+        let process = self.process;
+        let started = self.started_us;
         write!(f, "tidemark-{machine:08x}-{process}-{started:x}")
     }
 }
 
 impl LeftoverData {
-    /// Whether its measurement has ended, given that its heartbeat stood still during all of this one.
+    /// True if the measurement that wrote this data has ended. Call it only if the heartbeat has not changed during the current
+    /// measurement.
     pub(super) fn has_ended(&self) -> bool {
         let MeasurementName { process, .. } = self.mark;
-        let is_near = machine() == Some(self.mark.machine) && process != std::process::id();
-        self.has_ended_at(now(), is_near.then(|| is_running(process)))
+        let is_other_local_process =
+            machine() == Some(self.mark.machine) && process != std::process::id();
+        self.has_ended_at(now(), is_other_local_process.then(|| is_running(process)))
     }
 
-    /// `is_running` is known if the process ran on this machine.
+    /// True if the measurement counts as ended at the Unix time `now`. `is_running` says whether its process exists, and is `None` if it
+    /// ran on another machine.
     fn has_ended_at(&self, now: Duration, is_running: Option<bool>) -> bool {
-        let last = self.beat.as_deref().and_then(read_beat);
-        let last = last.map_or(Duration::from_micros(self.mark.started_us), |(_, at)| at);
+        let heartbeat = self.beat.as_deref().and_then(read_beat);
+        let started_at = Duration::from_micros(self.mark.started_us);
+        let last_sign_of_life = heartbeat.map_or(started_at, |heartbeat| heartbeat.written_at);
         match is_running {
             Some(false) => true,
-            Some(true) => now.saturating_sub(last) > SUSPENDED_FOR,
-            None => now.saturating_sub(last) > SILENT_FOR,
+            Some(true) => now.saturating_sub(last_sign_of_life) > SUSPENDED_FOR,
+            None => now.saturating_sub(last_sign_of_life) > SILENT_FOR,
         }
     }
 }
 
-/// The value of a heartbeat: its number and the time. A later one sorts after an earlier one.
+/// The contents of a heartbeat.
+pub(super) struct Heartbeat {
+    pub(super) number: u64,
+    /// The time since the Unix epoch.
+    written_at: Duration,
+}
+
+/// Encodes a heartbeat with its number and the current time. Later heartbeats sort after earlier ones.
 pub(super) fn beat(number: u64) -> Bytes {
     format!("{number:012} {}", now().as_millis()).into()
 }
 
-pub(super) fn read_beat(value: &[u8]) -> Option<(u64, Duration)> {
+/// Decodes a value made by [`beat`].
+pub(super) fn read_beat(value: &[u8]) -> Option<Heartbeat> {
     let (number, ms) = std::str::from_utf8(value).ok()?.split_once(' ')?;
-    Some((
-        number.parse().ok()?,
-        Duration::from_millis(ms.parse().ok()?),
-    ))
+    Some(Heartbeat {
+        number: number.parse().ok()?,
+        written_at: Duration::from_millis(ms.parse().ok()?),
+    })
 }
 
 #[expect(
@@ -115,15 +130,16 @@ fn now() -> Duration {
         .unwrap_or_default()
 }
 
-/// Stands for all processes that see the same process numbers; `None` where Linux does not tell.
+/// Identifies this boot and PID namespace, within which process ids can be compared; `None` if `/proc` does not tell.
 fn machine() -> Option<u32> {
-    let boot = fs::read("/proc/sys/kernel/random/boot_id").ok()?;
-    let numbers = fs::read_link("/proc/self/ns/pid").ok()?;
-    let hash = Sha256::new().chain_update(boot);
-    let hash = hash.chain_update(numbers.as_os_str().as_encoded_bytes());
+    let boot_id = fs::read("/proc/sys/kernel/random/boot_id").ok()?;
+    let pid_namespace = fs::read_link("/proc/self/ns/pid").ok()?;
+    let hash = Sha256::new().chain_update(boot_id);
+    let hash = hash.chain_update(pid_namespace.as_os_str().as_encoded_bytes());
     Some(u32::from_le_bytes(*hash.finalize().first_chunk()?))
 }
 
+/// True if a process with this id exists and is not a zombie.
 fn is_running(process: u32) -> bool {
     let pid = i32::try_from(process).ok().and_then(Pid::from_raw);
     let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
@@ -131,11 +147,11 @@ fn is_running(process: u32) -> bool {
         && !status.contains("State:\tZ")
 }
 
-/// The end of the key of a heartbeat.
+/// The suffix of a heartbeat's key.
 pub const BEAT: &str = "beat";
 /// A measurement on another machine has ended if its heartbeat is this old.
 const SILENT_FOR: Duration = Duration::from_secs(60);
-/// A process on this machine may only be suspended. After this time, it is rather another one with the same number.
+/// A local process that is silent may only be suspended. After this time, its process id is assumed to have been reused.
 const SUSPENDED_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 
 #[cfg(test)]
@@ -163,8 +179,8 @@ mod tests {
     /// If this fails, a machine that was started later takes the measurements of others for dead.
     #[test]
     fn a_heartbeat_has_the_time_of_day() {
-        let (number, at) = read_beat(&beat(7)).unwrap();
-        assert!(number == 7 && at.as_secs() > 1_700_000_000);
+        let Heartbeat { number, written_at } = read_beat(&beat(7)).unwrap();
+        assert!(number == 7 && written_at.as_secs() > 1_700_000_000);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! What a measurement does with a primary and its replicas, and what it needs from an adapter for that.
 
 use super::budget::WriteBudget;
-use super::limiter::ServerUsage;
+use super::limiter::{ConcurrencyLimiter, ServerUsage};
 use super::measurement_name::{LeftoverData, MeasurementName};
 use super::position::PositionReading;
 use super::server_status::{ReportedLag, ServerStatus};
@@ -13,171 +13,188 @@ use std::time::Duration;
 use tidemark_core::clock::Clock;
 use tidemark_replica::request::{Refusal, StatusCode};
 
-/// A primary and its replicas, which have been checked. Servers are numbered as in the survey.
+/// A primary and its replicas, checked and ready for measuring their lag. `server` is an index into [`ClusterSurvey::servers`].
 pub trait MonitoredCluster: Send + Sync {
+    /// The result of the checks before the measurement.
     fn survey(&self) -> &ClusterSurvey;
-    /// Writes the heartbeat with this number to the primary, or gives the number to the application's next writes.
+    /// Writes the heartbeat with this number to the primary. A read-only measurement instead waits for the application's next writes, and
+    /// gives them this number.
     fn beat(&self, number: u64) -> BoxFuture<Result<(), Refusal>>;
-    /// Finds the last of these that a server has.
+    /// Reads the number of the latest heartbeat that a server has. The times in the result are from `clock`.
     fn look(&self, server: usize, clock: Clock) -> BoxFuture<Result<HeartbeatRead, Refusal>>;
-    /// Asks a server again. Nothing is written while the primary says that it is a replica.
+    /// Fetches a server's current status. If the primary reports that it has become a replica, writes stop until that changes.
     fn facts(&self, server: usize) -> BoxFuture<Option<ServerStatus>>;
+    /// The load that the measurement has put on a server so far.
     fn usage(&self, server: usize) -> ServerUsage;
-    /// The same servers, unless the measurement is read-only.
+    /// Returns the interface for writing to these servers; `None` if the measurement is read-only.
     fn writable(&self) -> Option<Arc<dyn WritableCluster>>;
 }
 
-/// A primary and its replicas, if the measurement may write to them.
+/// The interface through which a measurement writes to a primary and its replicas, and cleans up afterwards.
 pub trait WritableCluster: AttachedStore {
-    /// Creates what holds the keys, and writes heartbeat 0. Nothing is written before.
+    /// Creates the measurement's table or lease, and writes heartbeat 0. This is the measurement's first write.
     fn prepare(&self) -> BoxFuture<anyhow::Result<()>>;
-    /// Why nothing more is written: the store lacks space, memory or a lock, or the budget is spent.
+    /// The reason why writes have stopped, if they have: the store lacks space, memory or a lock, or the budget is spent.
     fn halt(&self) -> Option<String>;
-    /// Ends a repetition. Cleans up, but leaves the measurement's own table for the next one.
+    /// Ends one repetition of the measurement. Removes its data, except that a table created by the measurement stays for the next
+    /// repetition.
     fn pause(&self) -> BoxFuture<anyhow::Result<()>>;
-    /// Removes what measurements have left that have ended.
+    /// Removes the data left behind by earlier measurements that have ended.
     fn sweep(&self) -> BoxFuture<()>;
-    /// Says what was removed or left since the last call.
+    /// Returns the messages for the user about data that was removed or left behind since the last call.
     fn take_notes(&self) -> Vec<String>;
 }
 
 /// What a measurement may write, and where.
 #[derive(Clone, Debug, Default)]
 pub struct WritePermissions {
-    /// Names the keys of this repetition.
+    /// The name in the keys of this repetition of the measurement.
     pub mark: MeasurementName,
-    /// Names the table of all repetitions.
+    /// The name of the table that all repetitions share.
     pub table_mark: MeasurementName,
-    /// For a read-only measurement, the pause between two questions for the primary's position.
+    /// The pause between polls of the primary's position. `Some` makes the measurement read-only.
     pub poll_every: Option<Duration>,
     /// How many writes are planned.
     pub writes: u64,
     pub budget: Arc<WriteBudget>,
-    /// Whether to go on in spite of doubts.
+    /// True if the measurement goes ahead even if a check suspects that it may do harm (`--force`).
     pub is_forced: bool,
-    /// When keys expire that are left behind, if the store can do that.
+    /// The time after which keys that are left behind expire, if the store supports expiry.
     pub expiry: Duration,
     /// The schema for the measurement's table.
     pub schema: Option<String>,
-    /// A table that the owner has made.
+    /// An existing table to use (`--table`), in place of one that the measurement creates.
     pub table: Option<String>,
-    /// The servers that the store has named as down.
+    /// The servers that the store itself reports as down, as `host:port`.
     pub down: Vec<String>,
 }
 
-/// What the check of a primary and its replicas has found.
+/// The result of checking a primary and its replicas before a measurement.
 pub struct ClusterSurvey {
-    /// The primary first.
+    /// One entry for each address, the primary first.
     pub servers: Vec<SurveyedServer>,
+    /// The lag figure that the store itself reports, if it has one.
     pub own_figure: Option<ReportedLag>,
-    /// Whether only positions are read.
+    /// True if the measurement writes nothing, and only reads replication positions.
     pub is_read_only: bool,
-    /// What is written, in words.
+    /// Describes to the user what the measurement will write.
     pub intent: String,
-    /// What other measurements have in the store.
+    /// The data of other measurements that was found in the store.
     pub leftovers: Vec<LeftoverData>,
     /// The servers of a list or a cluster that are down, and so are not measured.
     pub down: Vec<String>,
-    /// What people should know besides.
+    /// Further remarks for the user.
     pub notes: Vec<String>,
 }
 
 impl SurveyedServer {
-    /// The name of a server at this address that does not answer.
+    /// The name to show for an unknown server that is behind this address and does not answer.
     pub fn unknown_name(&self) -> String {
         format!("a server behind {}", self.address.place())
     }
 }
 
 impl ClusterSurvey {
-    /// What the primary said at the check.
+    /// The primary's status at the time of the survey.
     pub fn primary(&self) -> &ServerStatus {
         &self.servers[0].behind[0]
     }
 
-    /// What every server said at the check, the primary first.
+    /// The status of every server at the time of the survey, the primary first.
     pub fn facts(&self) -> impl Iterator<Item = &ServerStatus> {
         self.servers.iter().flat_map(|server| &server.behind)
     }
 
-    /// Names a server by its place. If a pooler has several servers there, it adds the database, or else the server's number.
+    /// A server's name for the user: its `host:port`. If a pooler serves several there, the database or else the server's number is added.
     pub fn name(&self, server: usize) -> String {
         let address = &self.servers[server].address;
-        let (place, database) = (address.place(), &address.login.database);
-        let same = || self.servers.iter().filter(|it| it.address.place() == place);
-        let is_unique = same()
-            .filter(|it| it.address.login.database == *database)
-            .count()
-            == 1;
+        let place = address.place();
+        let database = &address.login.database;
+        let at_same_place = || {
+            self.servers
+                .iter()
+                .filter(|server| server.address.place() == place)
+        };
+        if at_same_place().count() == 1 {
+            return place;
+        }
+        let with_same_database =
+            at_same_place().filter(|server| server.address.login.database == *database);
+        let is_database_unique = with_same_database.count() == 1;
         match database {
-            _ if same().count() == 1 => place,
-            Some(database) if is_unique => format!("{place}/{database}"),
+            Some(database) if is_database_unique => format!("{place}/{database}"),
             _ => format!("{place}#{}", server + 1),
         }
     }
 }
 
+/// One address of a measurement, with what the survey has found there.
 pub struct SurveyedServer {
     pub address: Address,
-    /// The servers that answered at this address.
+    /// The status of each server that answered at this address. There are several if it belongs to a load balancer.
     pub behind: Vec<ServerStatus>,
-    /// The most connections to hold.
+    /// The maximum number of connections that the measurement may hold.
     pub connections: usize,
-    /// How long a further connection may take.
+    /// The timeout for opening each further connection during the survey.
     pub(super) another_within: Duration,
 }
 
-/// What a read of the heartbeat has found.
+/// The result of reading the latest heartbeat from one server.
 pub struct HeartbeatRead {
     /// The server that answered.
     pub identity: Arc<str>,
-    /// `None` if no heartbeat has arrived yet.
+    /// The number of the latest heartbeat; `None` if none has arrived yet.
     pub number: Option<u64>,
     /// When the read began.
     pub began: Duration,
-    /// When the answer arrived, if the server may have made it at any time until then. That holds for a position, which a frozen server
-    /// reports only after it has caught up. It is `None` for a read of the heartbeat, which shows what a reader gets who begins then.
+    /// When the answer arrived. It is set only for a replication position, which may date from any time until then: a frozen server answers
+    /// only after it has caught up. A read of the heartbeat key shows what a reader gets who starts at `began`.
     pub answered: Option<Duration>,
 }
 
-/// Which connection to use.
+/// Whether a call opens a new connection or may reuse one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConnectionChoice {
-    /// A new one, which may lead to another server. It is kept.
+    /// Opens a new connection, which may lead to another server, and keeps it for later calls.
     New,
+    /// Reuses an idle connection if there is one.
     Any,
 }
 
 /// What a server is for in a measurement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MeasurementRole {
-    /// It takes the writes, and this many subscribers are measured.
-    Writes {
-        subscribers: usize,
-    },
+    /// The server takes the writes. `subscribers` is the number of logical subscribers among the measured replicas.
+    Writes { subscribers: usize },
+    /// The server is a replica from which the writes are read back.
     Reads,
-    /// It is only asked for its position.
-    Position {
-        is_primary: bool,
-    },
+    /// The server is only asked for its replication position.
+    Position { is_primary: bool },
 }
 
-/// What the check of a server has found, short of a certain reason to refuse.
+/// A finding about a server that does not rule out the measurement for certain.
 #[derive(Clone, Debug)]
 pub enum SurveyWarning {
-    /// A sentence for people.
+    /// A remark for the user.
     Note(String),
-    /// Why the measurement may do harm. It is refused unless it is forced.
+    /// A way in which the measurement may do harm. The measurement then starts only with `--force`.
     Doubt(String),
+}
+
+/// The client of a measured server, with the limiter that the measurement's calls go through.
+pub(super) struct LimitedServer {
+    pub(super) client: Box<dyn MonitoredServer>,
+    pub(super) limiter: Arc<ConcurrencyLimiter>,
 }
 
 /// A server that can be measured while others use it.
 #[async_trait]
 pub trait MonitoredServer: RegisterServer {
+    /// Describes the lag figure that the store itself reports, if it has one.
     fn own_figure(&self) -> Option<ReportedLag> {
         None
     }
-    /// Whether a replica that was promoted never goes on with the log of its old primary. Only then can it be cleaned apart.
+    /// True if a promoted replica never resumes following its old primary. Only then is it safe to clean it separately.
     fn promotion_is_final(&self) -> bool {
         true
     }
@@ -187,18 +204,18 @@ pub trait MonitoredServer: RegisterServer {
     }
     /// Logs in if necessary, and asks the server about itself.
     async fn facts(&self, over: ConnectionChoice) -> Result<ServerStatus, Refusal>;
-    /// Asks how far the server has come in the writes of this primary, which may be the server itself.
+    /// Asks how much of the writes of `_primary` the server has applied. The server may be that primary itself.
     async fn position(&self, _primary: &ServerStatus) -> Result<PositionReading, Refusal> {
         let why = "this store tells no replication position; leave out --read-only";
         Err(Refusal::new(StatusCode::FailedPrecondition, why))
     }
-    /// Closes all idle connections but this many.
+    /// Closes idle connections until at most `kept` remain.
     fn narrow(&self, kept: usize);
-    /// Refuses if the server cannot do its duty, or if that would harm the store. Writes nothing.
-    async fn vet(&self, duty: MeasurementRole, key: &[u8]) -> Result<Vec<SurveyWarning>, Refusal>;
-    /// What a measurement writes, in words.
+    /// Checks that the server can play this role without harm to the store. `key` is the heartbeat's key. Writes nothing.
+    async fn vet(&self, role: MeasurementRole, key: &[u8]) -> Result<Vec<SurveyWarning>, Refusal>;
+    /// Describes to the user what a measurement writes to this store.
     fn intent(&self) -> String;
-    /// The mark in the name of the measurement's own table, if it has one.
+    /// The name that the measurement's table is named after; `None` unless the measurement creates a table.
     fn own_table(&self) -> Option<MeasurementName> {
         None
     }
@@ -206,19 +223,20 @@ pub trait MonitoredServer: RegisterServer {
     fn is_shortage(&self, refusal: &Refusal) -> bool {
         refusal.code == StatusCode::ResourceExhausted
     }
-    /// Creates what holds the keys, unless an earlier repetition has.
+    /// Creates the table for the measurement's keys, if the store needs one and no earlier repetition has created it.
     async fn prepare(&self) -> Result<(), Refusal> {
         Ok(())
     }
     /// Reads a value, and tells which server answered.
     async fn look(&self, key: &[u8]) -> Result<IdentifiedValue, Refusal>;
-    /// Removes what this measurement wrote, which is these keys.
+    /// Removes all data of this measurement. `keys` lists the keys that it has used.
     async fn clean(&self, keys: Vec<Bytes>) -> Result<(), Refusal>;
-    /// Finds the measurements that have something at this server.
+    /// Lists the measurements that have keys or a table at this server.
     async fn leftovers(&self) -> Result<Vec<LeftoverData>, Refusal> {
         Ok(Vec::new())
     }
-    /// What dropping the table of a measurement could break at any of the servers behind this address, such as “a backup”.
+    /// Names what dropping a measurement's table could break, such as "a backup"; `None` if it is safe. `_servers` is the number of servers
+    /// behind this address, all of which must be checked.
     async fn harm_of_drop(&self, _: MeasurementName, _servers: usize) -> Option<&'static str> {
         None
     }

@@ -1,11 +1,13 @@
-//! Connections to a server that are open and have no request under way. They take turns, since each may lead to another server.
+//! A pool of idle connections to one address. They are used round-robin, since each may lead to another server behind a balancer.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Semaphore;
 
+/// The idle connections to one address.
 pub struct ConnectionPool<C> {
     connections: Mutex<VecDeque<C>>,
+    /// Limits how many requests open a new connection at once.
     dialling: Semaphore,
 }
 
@@ -29,20 +31,22 @@ impl<C> ConnectionPool<C> {
         }
     }
 
+    /// Returns a connection to the pool.
     pub fn put(&self, connection: C) {
-        self.all().push_back(connection);
+        self.idle().push_back(connection);
     }
 
-    /// Closes all but this many.
+    /// Closes idle connections until at most `kept` remain.
     pub fn narrow(&self, kept: usize) {
-        self.all().truncate(kept);
+        self.idle().truncate(kept);
     }
 
+    /// Removes the first open connection from the pool, and discards the closed ones before it.
     fn take(&self, is_open: impl Fn(&C) -> bool) -> Option<C> {
-        std::iter::from_fn(|| self.all().pop_front()).find(is_open)
+        std::iter::from_fn(|| self.idle().pop_front()).find(is_open)
     }
 
-    fn all(&self) -> MutexGuard<'_, VecDeque<C>> {
+    fn idle(&self) -> MutexGuard<'_, VecDeque<C>> {
         self.connections
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -53,9 +57,9 @@ impl<C> Default for ConnectionPool<C> {
     fn default() -> Self {
         Self {
             connections: Mutex::default(),
-            dialling: Semaphore::new(MOST_DIALLING),
+            dialling: Semaphore::new(MAX_DIALLING),
         }
     }
 }
 
-const MOST_DIALLING: usize = 4;
+const MAX_DIALLING: usize = 4;

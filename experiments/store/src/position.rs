@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// For each stream of writes, the numbers that a server has. An LSN, an offset or a revision is one range, and a set of GTIDs several.
+/// The writes that a server has applied, as ranges of sequence numbers for each replication stream. An LSN, an offset or a revision is a
+/// single range; a set of GTIDs may be several.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplicationPosition(BTreeMap<String, Vec<Range<u64>>>);
 
@@ -13,7 +14,7 @@ pub struct ReplicationPosition(BTreeMap<String, Vec<Range<u64>>>);
 pub struct PositionReading {
     /// See [`ServerStatus::identity`](super::ServerStatus::identity).
     pub identity: Arc<str>,
-    /// Empty if it gets none of the primary's writes.
+    /// The server's position. It is empty if the server gets none of the primary's writes.
     pub position: ReplicationPosition,
     /// Counts the application's writes, but not the store's own upkeep. `None` if the store has no such count.
     pub commits: Option<u64>,
@@ -22,16 +23,16 @@ pub struct PositionReading {
 }
 
 impl ReplicationPosition {
-    /// Everything in a stream up to this number.
+    /// The position that covers all numbers of `stream` up to and including `last`.
     pub fn at(stream: &str, last: u64) -> Self {
         Self::from_iter([(stream.to_owned(), 0..last.saturating_add(1))])
     }
 
-    /// How many numbers it has.
+    /// The total of sequence numbers that the position covers, over all streams.
     pub fn count(&self) -> u64 {
         let ranges = self.0.values().flatten();
-        ranges.fold(0, |sum, it| {
-            sum.saturating_add(it.end.saturating_sub(it.start))
+        ranges.fold(0, |sum, range| {
+            sum.saturating_add(range.end.saturating_sub(range.start))
         })
     }
 
@@ -39,11 +40,12 @@ impl ReplicationPosition {
         self.0.is_empty()
     }
 
-    /// What it has, and `other` lacks.
+    /// The set difference: the sequence numbers that `self` covers and `other` does not.
     pub(super) fn beyond(&self, other: &Self) -> Self {
         let mut parts = Vec::new();
         for (stream, ranges) in &self.0 {
             for mut range in ranges.iter().cloned() {
+                // The ranges of `other` are sorted. Keep the part before each of them, and continue behind it.
                 for cut in other.0.get(stream).into_iter().flatten() {
                     parts.push((stream, range.start..range.end.min(cut.start)));
                     range.start = range.start.max(cut.end);
@@ -57,6 +59,7 @@ impl ReplicationPosition {
             .collect()
     }
 
+    /// True if `self` covers every sequence number of `other`.
     pub(super) fn contains(&self, other: &Self) -> bool {
         other.beyond(self).is_empty()
     }
@@ -83,13 +86,13 @@ mod tests {
     #[test]
     fn positions_behave_as_sets() {
         let of = |bits: u64| -> ReplicationPosition {
-            let starts = (0..6).filter(|it| bits >> it & 1 == 1 && (bits << 1) >> it & 1 == 0);
+            let starts = (0..6).filter(|bit| bits >> bit & 1 == 1 && (bits << 1) >> bit & 1 == 0);
             let run = |start: u64| start..start + u64::from((bits >> start).trailing_ones());
-            starts.map(|it| ("a".to_owned(), run(it))).collect()
+            starts.map(|bit| ("a".to_owned(), run(bit))).collect()
         };
-        for (one, other) in (0..64).flat_map(|one| (0..64).map(move |other| (one, other))) {
-            assert_eq!(of(one).beyond(&of(other)), of(one & !other));
-            assert_eq!(of(one).contains(&of(other)), other & !one == 0);
+        for (left, right) in (0..64).flat_map(|left| (0..64).map(move |right| (left, right))) {
+            assert_eq!(of(left).beyond(&of(right)), of(left & !right));
+            assert_eq!(of(left).contains(&of(right)), right & !left == 0);
         }
         assert!(!ReplicationPosition::at("b", 9).contains(&ReplicationPosition::at("a", 1)));
     }

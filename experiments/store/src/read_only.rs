@@ -1,9 +1,9 @@
 //! Servers that are only asked for their replication positions. The application's own writes take the place of heartbeats.
 
 use super::BoxFuture;
-use super::limiter::{ASKED_WITHIN, CallKind, ConcurrencyLimiter, ServerUsage};
+use super::limiter::{CallKind, QUERY_TIMEOUT, ServerUsage};
 use super::monitoring::{
-    ClusterSurvey, ConnectionChoice, HeartbeatRead, MonitoredCluster, MonitoredServer,
+    ClusterSurvey, ConnectionChoice, HeartbeatRead, LimitedServer, MonitoredCluster,
     WritableCluster,
 };
 use super::position::{PositionReading, ReplicationPosition};
@@ -15,10 +15,12 @@ use tidemark_core::clock::Clock;
 use tidemark_replica::request::{Refusal, StatusCode};
 use tokio::time::sleep;
 
+/// A primary and its replicas, whose lag is measured by polling their replication positions.
 pub(super) struct ReadOnlyCluster(Arc<PollerShared>);
 
 struct PollerShared {
-    all: Vec<(Box<dyn MonitoredServer>, Arc<ConcurrencyLimiter>)>,
+    /// The servers in the order of the survey, the primary first.
+    servers: Vec<LimitedServer>,
     survey: ClusterSurvey,
     poll_every: Duration,
     /// The primary's term at the first poll.
@@ -28,36 +30,41 @@ struct PollerShared {
 
 #[derive(Default)]
 struct PollerState {
-    /// The writes that are followed, by their numbers.
+    /// The application's writes that serve as heartbeats, by heartbeat number.
     writes: BTreeMap<u64, ObservedWrite>,
-    /// The primary's answer that showed the last of them. `None` after a failed poll.
+    /// The primary's position when the latest write was seen; `None` before the first poll and after a failed one.
     last: Option<PositionReading>,
-    /// By the number of an address and the identity of a server there.
+    /// The progress of each replica, by the index of its address and its identity.
     cursors: BTreeMap<(usize, Arc<str>), ReplicaCursor>,
 }
 
+/// The commits that the primary made between two polls. They count as one write.
 struct ObservedWrite {
-    /// What the primary's position gained with it.
+    /// The sequence numbers that the write added to the primary's position.
     gain: ReplicationPosition,
+    /// Started when the poll saw the write.
     seen: Clock,
 }
 
+/// How far one replica has come in the observed writes.
 struct ReplicaCursor {
-    /// The last write up to which the server has all.
+    /// The number of the latest write that the replica has applied together with all earlier ones.
     applied: Option<u64>,
-    /// Its first position, and the time since.
-    first: (ReplicationPosition, Clock),
+    /// The replica's position at its first answer.
+    first_position: ReplicationPosition,
+    /// Started at the replica's first answer.
+    first_seen: Clock,
 }
 
 impl ReadOnlyCluster {
     pub(super) fn new(
-        all: Vec<(Box<dyn MonitoredServer>, Arc<ConcurrencyLimiter>)>,
+        servers: Vec<LimitedServer>,
         survey: ClusterSurvey,
         poll_every: Duration,
     ) -> Self {
         let state = Mutex::default();
         Self(Arc::new(PollerShared {
-            all,
+            servers,
             survey,
             poll_every,
             term: OnceLock::new(),
@@ -67,12 +74,13 @@ impl ReadOnlyCluster {
 }
 
 impl PollerShared {
-    /// The primary's position. That of another server in its place says nothing about the writes that were followed.
+    /// Asks the primary for its position. Fails if the primary has changed, since another server's position says nothing about the writes
+    /// observed so far.
     async fn poll(self: &Arc<Self>) -> Result<PositionReading, Refusal> {
         let shared = Arc::clone(self);
         let ask = async move {
             let primary = shared.survey.primary();
-            let reading = shared.all[0].0.position(primary).await?;
+            let reading = shared.servers[0].client.position(primary).await?;
             let why = if reading.identity != primary.identity {
                 REPLACED
             } else if *shared.term.get_or_init(|| reading.term.clone()) != reading.term {
@@ -82,8 +90,8 @@ impl PollerShared {
             };
             Err(Refusal::new(StatusCode::FailedPrecondition, why))
         };
-        Arc::clone(&self.all[0].1)
-            .pass(CallKind::Beat, ASKED_WITHIN, ask)
+        Arc::clone(&self.servers[0].limiter)
+            .run(CallKind::Beat, QUERY_TIMEOUT, ask)
             .await
     }
 
@@ -93,23 +101,26 @@ impl PollerShared {
 }
 
 impl PollerState {
-    /// Follows what the primary has committed since its last write that is followed. Returns `false` if that is nothing.
+    /// Records all that the primary has committed since the last observed write as write `number`. Returns `false` if nothing is new.
     ///
     /// It all counts as one write, however many the store has counted. Redis counts each element of a command and Postgres each
     /// subtransaction, so by their counts one large command would outweigh all others.
-    fn on_poll(&mut self, number: u64, now: PositionReading) -> bool {
-        let before = self.last.get_or_insert_with(|| now.clone());
-        let gain = now.position.beyond(&before.position);
-        if gain.is_empty() || now.commits.is_some() && now.commits == before.commits {
+    fn on_poll(&mut self, number: u64, reading: PositionReading) -> bool {
+        let previous = self.last.get_or_insert_with(|| reading.clone());
+        let gain = reading.position.beyond(&previous.position);
+        // The store's own upkeep, such as a checkpoint, moves the position but not the count of commits.
+        let is_only_upkeep = reading.commits.is_some() && reading.commits == previous.commits;
+        if gain.is_empty() || is_only_upkeep {
             return false;
         }
-        *before = now;
+        *previous = reading;
+        // Forget the old writes that every known replica has applied.
         while let Some(oldest) = self.writes.first_entry()
             && oldest.get().seen.elapsed() > KEPT_FOR
             && self
                 .cursors
                 .values()
-                .all(|it| it.applied >= Some(*oldest.key()))
+                .all(|cursor| cursor.applied >= Some(*oldest.key()))
         {
             oldest.remove();
         }
@@ -118,7 +129,8 @@ impl PollerState {
         true
     }
 
-    /// The number of the last write up to which a server has all.
+    /// Advances a replica's cursor to its position in `reading`. Returns the number of the latest write that it has applied together with
+    /// all earlier ones.
     fn applied(
         &mut self,
         server: usize,
@@ -127,14 +139,20 @@ impl PollerState {
         let cursor = self.cursors.entry((server, Arc::clone(&reading.identity)));
         let cursor = cursor.or_insert_with(|| ReplicaCursor {
             applied: None,
-            first: (reading.position.clone(), Clock::start()),
+            first_position: reading.position.clone(),
+            first_seen: Clock::start(),
         });
         let awaited = self
             .writes
             .range(cursor.applied.map_or(0, |last| last + 1)..);
-        for (number, write) in awaited.take_while(|(_, it)| reading.position.contains(&it.gain)) {
-            let (first, read) = &cursor.first;
-            if first.contains(&write.gain) && read.elapsed() > write.seen.elapsed() + MOST_AHEAD {
+        for (number, write) in awaited {
+            if !reading.position.contains(&write.gain) {
+                break;
+            }
+            // A server that had the write long before the primary showed it cannot have got it from that primary.
+            let had_it_too_early = cursor.first_position.contains(&write.gain)
+                && cursor.first_seen.elapsed() > write.seen.elapsed() + MAX_AHEAD;
+            if had_it_too_early {
                 return Err(Refusal::new(StatusCode::FailedPrecondition, AHEAD));
             }
             cursor.applied = Some(*number);
@@ -148,7 +166,7 @@ impl MonitoredCluster for ReadOnlyCluster {
         &self.0.survey
     }
 
-    /// Goes on from the last call, so that no write is left out. Call it again at once, or the next writes are seen late.
+    /// Polls the primary until it shows new commits since the last call. Call it again at once, or the next writes are seen late.
     fn beat(&self, number: u64) -> BoxFuture<Result<(), Refusal>> {
         let shared = Arc::clone(&self.0);
         Box::pin(async move {
@@ -166,11 +184,12 @@ impl MonitoredCluster for ReadOnlyCluster {
     }
 
     fn look(&self, server: usize, clock: Clock) -> BoxFuture<Result<HeartbeatRead, Refusal>> {
-        let (shared, gate) = (Arc::clone(&self.0), Arc::clone(&self.0.all[server].1));
-        Box::pin(gate.pass(CallKind::Look, ASKED_WITHIN, async move {
+        let shared = Arc::clone(&self.0);
+        let limiter = Arc::clone(&self.0.servers[server].limiter);
+        Box::pin(limiter.run(CallKind::Look, QUERY_TIMEOUT, async move {
             let began = clock.elapsed();
-            let reading = shared.all[server]
-                .0
+            let reading = shared.servers[server]
+                .client
                 .position(shared.survey.primary())
                 .await?;
             let number = shared.state().applied(server, &reading)?;
@@ -184,13 +203,19 @@ impl MonitoredCluster for ReadOnlyCluster {
     }
 
     fn facts(&self, server: usize) -> BoxFuture<Option<ServerStatus>> {
-        let (shared, gate) = (Arc::clone(&self.0), Arc::clone(&self.0.all[server].1));
-        let ask = async move { shared.all[server].0.facts(ConnectionChoice::Any).await };
-        Box::pin(async { gate.pass(CallKind::Ask, ASKED_WITHIN, ask).await.ok() })
+        let shared = Arc::clone(&self.0);
+        let limiter = Arc::clone(&self.0.servers[server].limiter);
+        let ask = async move {
+            shared.servers[server]
+                .client
+                .facts(ConnectionChoice::Any)
+                .await
+        };
+        Box::pin(async { limiter.run(CallKind::Ask, QUERY_TIMEOUT, ask).await.ok() })
     }
 
     fn usage(&self, server: usize) -> ServerUsage {
-        self.0.all[server].1.usage()
+        self.0.servers[server].limiter.usage()
     }
 
     fn writable(&self) -> Option<Arc<dyn WritableCluster>> {
@@ -198,8 +223,8 @@ impl MonitoredCluster for ReadOnlyCluster {
     }
 }
 
-/// A replica can apply a write a moment before its primary shows it.
-const MOST_AHEAD: Duration = Duration::from_secs(1);
+/// How long before its primary a replica may show a write. A small lead is normal, because the two are polled separately.
+const MAX_AHEAD: Duration = Duration::from_secs(1);
 const AHEAD: &str = "its position is ahead of the first server's, so it does not follow that one";
 /// A write that all known servers have is kept this long, for a server that answers for the first time.
 const KEPT_FOR: Duration = Duration::from_secs(60);
@@ -243,7 +268,11 @@ mod tests {
     #[test]
     fn a_write_counts_only_with_all_before_it() {
         let of = |numbers: &[u64]| {
-            ReplicationPosition::from_iter(numbers.iter().map(|it| (String::new(), *it..it + 1)))
+            ReplicationPosition::from_iter(
+                numbers
+                    .iter()
+                    .map(|number| (String::new(), *number..number + 1)),
+            )
         };
         let mut state = PollerState::default();
         for last in 0..=3 {

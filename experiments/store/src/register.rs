@@ -14,7 +14,7 @@ use tidemark_replica::request::{
 };
 use tokio::time::timeout;
 
-/// A server of such a store.
+/// The client of one server of a store that keeps one value per key.
 #[async_trait]
 pub trait RegisterServer: Send + Sync + 'static {
     /// Reads a value as clients do.
@@ -27,7 +27,7 @@ pub trait RegisterServer: Send + Sync + 'static {
     async fn write(&self, key: &[u8], value: Bytes) -> Result<(), Refusal>;
     /// Removes a key.
     async fn remove(&self, key: &[u8]) -> Result<(), Refusal>;
-    /// Writes a value if the key holds the expected one, or none. Returns whether it did.
+    /// Writes `_value` if the key holds `_expected`, where `None` means that the key is absent. Returns `true` if it was written.
     async fn compare_and_set(
         &self,
         _key: &[u8],
@@ -36,7 +36,7 @@ pub trait RegisterServer: Send + Sync + 'static {
     ) -> Result<bool, Refusal> {
         Err(unsupported())
     }
-    /// Adds an element to a set. By default, each has a key of its own, within [`element_range`].
+    /// Adds an element to a set. By default, each element is stored under a key of its own, within [`element_range`].
     async fn add(&self, set: &[u8], element: Bytes) -> Result<(), Refusal> {
         let [first, _] = element_range(set);
         self.write(&[&first[..], &element].concat(), element).await
@@ -45,15 +45,15 @@ pub trait RegisterServer: Send + Sync + 'static {
     async fn members(&self, _set: &[u8]) -> Result<Vec<Bytes>, Refusal> {
         Err(unsupported())
     }
-    /// Reads what this server holds of a set itself.
+    /// Reads the elements of a set that this server holds itself.
     async fn probe_members(&self, set: &[u8]) -> Result<Vec<Bytes>, Refusal> {
         self.members(set).await
     }
-    /// Whether this server takes itself for the leader.
+    /// True if this server believes that it is the leader.
     async fn leads(&self) -> Result<bool, Refusal> {
         Err(unsupported())
     }
-    /// Carries out a request that was sent to this node, and may take this long.
+    /// Carries out a client's request with the methods above. The reply names `node` as the server that answered.
     async fn answer(&self, node: NodeId, request: Request, _: Duration) -> Reply {
         let key = &request.key;
         if let Some((expected, value)) = compared(&request.call) {
@@ -61,12 +61,14 @@ pub trait RegisterServer: Send + Sync + 'static {
             return applied.map_or_else(Reply::Refused, |applied| updated(node, applied));
         }
         let reply = match request.call {
-            RequestKind::Get { .. } if is_set(key) => {
-                self.members(key).await.map(|all| found(node, all))
-            }
-            RequestKind::Probe if is_set(key) => {
-                self.probe_members(key).await.map(|all| found(node, all))
-            }
+            RequestKind::Get { .. } if is_set(key) => self
+                .members(key)
+                .await
+                .map(|elements| found(node, elements)),
+            RequestKind::Probe if is_set(key) => self
+                .probe_members(key)
+                .await
+                .map(|elements| found(node, elements)),
             RequestKind::Put { value, .. } if is_set(key) => {
                 self.add(key, value).await.map(|()| written(node))
             }
@@ -83,21 +85,21 @@ pub trait RegisterServer: Send + Sync + 'static {
     }
 }
 
-/// The connections of a run's clients to such servers.
+/// The connections from a run's clients to the servers of a store that keeps one value per key.
 pub struct RegisterClients {
-    /// For each client in turn, one for each node.
+    /// One entry for each pair of client and node, ordered by client and then by node.
     servers: Vec<Arc<dyn RegisterServer>>,
     nodes: usize,
 }
 
 impl RegisterClients {
-    /// Connects clients to the servers of a run, over the links between them in their order. Other links are ignored.
+    /// Calls `dial` with the address of each link from a client to a node. Other links are ignored.
     pub fn over<S: RegisterServer>(
         links: &BTreeMap<(NodeId, NodeId), String>,
         dial: impl Fn(&str) -> anyhow::Result<S>,
     ) -> anyhow::Result<Arc<dyn Store>> {
         let is_used =
-            |ends: &(NodeId, NodeId)| (ends.0.role(), ends.1.role()) == (Role::Client, Role::Node);
+            |(from, to): &(NodeId, NodeId)| from.role() == Role::Client && to.role() == Role::Node;
         let links = links.iter().filter(|(ends, _)| is_used(ends));
         let nodes: BTreeSet<_> = links.clone().map(|((_, node), _)| *node).collect();
         let servers = links.map(|(_, address)| Ok(Arc::new(dial(address)?) as _));
@@ -117,11 +119,12 @@ impl Store for RegisterClients {
         _: u64,
         within: Duration,
     ) -> Option<BoxFuture<Reply>> {
-        let [client, index] = [client, node].map(|id| usize::from(id.number()) - 1);
-        if index >= self.nodes {
+        let client_index = usize::from(client.number()) - 1;
+        let node_index = usize::from(node.number()) - 1;
+        if node_index >= self.nodes {
             return None;
         }
-        let index = (client * self.nodes + index) % self.servers.len();
+        let index = (client_index * self.nodes + node_index) % self.servers.len();
         let server = Arc::clone(&self.servers[index]);
         Some(Box::pin(async move {
             let done = timeout(within, server.answer(node, request, within)).await;
@@ -139,12 +142,13 @@ impl Store for RegisterClients {
     }
 }
 
-/// Whether a key is that of a set.
+/// True if the key holds a set rather than a single value.
 pub fn is_set(key: &[u8]) -> bool {
     key.starts_with(SET_PREFIX.as_bytes())
 }
 
-/// The keys of a set's elements are from the first of these up to the second.
+/// The range `[start, end)` of the keys that hold a set's elements. These keys begin with the set's key and `/`, and `0` is the next byte
+/// after `/`.
 pub fn element_range(set: &[u8]) -> [Vec<u8>; 2] {
     [b"/", b"0"].map(|end| [set, end].concat())
 }
@@ -184,6 +188,7 @@ fn unsupported() -> Refusal {
     )
 }
 
+/// The refusal for a call that has timed out.
 pub(super) fn late() -> Refusal {
     Refusal::new(StatusCode::DeadlineExceeded, "no answer in time")
 }

@@ -10,26 +10,25 @@ use tidemark_core::id::NodeId;
 
 /// A kind of store that can be measured while it runs.
 pub struct StoreKind {
-    /// The scheme of its URLs.
+    /// The scheme of the store's URLs, such as `redis`.
     pub scheme: &'static str,
-    /// The port that its servers listen on unless told otherwise.
+    /// The default port of the store's servers.
     pub port: u16,
-    /// What it is.
+    /// A short description of the store, for the user.
     pub about: &'static str,
     /// Whether a URL can name a database.
     pub has_databases: bool,
-    /// Whether it keeps only one value of a key.
+    /// True if the store keeps only one value per key, and so has no siblings.
     pub one_value: bool,
-    /// The command of its own client, with `{port}` for the server's port.
+    /// The command line of the store's own client, with `{port}` for the server's port.
     pub client: &'static str,
-    /// Connects clients to its servers, over the links between them.
+    /// Connects the clients of a run to the store's servers.
     pub connect: ConnectFn,
-    /// Connects to its servers, n1 first, and fails if one of them cannot be used. Keys that are left behind must expire after
-    /// this time, if the store can do that.
+    /// Connects to servers that are already running, n1 first, and fails if one of them cannot be used.
     pub attach: AttachFn,
 }
 
-/// Connects to the servers of a running store. Its keys expire after the given time.
+/// Connects to the servers of a running store. Keys that are left behind expire after the given time, if the store supports that.
 pub type AttachFn = fn(Vec<Address>, Duration) -> BoxFuture<anyhow::Result<Arc<dyn AttachedStore>>>;
 
 /// Connects clients to servers. The map has the address to dial for each link.
@@ -38,14 +37,15 @@ pub type ConnectFn = fn(&BTreeMap<(NodeId, NodeId), String>) -> anyhow::Result<A
 /// How the addresses of a kind of store are read, and how its servers are found and checked.
 pub struct AddressDialect {
     pub system: &'static StoreKind,
-    /// What its URLs may begin with. An empty scheme stands for keywords like `host=db`.
+    /// The URL schemes that name this store. An empty scheme stands for keywords like `host=db`.
     pub schemes: &'static [&'static str],
-    /// Reads an address as the store's own client does. An error continues “the address …”.
+    /// Interprets a URL as the store's own client does. An error message continues the sentence "the address …".
     pub read: fn(&Url) -> Result<Vec<Address>, String>,
     /// Logs in to the servers, and writes nothing. Returns each primary with its replicas: one, unless the store has shards.
     pub inspect: InspectFn,
 }
 
+/// The type of [`AddressDialect::inspect`].
 pub type InspectFn =
     fn(Vec<Address>, WritePermissions) -> BoxFuture<anyhow::Result<Vec<Arc<dyn MonitoredCluster>>>>;
 

@@ -1,60 +1,62 @@
-//! What a server says of itself and its replication, and whether servers that say so can be measured together.
+//! The status that a server reports about itself and its replication, and the checks whether such servers can be measured together.
 
 use super::budget::StorageLimit;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What a server says of itself. What it does not tell, perhaps for lack of rights, has its default.
+/// The status that a server reports. A field that the server does not report, perhaps for lack of rights, has its default.
 #[derive(Clone, Debug, Default)]
 pub struct ServerStatus {
     /// Tells apart the servers behind one address. It may change with a restart.
     pub identity: Arc<str>,
-    /// What it calls itself.
+    /// The server's own name for itself, such as its host and port.
     pub name: Option<String>,
-    /// Its program and version.
+    /// The server's product name and version.
     pub version: String,
     pub role: Role,
-    /// Whether it orders the writes of its peers.
+    /// True if the server is the elected leader of its peers, as in etcd.
     pub is_leader: bool,
-    /// Whether its writes get global transaction ids, in a store where they are optional.
+    /// True if the server's writes get global transaction ids (GTIDs), which are optional in MySQL.
     pub has_gtids: bool,
-    /// The database that is measured, if a replica must have the same one.
+    /// The measured database, for stores in which the primary's and the replicas' addresses must name the same one.
     pub database: Option<String>,
-    /// Why it takes no writes.
+    /// The reason why the server takes no writes; `None` if it takes them.
     pub read_only: Option<String>,
-    /// What a primary and all its replicas have in common, and no other server has.
+    /// An id that a primary shares with all its replicas and with no other server, such as the system identifier of Postgres.
     pub lineage: Option<String>,
-    /// What its replicas know it by.
+    /// The ids by which replicas refer to this server.
     pub ids: Vec<String>,
-    /// The servers that it gets writes from.
+    /// The servers that this one replicates from.
     pub sources: Vec<UpstreamServer>,
-    /// Why it applies no writes.
+    /// The reason why the server applies no replicated writes; `None` if replication runs.
     pub stopped: Option<String>,
-    /// For how long it is set to hold back each write.
+    /// The configured delay before the server applies each replicated write.
     pub delay: Duration,
-    /// Changes whenever it applies a write.
+    /// The replication position as text. It changes whenever the server applies a write.
     pub position: Option<String>,
-    /// Its own figure for its lag, if that is a time.
+    /// The lag that the server itself reports, if it reports a time.
     pub lag: Option<Duration>,
-    /// How many more connections it would take from this user.
+    /// How many more connections the server would accept from this user.
     pub free_connections: Option<u64>,
-    /// How full it is, if it has a limit.
+    /// The server's storage limit and usage, if it has a limit.
     pub space: Option<StorageLimit>,
-    /// What a key must begin with, after the name of the measurement, to be stored at this server.
+    /// The text to put after the measurement's prefix so that a key is stored at this server: a hash tag in Redis Cluster.
     pub key_tag: String,
 }
 
+/// The part that a server plays in replication.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
     Primary,
     Replica,
-    /// It tries to follow a server that it does not reach. It is a replica, or a primary that nobody has stopped after a failover.
+    /// The server tries to follow a server that it cannot reach. It is a replica, or a primary whose replication nobody stopped after a
+    /// failover.
     Detached,
-    /// It takes writes of its own, and gets those of some tables from another server.
+    /// The server takes writes of its own, and replicates some tables from another server.
     Subscriber,
-    /// It is one of servers that all take writes, or a client program decides where they go.
+    /// The server is one of several that all take writes, or a client program decides where writes go.
     Peer,
-    /// It does not tell, or it is set up as a replica and stopped, as a primary may be after a switchover.
+    /// The server does not report its role. Or it is configured as a replica and stopped, as a primary may be after a switchover.
     #[default]
     Unknown,
 }
@@ -62,15 +64,15 @@ pub enum Role {
 /// A server that another one gets writes from.
 #[derive(Clone, Debug)]
 pub struct UpstreamServer {
-    /// One of its [`ServerStatus::ids`].
+    /// One of the upstream server's [`ServerStatus::ids`].
     pub id: String,
-    /// How to name it to people.
+    /// The upstream server's name in messages for the user.
     pub words: String,
     /// The state of replication from this server, if there can be several sources.
     pub channel: Option<ReplicationChannel>,
 }
 
-/// The fields of [`ServerStatus`] with the same names, for one source.
+/// The state of replication from one source. The fields mean the same as in [`ServerStatus`].
 #[derive(Clone, Debug, Default)]
 pub struct ReplicationChannel {
     pub stopped: Option<String>,
@@ -82,19 +84,20 @@ pub struct ReplicationChannel {
 /// A store's own figure for the lag of a replica.
 #[derive(Clone, Copy, Debug)]
 pub struct ReportedLag {
-    /// Where people find it.
+    /// The figure's name for the user, which says where the store reports it.
     pub name: &'static str,
-    /// `seconds` for [`ServerStatus::lag`], or else what the numbers in [`ServerStatus::position`] count.
+    /// The figure's unit: `seconds` if it is [`ServerStatus::lag`], and otherwise the unit of [`ServerStatus::position`].
     pub unit: &'static str,
 }
 
 impl ServerStatus {
+    /// True if this server replicates directly from `other`.
     pub(super) fn follows(&self, other: &Self) -> bool {
         let mut sources = self.sources.iter();
         sources.any(|source| other.ids.contains(&source.id))
     }
 
-    /// Takes on the state of one channel.
+    /// Copies the state of one replication channel into the fields of the same names.
     pub fn set(&mut self, channel: ReplicationChannel) {
         ReplicationChannel {
             stopped: self.stopped,
@@ -104,32 +107,34 @@ impl ServerStatus {
         } = channel;
     }
 
-    /// Of several sources, keeps the state of the first that is among these servers.
+    /// For a replica with several sources: takes the replication state from the channel to the first `listed` server that has one.
     pub fn focus<'a>(&mut self, mut listed: impl Iterator<Item = &'a Self>) {
-        let from = |other: &Self| {
+        let channel_from = |other: &Self| {
             self.sources
                 .iter()
-                .find(|it| other.ids.contains(&it.id))?
+                .find(|source| other.ids.contains(&source.id))?
                 .channel
                 .clone()
         };
-        if let Some(channel) = listed.find_map(from) {
+        if let Some(channel) = listed.find_map(channel_from) {
             self.set(channel);
         }
     }
 
-    /// Whether it is a primary or a replica that cannot be told from others behind the same address.
+    /// True if the server is a primary or a replica without an identity, so that it cannot be told from others behind the same address.
     pub fn is_anonymous(&self) -> bool {
         self.identity.is_empty() && self.role != Role::Peer
     }
 
-    /// Whether it has lost the role of the primary that it had `before`.
+    /// True if a primary whose status was `before` has since become read-only or a replica.
     pub fn is_demoted(&self, before: &Self) -> bool {
-        self.read_only.is_some() && before.read_only.is_none()
-            || matches!(self.role, Role::Replica | Role::Detached) && self.role != before.role
+        let became_read_only = self.read_only.is_some() && before.read_only.is_none();
+        let became_replica =
+            matches!(self.role, Role::Replica | Role::Detached) && self.role != before.role;
+        became_read_only || became_replica
     }
 
-    /// Why this server cannot stand for the primary of `others`.
+    /// Returns the reason why this server cannot be measured as the primary of `others`; `None` if it can.
     pub(super) fn unfit_to_lead(&self, others: &[&Self]) -> Option<String> {
         let is_mutual = |other: &&Self| self.follows(other) && other.follows(self);
         if self.role == Role::Replica && !others.iter().any(is_mutual) {
@@ -139,11 +144,13 @@ impl ServerStatus {
         let follows_another = others.iter().any(|other| !other.sources.is_empty());
         let is_stopped_replica =
             self.role == Role::Unknown && self.stopped.is_some() && self.position.is_some();
-        (!is_followed && (self.role == Role::Detached || is_stopped_replica && follows_another))
+        let seems_to_be_replica =
+            self.role == Role::Detached || (is_stopped_replica && follows_another);
+        (!is_followed && seems_to_be_replica)
             .then(|| "it is set up as a replica, and no listed server is known to follow it; list the primary first".to_owned())
     }
 
-    /// Why it is not sure that this server is a primary. A write to a replica can stop its replication for good.
+    /// Returns a reason to doubt that this server is a primary, if there is one. A write to a replica can stop its replication for good.
     pub(super) fn doubt_of_role(&self) -> Option<&'static str> {
         match self.role {
             Role::Primary | Role::Subscriber | Role::Peer => None,
@@ -159,21 +166,21 @@ impl ServerStatus {
         }
     }
 
-    /// Why reads from this server would say nothing about writes to the primary.
+    /// Returns the reason why this server cannot be measured as a replica of `primary`; `None` if it can.
     pub(super) fn unfit_to_read(&self, primary: &Self) -> Option<String> {
         if self.role == Role::Primary {
             let why = "it is a primary, not a replica; list only replicas after the first server";
             return Some(why.to_owned());
         }
         // A replica that is not connected may not know its primary yet.
-        let is_foreign = self.role != Role::Subscriber
-            && (self.stopped.is_none() || self.sources.is_empty())
-            && (self.lineage.as_ref().zip(primary.lineage.as_ref()))
-                .is_some_and(|(own, other)| own != other);
+        let knows_its_lineage = self.stopped.is_none() || self.sources.is_empty();
+        let lineages_differ =
+            self.lineage.is_some() && primary.lineage.is_some() && self.lineage != primary.lineage;
+        let is_foreign = self.role != Role::Subscriber && knows_its_lineage && lineages_differ;
         is_foreign.then(|| self.foreign())
     }
 
-    /// Says so if reads from this server would go to another database than the writes.
+    /// Returns an error message if reads from this server would go to another database than the writes to `primary`.
     pub(super) fn other_database(&self, primary: &Self) -> Option<String> {
         let (own, other) = self.database.as_ref().zip(primary.database.as_ref())?;
         (own != other && self.role != Role::Subscriber).then(|| {
@@ -181,20 +188,25 @@ impl ServerStatus {
         })
     }
 
-    /// Whether it gets its writes from none of these servers. They may still reach it through one that is not listed.
+    /// True if the server has sources, but none of them is `listed`. Writes may still reach it through a server that is not listed.
     pub fn follows_none<'a>(&self, mut listed: impl Iterator<Item = &'a Self>) -> bool {
         !self.sources.is_empty() && !listed.any(|other| self.follows(other))
     }
 
-    /// Says that it belongs to another primary.
+    /// The error message for a server that replicates from another primary than the measured one.
     pub fn foreign(&self) -> String {
-        let sources: Vec<_> = self.sources.iter().map(|it| it.words.as_str()).collect();
-        match sources.is_empty() {
-            true => "it is no replica of this primary: it belongs to another cluster".to_owned(),
-            false => format!(
+        let sources: Vec<_> = self
+            .sources
+            .iter()
+            .map(|source| source.words.as_str())
+            .collect();
+        if sources.is_empty() {
+            "it is no replica of this primary: it belongs to another cluster".to_owned()
+        } else {
+            format!(
                 "it is no replica of this primary: it follows {}",
                 sources.join(" and ")
-            ),
+            )
         }
     }
 }

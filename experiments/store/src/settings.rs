@@ -14,9 +14,9 @@ pub fn in_home(path: &str) -> Option<PathBuf> {
     Some(std::env::home_dir()?.join(path))
 }
 
-/// The lines of a file of settings that are not empty; `None` if it does not exist, or belongs to somebody else.
+/// Reads the non-empty lines of a settings file in UTF-8 or UTF-16. Returns `None` if the file does not exist or may not be read.
 pub fn lines(path: &Path) -> Result<Option<Vec<String>>, String> {
-    let bytes = match read_at_most(path, MOST_BYTES).map_err(|error| (error.kind(), error)) {
+    let bytes = match read_at_most(path, MAX_BYTES).map_err(|error| (error.kind(), error)) {
         Ok(bytes) => bytes,
         Err((ErrorKind::NotFound | ErrorKind::PermissionDenied, _)) => return Ok(None),
         Err((_, error)) => {
@@ -26,14 +26,15 @@ pub fn lines(path: &Path) -> Result<Option<Vec<String>>, String> {
             ));
         }
     };
-    let units = |unit: fn([u8; 2]) -> u16| {
+    let decode_utf16 = |to_code_unit: fn([u8; 2]) -> u16| {
         let pairs = bytes[2..].chunks_exact(2);
-        let units: Vec<_> = pairs.map(|pair| unit([pair[0], pair[1]])).collect();
+        let units: Vec<_> = pairs.map(|pair| to_code_unit([pair[0], pair[1]])).collect();
         String::from_utf16_lossy(&units)
     };
+    // A byte order mark at the start shows that the file is in UTF-16.
     let text = match bytes[..] {
-        [0xff, 0xfe, ..] => units(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => units(u16::from_be_bytes),
+        [0xff, 0xfe, ..] => decode_utf16(u16::from_le_bytes),
+        [0xfe, 0xff, ..] => decode_utf16(u16::from_be_bytes),
         _ => String::from_utf8_lossy(&bytes).into_owned(),
     };
     let lines = text.trim_start_matches('\u{feff}').split(['\r', '\n']);
@@ -41,7 +42,7 @@ pub fn lines(path: &Path) -> Result<Option<Vec<String>>, String> {
     Ok(Some(lines.map(str::to_owned).collect()))
 }
 
-/// The settings in a file with `[sections]`: the section, the name, and what follows a `=`. Comments begin with `#` or `;`.
+/// Parses the lines of an INI file into `(section, name, value)`. Comments begin with `#` or `;`.
 pub fn sections(lines: &[String]) -> impl Iterator<Item = (&str, &str, &str)> {
     let mut section = "";
     lines.iter().filter_map(move |line| {
@@ -56,7 +57,7 @@ pub fn sections(lines: &[String]) -> impl Iterator<Item = (&str, &str, &str)> {
     })
 }
 
-/// Reads `true`, `1`, `off` and the like. An option without a value is on.
+/// Parses the value of the boolean option `name`: `true`, `1`, `off` and the like. An empty value means `true`.
 pub fn switch(name: &str, value: &str) -> Result<bool, String> {
     match &*value.to_lowercase() {
         "" | "1" | "true" | "on" | "yes" => Ok(true),
@@ -67,4 +68,4 @@ pub fn switch(name: &str, value: &str) -> Result<bool, String> {
     }
 }
 
-const MOST_BYTES: u64 = 4 << 20;
+const MAX_BYTES: u64 = 4 << 20;

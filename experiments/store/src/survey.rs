@@ -5,8 +5,8 @@ use super::balancer::{BalancerProbe, look_behind};
 use super::limiter::ConcurrencyLimiter;
 use super::measurement_name::BEAT;
 use super::monitoring::{
-    ClusterSurvey, ConnectionChoice, MeasurementRole, MonitoredCluster, MonitoredServer,
-    SurveyWarning, SurveyedServer, WritePermissions,
+    ClusterSurvey, ConnectionChoice, LimitedServer, MeasurementRole, MonitoredCluster,
+    MonitoredServer, SurveyWarning, SurveyedServer, WritePermissions,
 };
 use super::read_only::ReadOnlyCluster;
 use super::register::late;
@@ -32,7 +32,7 @@ pub async fn inspect<S: MonitoredServer>(
 type Dialer<'a> = &'a (dyn Fn(Address) -> anyhow::Result<Box<dyn MonitoredServer>> + Sync);
 type SurveyResult = anyhow::Result<Arc<dyn MonitoredCluster>>;
 
-/// Without the box, every crate that awaits the survey would compile it again.
+/// Boxes the future of [`survey`]. Otherwise every crate that awaits the survey would compile it again.
 fn boxed_survey<'a>(
     addresses: Vec<Address>,
     setup: &'a WritePermissions,
@@ -41,6 +41,19 @@ fn boxed_survey<'a>(
     Box::pin(survey(addresses, setup, dial))
 }
 
+/// An address that has answered, with its client.
+struct Candidate {
+    client: Box<dyn MonitoredServer>,
+    surveyed: SurveyedServer,
+}
+
+/// The client of an address, with the result of opening several connections there.
+struct ProbedServer {
+    client: Box<dyn MonitoredServer>,
+    probe: BalancerProbe,
+}
+
+/// Logs in to every address, puts the primary first, and checks the roles and rights of all servers.
 async fn survey(
     addresses: Vec<Address>,
     setup: &WritePermissions,
@@ -61,83 +74,102 @@ async fn survey(
         down: setup.down.clone(),
         notes: Vec::new(),
     };
-    let mut all = Vec::new();
-    for (number, mut address) in (0..).zip(reachable(addresses, &mut survey.down).await) {
+    let mut candidates = Vec::new();
+    for (number, mut address) in (0..).zip(skip_unreachable(addresses, &mut survey.down).await) {
         address.is_spread = number > 0 && !address.is_listed;
         address.is_measured = true;
-        let server = dial(address.clone())?;
-        survey.own_figure = server.own_figure();
-        let surveyed = greet(&*server, &address, number).await;
-        all.push((
-            server,
-            surveyed.with_context(|| cannot(survey.duty(number), &address))?,
-        ));
+        let client = dial(address.clone())?;
+        survey.own_figure = client.own_figure();
+        let surveyed = survey_address(&*client, &address, number).await;
+        let surveyed = surveyed.with_context(|| cannot(survey.role(number), &address))?;
+        candidates.push(Candidate { client, surveyed });
     }
-    if let Some(primary) = listed_primary(&Vec::from_iter(all.iter().map(|it| &it.1))) {
-        all[..=primary].rotate_right(1);
+    put_primary_first(&mut candidates, &mut survey, setup)?;
+
+    let mut servers = Vec::new();
+    for Candidate {
+        client,
+        mut surveyed,
+    } in candidates
+    {
+        let probe = look_behind(&*client, &mut surveyed).await;
+        if probe.has_dead_server {
+            survey.down.push(surveyed.unknown_name());
+        }
+        servers.push(ProbedServer { client, probe });
+        survey.servers.push(surveyed);
+    }
+    // A replica with several sources is judged by its channel to a measured server.
+    let listed: Vec<_> = survey.facts().cloned().collect();
+    for facts in survey.servers[1..]
+        .iter_mut()
+        .flat_map(|replica| &mut replica.behind)
+    {
+        facts.focus(listed.iter());
+    }
+    check_roles(&survey)?;
+
+    let prefix = setup.mark.prefix() + &survey.primary().key_tag;
+    let heartbeat_key = prefix.clone() + BEAT;
+    // The primary comes last, because its check relies on what the subscribers have reported.
+    for (number, server) in servers.iter().enumerate().rev() {
+        let notes = vet(server, &survey, number, setup, &heartbeat_key).await;
+        let notes =
+            notes.with_context(|| cannot(survey.role(number), &survey.servers[number].address))?;
+        survey.notes.extend(notes);
+    }
+    if !survey.is_read_only {
+        let primary = &servers[0].client;
+        let address = &survey.servers[0].address;
+        // A user without the right to list leftovers may still measure.
+        survey.leftovers = tried(address, primary.leftovers())
+            .await
+            .unwrap_or_default();
+        survey
+            .leftovers
+            .retain(|leftover| leftover.mark != setup.table_mark);
+        survey.intent = primary.intent();
+    }
+
+    let limited = servers
+        .into_iter()
+        .zip(&survey.servers)
+        .map(|(server, surveyed)| LimitedServer {
+            client: server.client,
+            limiter: ConcurrencyLimiter::new(surveyed.connections, server.probe.opened),
+        })
+        .collect();
+    Ok(match setup.poll_every {
+        Some(pause) => Arc::new(ReadOnlyCluster::new(limited, survey, pause)),
+        None => Arc::new(AttachedServers::new(limited, survey, setup, prefix)),
+    })
+}
+
+/// Moves the server from which lags are measured to the front. The others keep their order.
+fn put_primary_first(
+    candidates: &mut [Candidate],
+    survey: &mut ClusterSurvey,
+    setup: &WritePermissions,
+) -> anyhow::Result<()> {
+    let surveyed: Vec<_> = candidates.iter().map(|server| &server.surveyed).collect();
+    if let Some(primary) = listed_primary(&surveyed) {
+        candidates[..=primary].rotate_right(1);
     }
     // A follower learns of a write late, so the others would seem to have no lag.
-    if survey.is_read_only && all[0].0.is_symmetric() {
-        match all.iter().position(|(_, it)| it.behind[0].is_leader) {
-            Some(leader) => all[..=leader].rotate_right(1),
+    if survey.is_read_only && candidates[0].client.is_symmetric() {
+        let is_leader = |server: &Candidate| server.surveyed.behind[0].is_leader;
+        match candidates.iter().position(is_leader) {
+            Some(leader) => candidates[..=leader].rotate_right(1),
             None if setup.is_forced => survey.notes.push(NO_LEADER.to_owned()),
             None => bail!(
                 "no listed server says that it is the leader, so lags would be too short; list the leader too, or add --force to count from the first server"
             ),
         }
     }
-    let mut servers = Vec::new();
-    for (server, mut surveyed) in all {
-        let reach = look_behind(&*server, &mut surveyed).await;
-        if reach.has_dead_server {
-            survey.down.push(surveyed.unknown_name());
-        }
-        servers.push((server, reach));
-        survey.servers.push(surveyed);
-    }
-    let listed: Vec<_> = survey.facts().cloned().collect();
-    for facts in survey.servers[1..].iter_mut().flat_map(|it| &mut it.behind) {
-        facts.focus(listed.iter());
-    }
-    judge(&survey)?;
-    let prefix = setup.mark.prefix() + &survey.primary().key_tag;
-    // The primary comes last, because it relies on what subscribers have said.
-    for (number, (server, reach)) in servers.iter().enumerate().rev() {
-        let notes = vet(
-            (&**server, *reach),
-            (&survey, number),
-            setup,
-            &(prefix.clone() + BEAT),
-        )
-        .await;
-        let notes =
-            notes.with_context(|| cannot(survey.duty(number), &survey.servers[number].address))?;
-        survey.notes.extend(notes);
-    }
-    if !survey.is_read_only {
-        let (primary, address) = (&servers[0].0, &survey.servers[0].address);
-        // A user without the right to list them may still measure.
-        survey.leftovers = tried(address, primary.leftovers())
-            .await
-            .unwrap_or_default();
-        survey.leftovers.retain(|it| it.mark != setup.table_mark);
-        survey.intent = primary.intent();
-    }
-    let all = servers.into_iter().zip(&survey.servers);
-    let all = all.map(|((server, reach), it)| {
-        (
-            server,
-            ConcurrencyLimiter::new(it.connections, reach.opened),
-        )
-    });
-    let all = all.collect();
-    Ok(match setup.poll_every {
-        Some(pause) => Arc::new(ReadOnlyCluster::new(all, survey, pause)),
-        None => Arc::new(AttachedServers::new(all, survey, setup, prefix)),
-    })
+    Ok(())
 }
 
-/// Checks the servers, and prepares the primary. Its keys expire after the given time.
+/// Checks running servers, and prepares the primary for writes. Keys that are left behind expire after `expiry`.
 pub fn attach(
     addresses: Vec<Address>,
     expiry: Duration,
@@ -160,126 +192,115 @@ pub fn attach(
 }
 
 impl ClusterSurvey {
-    fn duty(&self, server: usize) -> MeasurementRole {
-        let is_subscriber = |it: &&SurveyedServer| it.behind[0].role == Role::Subscriber;
+    /// The role in the measurement of the server with this index.
+    fn role(&self, server: usize) -> MeasurementRole {
+        let is_subscriber = |server: &&SurveyedServer| server.behind[0].role == Role::Subscriber;
         let subscribers = self.servers.iter().skip(1).filter(is_subscriber).count();
-        match server {
-            _ if self.is_read_only => MeasurementRole::Position {
+        if self.is_read_only {
+            MeasurementRole::Position {
                 is_primary: server == 0,
-            },
-            0 => MeasurementRole::Writes { subscribers },
-            _ => MeasurementRole::Reads,
+            }
+        } else if server == 0 {
+            MeasurementRole::Writes { subscribers }
+        } else {
+            MeasurementRole::Reads
         }
     }
 }
 
-/// Passes over the hosts in a list that are down, as the store's own client does.
-async fn reachable(addresses: Vec<Address>, down: &mut Vec<String>) -> Vec<Address> {
+/// Moves the unreachable hosts of a multi-host URL to `down`, since the store's own client skips them too. Returns all addresses if that
+/// would leave none for the primary.
+async fn skip_unreachable(addresses: Vec<Address>, down: &mut Vec<String>) -> Vec<Address> {
     let mut up = Vec::new();
     for address in &addresses {
-        match address.is_listed && address.dial_plainly().await.is_err() {
-            true => down.push(address.place()),
-            false => up.push(address.clone()),
+        if address.is_listed && address.dial_plainly().await.is_err() {
+            down.push(address.place())
+        } else {
+            up.push(address.clone())
         }
     }
-    let has_first = up
+    let has_primary_candidate = up
         .first()
         .is_some_and(|first| first.is_listed == addresses[0].is_listed);
-    if has_first { up } else { addresses }
+    if has_primary_candidate { up } else { addresses }
 }
 
-/// Logs in, and asks the server about itself.
-async fn greet(
+/// Logs in to the address with index `number`, fetches the server's status, and decides how many connections to use.
+async fn survey_address(
     server: &dyn MonitoredServer,
     address: &Address,
     number: usize,
 ) -> anyhow::Result<SurveyedServer> {
     let begun = Clock::start();
     let mut facts = tried(address, server.facts(ConnectionChoice::New)).await?;
-    let another_within = ANOTHER_WITHIN.max(3 * begun.elapsed());
+    let another_within = MIN_FURTHER_CONNECT_TIMEOUT.max(3 * begun.elapsed());
     let is_named_primary = number == 0 && !(address.is_listed && facts.role == Role::Replica);
     // A replica that has just started needs a moment to connect.
-    for _ in 0..CONNECTED_WITHIN.div_duration_f64(LOOK_EVERY) as u32 {
+    for _ in 0..REPLICA_CONNECT_TIMEOUT.div_duration_f64(POLL_INTERVAL) as u32 {
         if is_named_primary || facts.stopped.is_none() {
             break;
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
         server.narrow(0);
         facts = tried(address, server.facts(ConnectionChoice::New)).await?;
     }
     // At least half of a server's free connections are left to others.
-    let most = u64::from(address.connections().get());
-    let spare = facts.free_connections.map_or(most, |free| 1 + free / 2);
+    let max_connections = u64::from(address.connections().get());
+    let spare = facts
+        .free_connections
+        .map_or(max_connections, |free| 1 + free / 2);
     Ok(SurveyedServer {
-        connections: most.min(spare) as usize,
+        connections: max_connections.min(spare) as usize,
         another_within,
         address: address.clone(),
         behind: vec![facts],
     })
 }
 
-/// The place of the primary in a list of hosts. One with a subscription counts too, and first of all one that others follow.
-fn listed_primary(all: &[&SurveyedServer]) -> Option<usize> {
-    let candidates = all.iter().enumerate().filter(|(_, it)| {
-        all[0].address.is_listed
-            && it.address.is_listed
-            && (matches!(it.behind[0].role, Role::Primary | Role::Subscriber)
-                || it.behind[0].role == Role::Peer && it.behind[0].read_only.is_none())
+/// Finds the index of the primary among the hosts of a multi-host URL. Any server that takes writes qualifies, even a subscriber.
+fn listed_primary(servers: &[&SurveyedServer]) -> Option<usize> {
+    let candidates = servers.iter().enumerate().filter(|(_, server)| {
+        let status = &server.behind[0];
+        let takes_writes = matches!(status.role, Role::Primary | Role::Subscriber)
+            || (status.role == Role::Peer && status.read_only.is_none());
+        servers[0].address.is_listed && server.address.is_listed && takes_writes
     });
-    let best = candidates.min_by_key(|(_, it)| {
-        let follows =
-            |one: &SurveyedServer, other: &SurveyedServer| one.behind[0].follows(&other.behind[0]);
-        (
-            all.iter().any(|other| follows(it, other)),
-            !all.iter().any(|other| follows(other, it)),
-            it.behind[0].role != Role::Primary,
-        )
+    // Prefer a server that follows no other, then one that others follow, then a plain primary.
+    let best = candidates.min_by_key(|(_, server)| {
+        let status = &server.behind[0];
+        let follows_another = servers.iter().any(|other| status.follows(&other.behind[0]));
+        let is_followed = servers.iter().any(|other| other.behind[0].follows(status));
+        (follows_another, !is_followed, status.role != Role::Primary)
     });
     best.map(|(index, _)| index)
 }
 
-/// Refuses servers whose roles do not fit their places in the list.
-fn judge(survey: &ClusterSurvey) -> anyhow::Result<()> {
-    let (first, primary) = (&survey.servers[0], survey.primary());
+/// Fails unless the first server is a primary and the others are its replicas, at least one of which is replicating.
+fn check_roles(survey: &ClusterSurvey) -> anyhow::Result<()> {
+    let first = &survey.servers[0];
     let others: Vec<_> = survey.facts().skip(first.behind.len()).collect();
     let unfit = |facts: &ServerStatus| {
         // A primary may be read-only for this user alone. Any other read-only server gets its writes from elsewhere.
         let is_excused =
             survey.is_read_only && matches!(facts.role, Role::Primary | Role::Subscriber);
-        facts
-            .unfit_to_lead(&others)
-            .or(facts.read_only.clone().filter(|_| !is_excused))
+        let read_only_reason = if is_excused {
+            None
+        } else {
+            facts.read_only.clone()
+        };
+        facts.unfit_to_lead(&others).or(read_only_reason)
     };
     let several = (survey.is_read_only && first.behind.len() > 1)
         .then(|| "several servers answer there; name the primary itself".to_owned());
     if let Some(why) = first.behind.iter().find_map(unfit).or(several) {
-        bail!("{}: {why}", cannot(survey.duty(0), &first.address));
+        bail!("{}: {why}", cannot(survey.role(0), &first.address));
     }
-    for (
-        number,
-        SurveyedServer {
-            address, behind, ..
-        },
-    ) in survey.servers.iter().enumerate().skip(1)
-    {
-        // An address for readers may lead to the primary too.
-        let is_primary =
-            |it: &&ServerStatus| !it.identity.is_empty() && it.identity == primary.identity;
-        let why = match first.behind.len() == 1 && behind.iter().all(|facts| is_primary(&facts)) {
-            true => Some("it leads to the primary itself, not to a replica".to_owned()),
-            false => (behind.iter().filter(|facts| !is_primary(facts))).find_map(|facts| {
-                facts.unfit_to_read(primary).or_else(|| {
-                    facts
-                        .other_database(primary)
-                        .filter(|_| !survey.is_read_only)
-                })
-            }),
-        };
-        if let Some(why) = why {
-            bail!("{}: {why}", cannot(survey.duty(number), address));
+    for (number, replica) in survey.servers.iter().enumerate().skip(1) {
+        if let Some(why) = why_not_a_replica(survey, replica) {
+            bail!("{}: {why}", cannot(survey.role(number), &replica.address));
         }
     }
-    // One that stands still is only a row among the others.
+    // A stopped replica is just reported with the others. If all have stopped, there is nothing to measure.
     match others.first().and_then(|facts| facts.stopped.as_ref()) {
         Some(why) if others.iter().all(|facts| facts.stopped.is_some()) => {
             bail!("{} stands still: {why}", survey.servers[1].address.place())
@@ -288,39 +309,63 @@ fn judge(survey: &ClusterSurvey) -> anyhow::Result<()> {
     }
 }
 
-/// Refuses if a server cannot do its duty, or if there is a doubt and the measurement is not forced. Returns notes for people.
+/// Returns the reason why the servers at an address cannot be measured as replicas; `None` if they can.
+fn why_not_a_replica(survey: &ClusterSurvey, replica: &SurveyedServer) -> Option<String> {
+    let primary = survey.primary();
+    let is_primary =
+        |facts: &ServerStatus| !facts.identity.is_empty() && facts.identity == primary.identity;
+    if survey.servers[0].behind.len() == 1 && replica.behind.iter().all(is_primary) {
+        return Some("it leads to the primary itself, not to a replica".to_owned());
+    }
+    // An address for readers may lead to the primary too.
+    for facts in replica.behind.iter().filter(|facts| !is_primary(facts)) {
+        if let Some(why) = facts.unfit_to_read(primary) {
+            return Some(why);
+        }
+        if !survey.is_read_only
+            && let Some(why) = facts.other_database(primary)
+        {
+            return Some(why);
+        }
+    }
+    None
+}
+
+/// Checks that the server with index `number` can play its role. A doubt is an error unless `--force` was given. Returns notes for the
+/// user.
 async fn vet(
-    (server, reach): (&dyn MonitoredServer, BalancerProbe),
-    (survey, number): (&ClusterSurvey, usize),
+    server: &ProbedServer,
+    survey: &ClusterSurvey,
+    number: usize,
     setup: &WritePermissions,
     key: &str,
 ) -> anyhow::Result<Vec<String>> {
-    let (
-        SurveyedServer {
-            address, behind, ..
-        },
-        duty,
-    ) = (&survey.servers[number], survey.duty(number));
-    let mut doubts = Vec::from_iter(
-        reach
-            .is_last
-            .then(|| "the measurement would hold its only free connection".to_owned()),
-    );
-    if let MeasurementRole::Writes { .. } = duty {
-        doubts.extend(
-            behind
-                .iter()
-                .find_map(ServerStatus::doubt_of_role)
-                .map(str::to_owned),
-        );
+    let ProbedServer { client, probe } = server;
+    let SurveyedServer {
+        address, behind, ..
+    } = &survey.servers[number];
+    let role = survey.role(number);
+    let mut doubts = Vec::new();
+    if probe.is_last {
+        doubts.push("the measurement would hold its only free connection".to_owned());
     }
-    let remarks = tried(address, server.vet(duty, key.as_bytes())).await?;
-    match duty {
+    if let MeasurementRole::Writes { .. } = role
+        && let Some(doubt) = behind.iter().find_map(ServerStatus::doubt_of_role)
+    {
+        doubts.push(doubt.to_owned());
+    }
+    let remarks = tried(address, client.vet(role, key.as_bytes())).await?;
+    match role {
         MeasurementRole::Position { .. } => {
-            drop(tried(address, server.position(survey.primary())).await?)
+            tried(address, client.position(survey.primary())).await?;
         }
         MeasurementRole::Writes { .. } | MeasurementRole::Reads => {
-            doubts.extend(behind.iter().find_map(|it| it.space?.lack(setup.writes)))
+            if let Some(shortage) = behind
+                .iter()
+                .find_map(|status| status.space?.lack(setup.writes))
+            {
+                doubts.push(shortage);
+            }
         }
     }
     let mut notes = Vec::new();
@@ -330,7 +375,7 @@ async fn vet(
             SurveyWarning::Doubt(doubt) => doubts.push(doubt),
         }
     }
-    let safer = if survey.is_read_only || reach.is_last {
+    let safer = if survey.is_read_only || probe.is_last {
         ""
     } else {
         "use --read-only, or "
@@ -349,8 +394,9 @@ async fn vet(
     Ok(notes)
 }
 
-pub(super) fn cannot(duty: MeasurementRole, address: &Address) -> String {
-    let verb = match duty {
+/// The start of an error message about a server that cannot play its role, such as "db:5432 cannot be written to".
+pub(super) fn cannot(role: MeasurementRole, address: &Address) -> String {
+    let verb = match role {
         MeasurementRole::Writes { .. } => "written to",
         MeasurementRole::Reads | MeasurementRole::Position { is_primary: false } => "read from",
         MeasurementRole::Position { is_primary: true } => "measured as the primary",
@@ -358,18 +404,18 @@ pub(super) fn cannot(duty: MeasurementRole, address: &Address) -> String {
     format!("{} cannot be {verb}", address.place())
 }
 
-/// Runs a step before or after the measurement, which may have to connect first.
+/// Awaits a step before or after the measurement, with a timeout that leaves time for connecting. A refusal becomes an error.
 pub(super) async fn tried<T>(
     address: &Address,
     step: impl Future<Output = Result<T, Refusal>>,
 ) -> anyhow::Result<T> {
-    let done = timeout(address.dialled_within() + ANSWERED_WITHIN, step).await;
+    let done = timeout(address.dialled_within() + ANSWER_TIMEOUT, step).await;
     let done = done.unwrap_or_else(|_| Err(late()));
     done.map_err(|refusal| anyhow!("{}", refusal.message))
 }
 
 const NO_LEADER: &str = "No listed server says that it is the leader. Lags count from the first server, and are too short by its own lag.";
-const ANOTHER_WITHIN: Duration = Duration::from_secs(1);
-const CONNECTED_WITHIN: Duration = Duration::from_secs(2);
-const LOOK_EVERY: Duration = Duration::from_millis(500);
-const ANSWERED_WITHIN: Duration = Duration::from_secs(3);
+const MIN_FURTHER_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+const REPLICA_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);

@@ -39,7 +39,7 @@ impl TlsOptions {
         self.tls || self.ca.is_some() || self.cert.is_some()
     }
 
-    /// The options as on the command line, each after a space.
+    /// Formats the options as command-line arguments, each with a leading space.
     #[must_use]
     pub fn words(&self) -> String {
         let files = [("ca", &self.ca), ("cert", &self.cert), ("key", &self.key)];
@@ -54,7 +54,7 @@ impl TlsOptions {
         tls.into_iter().chain(files).collect()
     }
 
-    /// Reads the files.
+    /// Reads the certificate and key files, and builds a configuration that fully verifies servers.
     pub fn load(&self) -> anyhow::Result<TlsConfig> {
         let mut security = AddressTls {
             mode: Some(TlsMode::VerifyFull),
@@ -68,9 +68,9 @@ impl TlsOptions {
 /// What an address says about TLS.
 #[derive(Clone, Debug, Default)]
 pub struct AddressTls {
-    /// `None` if it names no mode.
+    /// The mode that the address names, if any.
     pub mode: Option<TlsMode>,
-    /// The mode of the store's own client, if none is named.
+    /// The default mode of the store's own client, which applies if `mode` is `None`.
     pub usual: TlsMode,
     /// The authorities to trust, in place of the system's.
     pub ca: Option<PathBuf>,
@@ -78,20 +78,20 @@ pub struct AddressTls {
     pub key: Option<PathBuf>,
     /// The name that the server's certificate must have, in place of the host.
     pub name: Option<String>,
-    /// Whether the store's own client takes a certificate for any name from an authority that the user has named.
+    /// True if the host name is not checked when the user has named the authority, as in the store's own client.
     pub spares_name: bool,
 }
 
-/// How much a client wants TLS. The names are those of Postgres.
+/// How strictly a client insists on TLS, from weakest to strongest. The names are those of `sslmode` in Postgres.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TlsMode {
     #[default]
     Disable,
-    /// Only if the server insists.
+    /// Uses TLS only if the server insists.
     Allow,
-    /// If the server offers it.
+    /// Uses TLS if the server offers it.
     Prefer,
-    /// Always, whatever the server's certificate.
+    /// Always uses TLS, but accepts any certificate.
     Require,
     /// A trusted authority must have signed the certificate.
     VerifyCa,
@@ -115,11 +115,12 @@ impl TlsMode {
 }
 
 impl AddressTls {
+    /// The mode that the address names, or else the store's default.
     pub fn mode(&self) -> TlsMode {
         self.mode.unwrap_or(self.usual)
     }
 
-    /// Adds the options of the command line. They only ever ask for more.
+    /// Merges in the command line's TLS options. They can make the mode stricter, but never weaker.
     pub(super) fn add(&mut self, options: &TlsOptions) {
         if !options.is_on() {
             return;
@@ -136,7 +137,7 @@ impl AddressTls {
         });
     }
 
-    /// Reads the files.
+    /// Reads the certificate and key files, and builds the client's TLS configuration.
     pub(super) fn load(&self) -> anyhow::Result<TlsConfig> {
         let trust = match (self.mode(), &self.ca) {
             (mode, _) if mode < TlsMode::VerifyCa => CertificateVerifier::anybody(),
@@ -144,7 +145,7 @@ impl AddressTls {
             (_, None) => CertificateVerifier::system(),
             (mode, Some(file)) => {
                 let checks_name = mode == TlsMode::VerifyFull && !self.spares_name;
-                CertificateVerifier::named(certificates(file)?, checks_name)
+                CertificateVerifier::named(load_certificates(file)?, checks_name)
             }
         };
         let config = ClientConfig::builder_with_provider(Arc::new(provider()));
@@ -152,8 +153,8 @@ impl AddressTls {
         let config = config.with_custom_certificate_verifier(Arc::new(trust));
         let mut config = match &self.cert {
             Some(cert) => {
-                let own = identity(cert, self.key.as_ref().unwrap_or(cert))?;
-                config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own)))
+                let certified_key = load_client_identity(cert, self.key.as_ref().unwrap_or(cert))?;
+                config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified_key)))
             }
             None => config.with_no_client_auth(),
         };
@@ -163,57 +164,59 @@ impl AddressTls {
     }
 }
 
-/// A client's certificate with its key. Unlike rustls, it takes certificates of version 1.
-fn identity(cert: &Path, key: &Path) -> anyhow::Result<CertifiedKey> {
-    let chain = certificates(cert)?;
-    let signer = provider().key_provider.load_private_key(secret(key)?);
+/// Loads a client's certificate and its key. Unlike the loader of rustls, it accepts X.509 version 1 certificates.
+fn load_client_identity(cert: &Path, key: &Path) -> anyhow::Result<CertifiedKey> {
+    let chain = load_certificates(cert)?;
+    let signer = provider()
+        .key_provider
+        .load_private_key(load_private_key(key)?);
     let signer = signer.with_context(|| format!("the key in {} cannot be used", key.display()));
     let signer = signer.class(ErrorClass::File)?;
     if signer.public_key() != public_key(&chain[0]).ok() {
-        let (key, cert) = (key.display(), cert.display());
+        let key = key.display();
+        let cert = cert.display();
         return Err(anyhow!("{key} does not belong to {cert}")).class(ErrorClass::File);
     }
     Ok(CertifiedKey::new(chain, signer))
 }
 
-/// Accepts connections with this certificate and key.
+/// Builds the server side of TLS from the PEM files of a certificate and its key.
 pub fn acceptor(cert: &Path, key: &Path) -> anyhow::Result<TlsAcceptor> {
     let config = ServerConfig::builder_with_provider(Arc::new(provider()));
     let config = config
         .with_safe_default_protocol_versions()?
         .with_no_client_auth();
-    let config = config.with_single_cert(certificates(cert)?, secret(key)?);
+    let config = config.with_single_cert(load_certificates(cert)?, load_private_key(key)?);
     let config = config
         .with_context(|| format!("{} does not belong to {}", key.display(), cert.display()))?;
     Ok(Arc::new(config).into())
 }
 
-fn secret(file: &Path) -> anyhow::Result<PrivateKeyDer<'static>> {
-    let secret = PrivateKeyDer::from_pem_slice(pem(file)?.as_bytes());
-    let none = "has no private key in PEM format, or only one with a passphrase";
-    secret
-        .with_context(|| format!("{} {none}", file.display()))
+fn load_private_key(file: &Path) -> anyhow::Result<PrivateKeyDer<'static>> {
+    let key = PrivateKeyDer::from_pem_slice(read_pem(file)?.as_bytes());
+    let problem = "has no private key in PEM format, or only one with a passphrase";
+    key.with_context(|| format!("{} {problem}", file.display()))
         .class(ErrorClass::File)
 }
 
-fn certificates(file: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
-    let text = pem(file)?;
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
-    let found = found.with_context(|| format!("{} cannot be read", file.display()));
-    let found = found.class(ErrorClass::File)?;
-    let none = || {
+fn load_certificates(file: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
+    let text = read_pem(file)?;
+    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
+    let chain = chain.with_context(|| format!("{} cannot be read", file.display()));
+    let chain = chain.class(ErrorClass::File)?;
+    let problem = || {
         format!(
             "{} has no certificate; it must be in PEM format",
             file.display()
         )
     };
-    (!found.is_empty())
-        .then_some(found)
-        .with_context(none)
+    (!chain.is_empty())
+        .then_some(chain)
+        .with_context(problem)
         .class(ErrorClass::File)
 }
 
-fn pem(file: &Path) -> anyhow::Result<String> {
+fn read_pem(file: &Path) -> anyhow::Result<String> {
     let lines = match settings::lines(file) {
         Ok(Some(lines)) => Ok(lines.join("\n")),
         Ok(None) => Err(anyhow!(

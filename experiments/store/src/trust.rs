@@ -29,9 +29,10 @@ use x509_cert::der::{Decode as _, Encode as _};
 use x509_cert::ext::pkix::{NameConstraints, SubjectAltName};
 use x509_cert::{Certificate, Version};
 
+/// Checks a server's certificate as leniently as the stores' own clients do.
 #[derive(Debug)]
 pub(super) struct CertificateVerifier {
-    /// `None` accepts every certificate.
+    /// The trusted authorities; `None` to accept every certificate.
     authorities: Option<Authorities>,
     checks_name: bool,
     algorithms: WebPkiSupportedAlgorithms,
@@ -40,15 +41,17 @@ pub(super) struct CertificateVerifier {
 #[derive(Debug)]
 struct Authorities {
     roots: RootCertStore,
-    /// Those that the user has named. The system's authorities keep to the rules of browsers.
+    /// The authorities that the user has named. Only these get the lenient rules; the system's authorities get those of browsers.
     named: Vec<CertificateDer<'static>>,
 }
 
 impl CertificateVerifier {
+    /// A verifier that accepts every certificate.
     pub(super) fn anybody() -> Self {
         Self::of(None, false)
     }
 
+    /// A verifier that trusts the system's authorities, and checks the host name.
     pub(super) fn system() -> Self {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
@@ -56,6 +59,7 @@ impl CertificateVerifier {
         Self::of(Some(Authorities { roots, named }), true)
     }
 
+    /// A verifier that trusts only the `named` authorities.
     pub(super) fn named(named: Vec<CertificateDer<'static>>, checks_name: bool) -> Self {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(named.clone());
@@ -70,7 +74,8 @@ impl CertificateVerifier {
         }
     }
 
-    /// Whether a named authority is this very certificate, or has signed it although it is of version 1.
+    /// True if `der` is valid now, and either is one of the `named` certificates, or is an X.509 version 1 certificate signed by one of
+    /// them. rustls rejects both cases.
     fn is_vouched_for(
         &self,
         der: &CertificateDer<'_>,
@@ -83,17 +88,20 @@ impl CertificateVerifier {
             (from.to_unix_duration().as_secs()..=until.to_unix_duration().as_secs())
                 .contains(&now.as_secs())
         };
-        let Some(certificate) = parsed(der).ok().filter(is_current) else {
+        let Some(certificate) = parse_certificate(der).ok().filter(is_current) else {
             return false;
         };
         let content = certificate.tbs_certificate();
         let has_signed = |authority: &CertificateDer<'_>| {
-            let issuer = parsed(authority)
+            let issuer = parse_certificate(authority)
                 .ok()
-                .filter(|it| is_current(it) && !limits_names(it))?;
-            (issuer.tbs_certificate().subject() == content.issuer()).then_some(())?;
-            let (message, signature) = (content.to_der().ok()?, certificate.signature());
-            signs(
+                .filter(|issuer| is_current(issuer) && !limits_names(issuer))?;
+            if issuer.tbs_certificate().subject() != content.issuer() {
+                return None;
+            }
+            let message = content.to_der().ok()?;
+            let signature = certificate.signature();
+            verify_signature(
                 authority,
                 self.algorithms.all,
                 &message,
@@ -121,18 +129,21 @@ impl ServerCertVerifier for CertificateVerifier {
         };
         let modern = ParsedCertificate::try_from(certificate);
         let modern = || modern.as_ref().map_err(Error::clone);
-        let all = self.algorithms.all;
+        let algorithms = self.algorithms.all;
         let chained = modern().and_then(|modern| {
-            verify_server_cert_signed_by_trust_anchor(modern, roots, intermediates, now, all)
+            verify_server_cert_signed_by_trust_anchor(modern, roots, intermediates, now, algorithms)
         });
         if !self.is_vouched_for(certificate, named, now) {
             chained?;
         }
-        // The library applies an authority's limits only to alternative names.
+        // rustls applies an authority's name constraints only to alternative names, so the common name must not count if there are any
+        // constraints.
         let mut signers = named.iter().chain(intermediates);
-        let is_strict =
-            named.is_empty() || signers.any(|it| parsed(it).is_ok_and(|it| limits_names(&it)));
-        if self.checks_name && (is_strict || !has_common_name(&parsed(certificate)?, name)) {
+        let is_strict = named.is_empty()
+            || signers.any(|der| parse_certificate(der).is_ok_and(|signer| limits_names(&signer)));
+        if self.checks_name
+            && (is_strict || !has_common_name(&parse_certificate(certificate)?, name))
+        {
             let modern = modern().map_err(|_| CertificateError::NotValidForName)?;
             verify_server_name(modern, name)?;
         }
@@ -146,9 +157,9 @@ impl ServerCertVerifier for CertificateVerifier {
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         let mut schemes = self.algorithms.mapping.iter();
-        let found = schemes.find(|(scheme, _)| *scheme == signed.scheme);
-        let algorithms = found.map_or(&[][..], |(_, algorithms)| algorithms);
-        signs(certificate, algorithms, message, signed.signature())?;
+        let entry = schemes.find(|(scheme, _)| *scheme == signed.scheme);
+        let algorithms = entry.map_or(&[][..], |(_, algorithms)| algorithms);
+        verify_signature(certificate, algorithms, message, signed.signature())?;
         Ok(HandshakeSignatureValid::assertion())
     }
 
@@ -173,7 +184,11 @@ pub fn end_point(socket: &Socket) -> Option<Vec<u8>> {
         return None;
     };
     let der = encrypted.get_ref().1.peer_certificates()?.first()?;
-    let algorithm = parsed(der).ok()?.signature_algorithm().oid.to_string();
+    let algorithm = parse_certificate(der)
+        .ok()?
+        .signature_algorithm()
+        .oid
+        .to_string();
     // RSA and ECDSA, each with the hash of its signature, but SHA-256 in place of MD5 and SHA-1.
     match algorithm.strip_prefix("1.2.840.")? {
         "113549.1.1.4" | "113549.1.1.5" | "113549.1.1.11" | "10045.4.1" | "10045.4.3.2" => {
@@ -194,7 +209,8 @@ fn has_common_name(certificate: &Certificate, name: &ServerName<'_>) -> bool {
     ) else {
         return false;
     };
-    let (common, host) = (common.value().to_lowercase(), name.to_str().to_lowercase());
+    let common = common.value().to_lowercase();
+    let host = name.to_str().to_lowercase();
     match (common.strip_prefix("*."), name) {
         (Some(domain), ServerName::DnsName(_)) => {
             host.split_once('.').is_some_and(|(_, rest)| rest == domain)
@@ -203,6 +219,7 @@ fn has_common_name(certificate: &Certificate, name: &ServerName<'_>) -> bool {
     }
 }
 
+/// True if the authority has name constraints, or if they cannot be read.
 fn limits_names(authority: &Certificate) -> bool {
     let limits = authority
         .tbs_certificate()
@@ -211,7 +228,7 @@ fn limits_names(authority: &Certificate) -> bool {
 }
 
 /// Checks a signature that was made with the key of a certificate, by one of these algorithms.
-fn signs(
+fn verify_signature(
     certificate: &CertificateDer<'_>,
     algorithms: &[&dyn SignatureVerificationAlgorithm],
     message: &[u8],
@@ -220,16 +237,17 @@ fn signs(
     let key = public_key(certificate)?;
     let key = RawPublicKeyEntity::try_from(&key).map_err(|_| CertificateError::BadEncoding)?;
     let mut algorithms = algorithms.iter();
-    match algorithms.any(|one| key.verify_signature(*one, message, signature).is_ok()) {
-        true => Ok(()),
-        false => Err(CertificateError::BadSignature.into()),
+    if algorithms.any(|algorithm| key.verify_signature(*algorithm, message, signature).is_ok()) {
+        Ok(())
+    } else {
+        Err(CertificateError::BadSignature.into())
     }
 }
 
 pub(super) fn public_key(
     der: &CertificateDer<'_>,
 ) -> Result<SubjectPublicKeyInfoDer<'static>, Error> {
-    let certificate = parsed(der)?;
+    let certificate = parse_certificate(der)?;
     let key = certificate.tbs_certificate().subject_public_key_info();
     Ok(key
         .to_der()
@@ -237,10 +255,11 @@ pub(super) fn public_key(
         .into())
 }
 
-fn parsed(der: &CertificateDer<'_>) -> Result<Certificate, Error> {
+fn parse_certificate(der: &CertificateDer<'_>) -> Result<Certificate, Error> {
     Certificate::from_der(der).map_err(|_| CertificateError::BadEncoding.into())
 }
 
+/// The cryptography that all TLS connections use.
 #[expect(
     deprecated,
     reason = "its successor, with post-quantum algorithms, is a large library in C"

@@ -12,11 +12,11 @@ use url::form_urlencoded;
 /// The parts of an address, without their escapes.
 #[derive(Clone, Default)]
 pub struct Url {
-    /// In lower case, and without the `jdbc:` of Java. Empty for keywords.
+    /// The scheme in lower case, without Java's `jdbc:` prefix. It is empty for an address written as keywords.
     pub scheme: String,
     pub is_java: bool,
     pub user: Option<String>,
-    /// `None` unless a colon follows the user.
+    /// The password; `None` unless a colon follows the user.
     pub password: Option<String>,
     /// Each host, or the path of a socket, with its port.
     pub hosts: Vec<(String, Option<u16>)>,
@@ -28,12 +28,13 @@ pub struct Url {
 }
 
 impl Url {
-    /// `None` if the text is neither a URL nor keywords.
+    /// Parses a URL or a list of keywords. Returns `None` if the text is neither, and an error if it is a malformed one.
     pub(super) fn parse(text: &str) -> Option<Result<Self, String>> {
         let text = text.trim();
         let first = text.split('=').next().unwrap_or_default();
         if text.contains('=') && is_name(first.trim_end()) {
-            let options = keywords(text).ok_or_else(|| "has a keyword without a value".to_owned());
+            let options =
+                parse_keywords(text).ok_or_else(|| "has a keyword without a value".to_owned());
             return Some(options.map(|options| Self {
                 options,
                 ..Self::default()
@@ -47,12 +48,13 @@ impl Url {
             is_java: java.is_some(),
             ..Self::default()
         };
-        Some(url.with(rest).map_err(str::to_owned))
+        Some(url.parse_after_scheme(rest).map_err(str::to_owned))
     }
 
-    fn with(mut self, rest: &str) -> Result<Self, &'static str> {
+    /// Fills in the fields from `rest`, the part of a URL after `://`.
+    fn parse_after_scheme(mut self, rest: &str) -> Result<Self, &'static str> {
         // People do not escape passwords, so the user's part ends at the last `@` before the options.
-        let rest = match rest[..options_begin(rest)].rfind('@') {
+        let rest = match rest[..start_of_options(rest)].rfind('@') {
             Some(at) => {
                 let (user, password) = match rest[..at].split_once(':') {
                     Some((user, password)) => (user, Some(password)),
@@ -85,7 +87,7 @@ impl Url {
         Ok(self)
     }
 
-    /// The options by their names, which are in lower case and have no `-` or `_`. Refuses those that are not among `known`.
+    /// Returns the options by their [`plain`] names. Fails if an option is in none of the `known` lists.
     pub fn settings(&self, known: &[&[&str]]) -> Result<BTreeMap<String, String>, String> {
         // An `@` may end a password that has a `?`.
         let is_doubtful = |(name, value): &(String, String)| is_secret(name) || value.contains('@');
@@ -94,6 +96,7 @@ impl Url {
             let plain = plain(name);
             if known.iter().any(|names| names.contains(&&*plain)) {
                 Ok((plain, value.clone()))
+            // The unknown name is quoted only if it cannot be part of a password.
             } else if is_name(name) && (!has_secret || is_secret(name)) {
                 Err(format!("has the unsupported option {name}"))
             } else {
@@ -103,13 +106,16 @@ impl Url {
         settings.collect()
     }
 
-    /// The address as it can be typed again, without passwords.
+    /// Formats the address so that it can be typed again, but without passwords, and without the user unless `with_user` is set.
     pub(super) fn repeated(&self, with_user: bool) -> String {
         let options = self.options.iter().filter(|(name, _)| !is_secret(name));
         if self.scheme.is_empty() {
-            let quoted = |value: &str| match value.is_empty() || value.contains([' ', '\'', '\\']) {
-                true => format!("'{}'", value.replace('\\', "\\\\").replace('\'', "\\'")),
-                false => value.to_owned(),
+            let quoted = |value: &str| {
+                if value.is_empty() || value.contains([' ', '\'', '\\']) {
+                    format!("'{}'", value.replace('\\', "\\\\").replace('\'', "\\'"))
+                } else {
+                    value.to_owned()
+                }
             };
             let words = options.map(|(name, value)| format!("{name}={}", quoted(value)));
             return words.collect::<Vec<_>>().join(" ");
@@ -117,27 +123,34 @@ impl Url {
         let encoded = |text: &str| utf8_percent_encode(text, ESCAPED).to_string();
         let with_slashes = |text: &str| encoded(text).replace("%2F", "/");
         let hosts = self.hosts.iter().map(|(host, port)| {
-            let host = match host.starts_with('/') {
-                true => encoded(host),
-                false => host.clone(),
+            let host = if host.starts_with('/') {
+                encoded(host)
+            } else {
+                host.clone()
             };
             port.map_or(host.clone(), |port| format!("{host}:{port}"))
         });
         let options = options.map(|(name, value)| format!("{name}={}", with_slashes(value)));
         let options = options.collect::<Vec<_>>().join("&");
-        let user = self.user.as_deref().filter(|_| with_user);
-        [
-            self.is_java.then(|| "jdbc:".to_owned()),
-            Some(format!("{}://", self.scheme)),
-            user.map(|user| encoded(user) + "@"),
-            Some(hosts.collect::<Vec<_>>().join(",")),
-            (self.path.as_deref()).map(|path| format!("/{}", with_slashes(path))),
-            (self.fragment.as_deref()).map(|fragment| format!("#{}", encoded(fragment))),
-            (!options.is_empty()).then(|| format!("?{options}")),
-        ]
-        .into_iter()
-        .flatten()
-        .collect()
+        let mut text = String::new();
+        if self.is_java {
+            text += "jdbc:";
+        }
+        text += &format!("{}://", self.scheme);
+        if with_user && let Some(user) = &self.user {
+            text += &(encoded(user) + "@");
+        }
+        text += &hosts.collect::<Vec<_>>().join(",");
+        if let Some(path) = &self.path {
+            text += &format!("/{}", with_slashes(path));
+        }
+        if let Some(fragment) = &self.fragment {
+            text += &format!("#{}", encoded(fragment));
+        }
+        if !options.is_empty() {
+            text += &format!("?{options}");
+        }
+        text
     }
 }
 
@@ -157,16 +170,16 @@ pub fn host(text: &str) -> Result<(String, Option<u16>), &'static str> {
     }
 }
 
-/// The name of an option in lower case, without `-` and `_`: clients of one store differ in nothing else.
+/// Normalizes an option's name to lower case without `-` and `_`, since the clients of a store spell the same option differently.
 pub fn plain(name: &str) -> String {
     name.to_lowercase().replace(['-', '_'], "")
 }
 
 /// Whether a word of the command line may hold a password.
 pub fn may_hold_password(word: &str) -> bool {
-    let who = word.rsplit_once('@').map_or("", |(who, _)| who);
+    let user_info = word.rsplit_once('@').map_or("", |(user_info, _)| user_info);
     let mut options = word.split(['?', '&', ';', ',', ' ']);
-    who.contains(':')
+    user_info.contains(':')
         || word.contains("://")
         || options.any(|option| {
             let name = option.split_once('=').map(|(name, _)| name);
@@ -174,6 +187,7 @@ pub fn may_hold_password(word: &str) -> bool {
         })
 }
 
+/// True if an option with this name holds a password.
 fn is_secret(name: &str) -> bool {
     let name = plain(name);
     ["password", "passwd", "pwd"]
@@ -186,27 +200,29 @@ fn is_name(text: &str) -> bool {
     text.starts_with(|first: char| first.is_ascii_alphabetic()) && text.chars().all(is_allowed)
 }
 
-/// Where the options begin: at the first `?` that has hosts before it and a name after it. Any other belongs to a password.
-fn options_begin(rest: &str) -> usize {
+/// Returns the offset of the `?` that starts the options, or the length of `rest` if there are none. That `?` has valid hosts before it and
+/// a name after it; any other belongs to a password.
+fn start_of_options(rest: &str) -> usize {
     let mut marks = rest.match_indices('?').map(|(index, _)| index);
     let begin = marks.find(|index| {
         let before = rest[..*index].rsplit('@').next().unwrap_or_default();
         let hosts = before.split('/').next().unwrap_or_default();
         let name = rest[index + 1..].split_once(['=', '&']);
         name.is_some_and(|(name, _)| is_name(name))
-            && (hosts.is_empty() || hosts.split(',').all(|one| host(one).is_ok()))
+            && (hosts.is_empty() || hosts.split(',').all(|text| host(text).is_ok()))
     });
     begin.unwrap_or(rest.len())
 }
 
 /// Reads `name = value` pairs. A value may stand in single quotes, and a backslash escapes the next letter.
-fn keywords(mut text: &str) -> Option<Vec<(String, String)>> {
+fn parse_keywords(mut text: &str) -> Option<Vec<(String, String)>> {
     let mut options = Vec::new();
     while !text.is_empty() {
         let (name, rest) = text.split_once('=')?;
         let rest = rest.trim_start();
         let quoted = rest.strip_prefix('\'');
-        let (mut letters, mut value) = (quoted.unwrap_or(rest).chars(), String::new());
+        let mut letters = quoted.unwrap_or(rest).chars();
+        let mut value = String::new();
         loop {
             match letters.next() {
                 Some('\\') => value.extend(letters.next()),
@@ -223,7 +239,7 @@ fn keywords(mut text: &str) -> Option<Vec<(String, String)>> {
     Some(options)
 }
 
-/// Replaces `%40` by `@`, and so on.
+/// Decodes percent escapes, such as `%40` for `@`.
 fn decoded(text: &str) -> String {
     percent_decode_str(text).decode_utf8_lossy().into_owned()
 }

@@ -8,13 +8,13 @@ use std::time::Duration;
 pub struct Hosting {
     /// The port for clients of a server that has a network namespace of its own; `None` if it cannot run in one.
     pub port: Option<u16>,
-    /// The port for other servers there, if it is another one.
+    /// The port for other servers in such a namespace, if it differs from the port for clients.
     pub peer_port: Option<u16>,
-    /// Whether its servers cannot share one machine's ports, and so cannot run behind the proxy.
+    /// True if the servers cannot share one machine's ports, and so need network namespaces in place of the proxy.
     pub needs_namespaces: bool,
-    /// `None` if Tidemark speaks the store's protocol itself.
+    /// The client program; `None` if Tidemark speaks the store's protocol itself.
     pub client: Option<ClientCommand>,
-    /// How long its servers may take to start.
+    /// How long the servers may take to start.
     pub ready_within: Duration,
 }
 
@@ -31,14 +31,15 @@ impl Default for Hosting {
 }
 
 impl Hosting {
-    /// For a store that runs only in namespaces, and whose client is a Python script that takes these options as JSON.
+    /// The hosting of a store that runs only in network namespaces, and whose client is the Python `script`. The script gets `options` as
+    /// JSON.
     pub fn scripted(
         store: &str,
         port: u16,
         (script, options): (&str, serde_json::Value),
         has_siblings: bool,
     ) -> Self {
-        // Its driver is installed beside the server.
+        // Prefer the Python that was installed with the server, because it has the store's driver.
         let python = installed_by_script(store).join("python3");
         let python = if python.is_file() {
             python.display().to_string()
@@ -66,16 +67,16 @@ impl Hosting {
 /// What a store offers besides gets, puts and deletes.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Capabilities {
-    /// Every update that Tidemark's own nodes take.
+    /// True if the store takes every kind of update that Tidemark's own nodes take.
     pub updates: bool,
     pub compare_and_set: bool,
     pub sets: bool,
-    /// Whether it can be told which node leads.
+    /// True if the store can be asked which node leads.
     pub leader: bool,
 }
 
 impl Capabilities {
-    /// Compare-and-set, sets and a leader.
+    /// The capabilities of most stores: compare-and-set, sets, and a leader that can be found.
     pub const USUAL: Self = Self {
         updates: false,
         compare_and_set: true,
@@ -93,12 +94,12 @@ pub struct ClientCommand {
     pub has_siblings: bool,
 }
 
-/// A preset of Tidemark's own store that stands for another store.
+/// A built-in plan with which the simulator models another store.
 #[derive(Clone, Debug)]
 pub struct ModelPreset {
     /// The name of the built-in plan.
     pub preset: &'static str,
-    /// Changes to it, as for `--set`.
+    /// Overrides for the plan, written as for `--set`.
     pub changes: Vec<String>,
 }
 
@@ -106,7 +107,7 @@ pub struct ModelPreset {
 pub fn installed_by_script(store: &str) -> PathBuf {
     let variable = |name| {
         std::env::var_os(name)
-            .filter(|it| !it.is_empty())
+            .filter(|value| !value.is_empty())
             .map(PathBuf::from)
     };
     let data =

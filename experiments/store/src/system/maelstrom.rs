@@ -36,19 +36,19 @@ pub const ENTRY: Entry<Build> = Entry {
     },
 };
 
-/// A small node to begin with.
+/// The source of a small example node, which users can copy to start their own.
 #[derive(Clone, Copy)]
 pub struct StarterNode {
     /// The language, as on the command line.
     pub language: &'static str,
-    /// The program that runs it; `None` if it is compiled.
+    /// The interpreter that runs the file; `None` for a compiled language.
     pub interpreter: Option<&'static str>,
-    /// The name of its file.
+    /// The name of the source file.
     pub file: &'static str,
     pub text: &'static str,
 }
 
-/// The same node in every language. Plans without a command run the first.
+/// The example node in each supported language. A plan without a command runs the first.
 pub const EXAMPLES: &[StarterNode] = &[
     StarterNode {
         language: "python",

@@ -30,15 +30,15 @@ pub struct ForeignStore {
     pub acknowledges_at_once: bool,
     /// Whether stopping a node's process stops the whole node.
     pub can_pause: bool,
-    /// What gateways are in this store; `None` if it has none.
+    /// The store's own word for gateways, such as "sentinels"; `None` if it has none.
     pub gateways: Option<&'static str>,
-    /// What runs.
+    /// How the nodes are started.
     pub nodes: ForeignNodes,
 }
 
 /// The nodes of a store that is not Tidemark's own.
 pub enum ForeignNodes {
-    /// Servers. The proxy sees only the bytes between them.
+    /// Server processes with their own network protocol. The fault proxy sees only the bytes between them.
     Servers(Box<dyn ForeignSystem>),
     /// Programs that exchange messages on standard input and output, started by this command.
     Programs(Vec<String>),
@@ -46,86 +46,86 @@ pub enum ForeignNodes {
 
 /// How to start the servers of a store that is not Tidemark's own.
 pub trait ForeignSystem: Send {
-    /// The names of the program, any of which will do, and the Debian package that has it, if there is one.
+    /// Returns the alternative names of the server's program, and the Debian package that has it (empty if there is none).
     fn program(&self) -> (Vec<&str>, &str);
-    /// Where its program may be if it is not on the PATH.
+    /// The folders to search for the server's program if it is not on the PATH.
     fn folders(&self) -> Vec<PathBuf> {
         Vec::new()
     }
-    /// The port of a server that the others dial, if all of them dial the same address; `None` if each dials one of its own.
+    /// Which port of a server all other servers reach under one shared address; `None` if each gets an address of its own.
     fn shared_port(&self, has_gateways: bool) -> Option<SharedPort>;
     /// Prepares the data folder of a node's server, and returns the command that starts the server.
     fn command(&self, program: &Path, slot: &ServerSlot) -> anyhow::Result<Vec<String>>;
     /// Returns once the server takes part in the cluster.
     fn ready(&self, slot: &ServerSlot) -> BoxFuture<anyhow::Result<()>>;
-    /// How to hear of the writes that arrive at a server; `None` if servers do not tell.
+    /// Returns a function that reports each write as it arrives at a server; `None` if the store cannot report them.
     fn arrivals(&self) -> Option<WriteListener> {
         None
     }
     /// Connects the clients. The map has the address to dial for each link.
     fn connect(&self, links: &BTreeMap<(NodeId, NodeId), String>)
     -> anyhow::Result<Arc<dyn Store>>;
-    /// Where its servers can run, and whether its clients are programs.
+    /// Where the servers can run, and whether the clients are programs.
     fn hosting(&self) -> Hosting {
         Hosting::default()
     }
-    /// What it offers besides gets, puts and deletes.
+    /// What the store offers besides gets, puts and deletes.
     fn capabilities(&self) -> Capabilities {
         Capabilities::default()
     }
-    /// The placeholders that its plan adds.
+    /// The extra placeholders that the plan defines for commands and files.
     fn template(&self) -> Template {
         Template::default()
     }
-    /// Finds mistakes in its options that matter only for a new run. Stored runs open without this check.
+    /// Finds mistakes in the options that matter only for a new run. Stored runs open without this check.
     fn check(&self) -> Result<(), OptionError> {
         Ok(())
     }
-    /// What the simulator runs in its place, with this many nodes, and clients that wait this long.
+    /// The plan with which the simulator models this store, for this number of nodes and this client timeout; `None` if there is no model.
     fn model(&self, _nodes: u16, _timeout: Span) -> Option<ModelPreset> {
         None
     }
 }
 
-/// Listens to the server at an address until the connection ends.
+/// Connects to the server at an address, and reports each of its writes to the callback until the connection ends.
 pub type WriteListener = fn(String, WriteCallback) -> BoxFuture<()>;
 
-/// Is given the key and the value of each write.
+/// A callback that receives the key and the value of each write that a server applies.
 pub type WriteCallback = Arc<dyn Fn(&[u8], &[u8]) + Send + Sync>;
 
-/// A port that all other servers dial.
+/// Which of a server's ports all other servers reach under one shared address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SharedPort {
-    /// The one that clients use too.
+    /// The port that clients use too.
     OfClients,
-    /// One for servers only.
+    /// A separate port for traffic between servers.
     OfServers,
 }
 
-/// A node's place in a cluster of foreign servers.
+/// All that is needed to start one server of another store: its id, ports, data folder, and the addresses of the other nodes.
 #[derive(Clone, Debug)]
 pub struct ServerSlot {
     /// The node.
     pub id: NodeId,
-    /// The port that its server must listen on.
+    /// The port that the server must listen on.
     pub port: u16,
     /// The port for the other servers, if it is not the one for clients.
     pub peer_port: Option<u16>,
-    /// An existing folder for its data.
+    /// An existing folder for the server's data.
     pub data: PathBuf,
     /// The address to dial for each other node. If all dial the same address, this node's own is there too.
     pub links: BTreeMap<NodeId, String>,
 }
 
 impl ServerSlot {
-    /// The IP address that its server must listen on: its own in a network namespace, and otherwise loopback.
+    /// The IP address that the server must listen on: its own in a network namespace, and otherwise loopback.
     #[doc(hidden)]
     pub fn host(&self) -> &str {
-        let own = self
+        let own_address = self
             .links
             .get(&self.id)
             .and_then(|link| link.rsplit_once(':'));
-        own.map_or("127.0.0.1", |(host, _)| host)
+        own_address.map_or("127.0.0.1", |(host, _)| host)
     }
 
     /// The address of n1; `None` if this node is n1.
@@ -156,27 +156,28 @@ pub fn installed(names: &[&str], folders: Vec<PathBuf>) -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let folders: Vec<_> = std::env::split_paths(&path).chain(folders).collect();
     let programs = names.iter();
-    let mut programs = programs.flat_map(|name| folders.iter().map(move |it| it.join(name)));
+    let mut programs =
+        programs.flat_map(|name| folders.iter().map(move |folder| folder.join(name)));
     programs.find(|program| program.is_file())
 }
 
 /// Runs a program that prepares a server.
 pub fn run(command: &[String]) -> anyhow::Result<()> {
     let (program, arguments) = command.split_first().context("the command is empty")?;
-    let mut run = Command::new(program);
-    let ran = run.args(arguments).stdin(Stdio::null()).output();
-    let ran = ran.with_context(|| format!("{program} cannot be run"))?;
-    let said = String::from_utf8_lossy(&ran.stderr);
+    let mut process = Command::new(program);
+    let output = process.args(arguments).stdin(Stdio::null()).output();
+    let output = output.with_context(|| format!("{program} cannot be run"))?;
+    let stderr = String::from_utf8_lossy(&output.stderr);
     ensure!(
-        ran.status.success(),
+        output.status.success(),
         "{} failed: {}",
         command.join(" "),
-        said.trim()
+        stderr.trim()
     );
     Ok(())
 }
 
-/// Settings in a plan, with their values as text.
+/// Lists a plan's settings for a server as `(name, value)`. Strings lose their JSON quotes.
 pub fn settings_of(config: &BTreeMap<String, Value>) -> impl Iterator<Item = (&str, String)> {
     config.iter().map(|(name, value)| {
         let text = value.as_str().map(str::to_owned);

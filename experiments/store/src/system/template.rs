@@ -41,10 +41,10 @@ enum ListedNodes {
 }
 
 impl Template {
-    /// The text with the values of this server.
+    /// Replaces the placeholders in `text` with the values for the server of `slot`.
     #[must_use]
     pub fn fill(&self, text: &str, slot: &ServerSlot) -> String {
-        replaced(text, |name| match name {
+        replace_placeholders(text, |name| match name {
             "data" => Some(slot.data.display().to_string()),
             "primary" => Some(slot.primary().cloned().unwrap_or_default()),
             "peers" => {
@@ -53,21 +53,25 @@ impl Template {
                 Some(peers.collect::<Vec<_>>().join(","))
             }
             name => match self.lists.get(name) {
-                Some(list) => Some(self.listed(list, slot)),
-                None => self.of_node(name, slot.id, slot),
+                Some(list) => Some(self.expand_list(list, slot)),
+                None => self.node_value(name, slot.id, slot),
             },
         })
     }
 
-    /// Says which placeholder a text has that does not exist, to follow the name of the text.
+    /// Returns an error message if `text` has an unknown placeholder. The message continues a sentence that names the text: "… has {x}, but
+    /// …".
     #[must_use]
     pub fn mistake(&self, text: &str) -> Option<String> {
         let added = self.ports.keys().chain(self.lists.keys());
-        let all = OF_NODE.into_iter().chain(OF_SERVER);
-        unknown(text, &Vec::from_iter(all.chain(added.map(String::as_str))))
+        let built_in = NODE_PLACEHOLDERS.into_iter().chain(SERVER_PLACEHOLDERS);
+        report_unknown_placeholder(
+            text,
+            &Vec::from_iter(built_in.chain(added.map(String::as_str))),
+        )
     }
 
-    /// The same for the first wrong word of a command, with its place.
+    /// Finds the first word of a command with a wrong placeholder, and returns its index and an error message as in [`Self::mistake`].
     #[must_use]
     pub fn mistake_in_command(&self, words: &[String]) -> Option<(usize, String)> {
         if let Some((_, name)) = placeholders(words.first()?).next() {
@@ -76,7 +80,7 @@ impl Template {
             return Some((0, reason));
         }
         let mut arguments = words.iter().enumerate().skip(1);
-        arguments.find_map(|(place, word)| Some((place, self.mistake(word)?)))
+        arguments.find_map(|(index, word)| Some((index, self.mistake(word)?)))
     }
 
     /// Finds mistakes in the ports and lists themselves.
@@ -84,7 +88,7 @@ impl Template {
         let refuse = |option: String, reason: &str| {
             Err(OptionError::of(&option, format!("{option} {reason}")))
         };
-        let mut taken = [&OF_NODE[..], &OF_SERVER].concat();
+        let mut taken = [&NODE_PLACEHOLDERS[..], &SERVER_PLACEHOLDERS].concat();
         let ports = self.ports.keys().map(|name| ("ports", name));
         for (table, name) in ports.chain(self.lists.keys().map(|name| ("lists", name))) {
             if !is_name(name) {
@@ -99,19 +103,20 @@ impl Template {
             }
             taken.push(name);
         }
-        let known = OF_NODE
+        let known = NODE_PLACEHOLDERS
             .into_iter()
             .chain(self.ports.keys().map(String::as_str));
         let known = Vec::from_iter(known);
         for (name, list) in &self.lists {
-            if let Some(reason) = unknown(&list.each, &known) {
+            if let Some(reason) = report_unknown_placeholder(&list.each, &known) {
                 return refuse(format!("lists.{name}.each"), &reason);
             }
         }
         Ok(())
     }
 
-    fn listed(&self, list: &NodeList, slot: &ServerSlot) -> String {
+    /// Expands a list placeholder for the server of `slot`: one part for each node in the list, joined by the separator.
+    fn expand_list(&self, list: &NodeList, slot: &ServerSlot) -> String {
         let mut nodes = Vec::from_iter(slot.links.keys().copied().chain([slot.id]));
         nodes.sort();
         nodes.dedup();
@@ -121,12 +126,12 @@ impl Template {
             ListedNodes::All => true,
             ListedNodes::Primary => *id != slot.id && id.number() == 1,
         });
-        let part = |id| replaced(&list.each, |name| self.of_node(name, id, slot));
+        let part = |id| replace_placeholders(&list.each, |name| self.node_value(name, id, slot));
         Vec::from_iter(nodes.into_iter().map(part)).join(&list.separator)
     }
 
-    /// A value of a node, as the server of `slot` needs it.
-    fn of_node(&self, name: &str, id: NodeId, slot: &ServerSlot) -> Option<String> {
+    /// The value of the placeholder `name` for node `id`, as seen from the server of `slot`; `None` if there is no such placeholder.
+    fn node_value(&self, name: &str, id: NodeId, slot: &ServerSlot) -> Option<String> {
         let link = slot.links.get(&id).filter(|_| id != slot.id);
         let link = link.and_then(|link| link.rsplit_once(':'));
         Some(match name {
@@ -139,9 +144,10 @@ impl Template {
     }
 }
 
-/// Replaces each placeholder that has a value. Of double braces around any other name, one pair is removed.
-fn replaced(text: &str, value: impl Fn(&str) -> Option<String>) -> String {
-    let (mut filled, mut done) = (String::new(), 0);
+/// Replaces each `{name}` for which `value` returns a text. For any other name, `{{name}}` becomes `{name}`.
+fn replace_placeholders(text: &str, value: impl Fn(&str) -> Option<String>) -> String {
+    let mut filled = String::new();
+    let mut copied_until = 0;
     for (start, name) in placeholders(text) {
         let end = start + name.len() + 2;
         let (from, until, new) = match value(name) {
@@ -149,13 +155,14 @@ fn replaced(text: &str, value: impl Fn(&str) -> Option<String>) -> String {
             None if is_doubled(text, start, name) => (start - 1, end + 1, format!("{{{name}}}")),
             None => continue,
         };
-        filled.extend([&text[done..from], &new]);
-        done = until;
+        filled.extend([&text[copied_until..from], &new]);
+        copied_until = until;
     }
-    filled + &text[done..]
+    filled + &text[copied_until..]
 }
 
-fn unknown(text: &str, known: &[&str]) -> Option<String> {
+/// Returns an error message for the first placeholder in `text` that is neither `known` nor escaped by double braces.
+fn report_unknown_placeholder(text: &str, known: &[&str]) -> Option<String> {
     let is_wrong =
         |(start, name): &(usize, &str)| !known.contains(name) && !is_doubled(text, *start, name);
     let (_, name) = placeholders(text).find(is_wrong)?;
@@ -165,18 +172,24 @@ fn unknown(text: &str, known: &[&str]) -> Option<String> {
     ))
 }
 
+/// True if the placeholder at `start` is written as `{{name}}`.
 fn is_doubled(text: &str, start: usize, name: &str) -> bool {
     text[..start].ends_with('{') && text[start + name.len() + 2..].starts_with('}')
 }
 
-/// The names in braces, each with the place of its first brace. The shell's `${name}`, JSON and `{ print }` are none, but `{ port }` is.
+/// Finds the placeholders in `text`, each as the offset of its opening brace and its name.
+///
+/// The shell's `${name}`, JSON and awk's `{ print }` are not placeholders. A built-in name with spaces, like `{ port }`, is one.
 fn placeholders(text: &str) -> impl Iterator<Item = (usize, &str)> {
     text.match_indices('{').filter_map(|(start, _)| {
-        let name = &text[start + 1..];
-        let name = &name[..name
-            .find(['{', '}'])
-            .filter(|end| name[*end..].starts_with('}'))?];
-        let is_padded = OF_NODE.contains(&name.trim()) || OF_SERVER.contains(&name.trim());
+        let rest = &text[start + 1..];
+        let end = rest.find(['{', '}'])?;
+        if !rest[end..].starts_with('}') {
+            return None;
+        }
+        let name = &rest[..end];
+        let is_padded =
+            NODE_PLACEHOLDERS.contains(&name.trim()) || SERVER_PLACEHOLDERS.contains(&name.trim());
         ((is_name(name) || is_padded) && !text[..start].ends_with('$')).then_some((start, name))
     })
 }
@@ -190,8 +203,10 @@ fn comma() -> String {
     ",".to_owned()
 }
 
-const OF_NODE: [&str; 4] = ["id", "number", "host", "port"];
-const OF_SERVER: [&str; 3] = ["data", "primary", "peers"];
+/// The placeholders that have a value for every node, and so may appear in lists.
+const NODE_PLACEHOLDERS: [&str; 4] = ["id", "number", "host", "port"];
+/// The placeholders that have a value only for the server that is being started.
+const SERVER_PLACEHOLDERS: [&str; 3] = ["data", "primary", "peers"];
 
 #[cfg(test)]
 mod tests {
@@ -216,7 +231,7 @@ mod tests {
             peer_port: None,
             data: "/a/{id}".into(),
             links: (1..=3)
-                .map(|it| (NodeId::node(it), format!("10.0.0.{it}:7000")))
+                .map(|node| (NodeId::node(node), format!("10.0.0.{node}:7000")))
                 .collect(),
         };
         for (number, text, expected) in [

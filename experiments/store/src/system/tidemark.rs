@@ -54,7 +54,7 @@ pub const DIALECT: AddressDialect = AddressDialect {
     inspect: |addresses, setup| {
         Box::pin(async move {
             Ok(vec![
-                inspect(addresses, &setup, |it| AttachedNode::at(&it)).await?,
+                inspect(addresses, &setup, |address| AttachedNode::at(&address)).await?,
             ])
         })
     },
@@ -78,7 +78,7 @@ pub const ENTRY: Entry<Build> = Entry {
 pub struct NodeClients(BTreeMap<(NodeId, NodeId), KvClient<Channel>>);
 
 impl NodeClients {
-    /// Connects when a link is first needed. The map has the address to dial for each link.
+    /// Creates the clients, each of which connects on first use. `addresses` has the address to dial for each `(client, node)` link.
     pub fn to(addresses: &BTreeMap<(NodeId, NodeId), String>) -> anyhow::Result<Self> {
         let links = addresses.iter();
         let links = links.map(|(ends, address)| Ok((*ends, kv(address)?)));
@@ -100,7 +100,7 @@ impl Store for NodeClients {
     }
 }
 
-/// A node that was running before. The cluster's own quorums are measured.
+/// The client of a Tidemark node that was running before the measurement. Requests use the cluster's default quorums.
 struct AttachedNode {
     kv: KvClient<Channel>,
     /// The context of the last heartbeat, so that the next one replaces it.
@@ -122,11 +122,15 @@ impl AttachedNode {
 
 #[async_trait]
 impl RegisterServer for AttachedNode {
-    /// Of siblings, it returns the greatest.
+    /// Reads a key. If it has siblings, returns the greatest value, which is the latest heartbeat.
     async fn read(&self, key: &[u8]) -> Result<Option<Bytes>, Refusal> {
         let needs = ReadQuorumOptions::default();
-        let found = ask(self.kv.clone(), key, RequestKind::Get { needs }).await?;
-        Ok(found.versions.into_iter().map(|it| it.value).max())
+        let answer = ask(self.kv.clone(), key, RequestKind::Get { needs }).await?;
+        Ok(answer
+            .versions
+            .into_iter()
+            .map(|version| version.value)
+            .max())
     }
 
     async fn write(&self, key: &[u8], value: Bytes) -> Result<(), Refusal> {
@@ -193,19 +197,26 @@ impl MonitoredServer for AttachedNode {
                 };
                 deletes.spawn(ask(self.kv.clone(), key, delete));
             }
-            let mut answers = deletes.join_all().await.into_iter();
-            answers.try_for_each(|answer| answer.map(drop))?;
+            for answer in deletes.join_all().await {
+                answer?;
+            }
         }
         Ok(())
     }
 }
 
+/// Sends a get, put or delete to a node, and returns its answer.
 fn ask(
     node: KvClient<Channel>,
     key: &[u8],
     call: RequestKind,
 ) -> BoxFuture<Result<Answer, Refusal>> {
-    let reply = send(node, asking(Bytes::copy_from_slice(key), call), None, TRIED);
+    let reply = send(
+        node,
+        new_request(Bytes::copy_from_slice(key), call),
+        None,
+        CALL_TIMEOUT,
+    );
     Box::pin(async {
         match reply.ok_or_else(unsendable)?.await {
             Reply::Got(answer) | Reply::Written(answer) => Ok(answer),
@@ -220,7 +231,7 @@ fn unsendable() -> Refusal {
     Refusal::new(StatusCode::FailedPrecondition, why)
 }
 
-fn asking(key: Bytes, call: RequestKind) -> Request {
+fn new_request(key: Bytes, call: RequestKind) -> Request {
     Request {
         operation: OperationId::NONE,
         key,
@@ -231,6 +242,7 @@ fn asking(key: Bytes, call: RequestKind) -> Request {
     }
 }
 
+/// Sends a request over gRPC; `None` if the service `Kv` has no call for it.
 fn send(
     node: KvClient<Channel>,
     request: Request,
@@ -248,21 +260,22 @@ pub fn kv(address: &str) -> anyhow::Result<KvClient<Channel>> {
 
 /// Like [`kv`], for watches and subscriptions.
 pub fn feed(address: &str) -> anyhow::Result<FeedClient<Channel>> {
-    Ok(FeedClient::new(endpoint(address)?.connect_lazy()).max_decoding_message_size(ANSWER_BYTES))
+    Ok(FeedClient::new(endpoint(address)?.connect_lazy())
+        .max_decoding_message_size(MAX_ANSWER_BYTES))
 }
 
 fn endpoint(address: &str) -> anyhow::Result<Endpoint> {
     let endpoint = Endpoint::from_shared(format!("http://{address}"))?;
-    let endpoint = endpoint.initial_stream_window_size(WINDOW);
-    Ok(endpoint.initial_connection_window_size(WINDOW))
+    let endpoint = endpoint.initial_stream_window_size(HTTP2_WINDOW_BYTES);
+    Ok(endpoint.initial_connection_window_size(HTTP2_WINDOW_BYTES))
 }
 
 fn client(channel: Channel) -> KvClient<Channel> {
-    KvClient::new(channel).max_decoding_message_size(ANSWER_BYTES)
+    KvClient::new(channel).max_decoding_message_size(MAX_ANSWER_BYTES)
 }
 
-/// Enough for all siblings of a key.
-const ANSWER_BYTES: usize = 1 << 30;
+/// The size limit for an answer. It is large enough for all siblings of a key.
+const MAX_ANSWER_BYTES: usize = 1 << 30;
 const KEYS_AT_ONCE: usize = 64;
-const TRIED: Duration = Duration::from_secs(5);
-const WINDOW: u32 = 4 << 20;
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
+const HTTP2_WINDOW_BYTES: u32 = 4 << 20;
