@@ -75,10 +75,11 @@ pub(crate) const ENTRY: Entry<Build> = Entry {
     schema: schema::<MySqlOptions>,
     build: |options| {
         let options = parse::<MySqlOptions>(options)?;
-        let waits = |name: &String| name.contains("semi_sync") && name.ends_with("_enabled");
+        let enables_semi_sync =
+            |name: &String| name.contains("semi_sync") && name.ends_with("_enabled");
         Ok(Some(ForeignStore {
             has_primary: true,
-            acknowledges_at_once: !options.config.keys().any(waits),
+            acknowledges_at_once: !options.config.keys().any(enables_semi_sync),
             can_pause: true,
             gateways: None,
             nodes: ForeignNodes::Servers(Box::new(options)),
@@ -102,42 +103,50 @@ impl ForeignSystem for MySqlOptions {
     fn command(&self, program: &Path, slot: &ServerSlot) -> anyhow::Result<Vec<String>> {
         // MariaDB installs a `mysqld` too.
         let version = Command::new(program).arg("--version").output()?.stdout;
-        let flavour = match String::from_utf8_lossy(&version).contains("MariaDB") {
-            true => Flavour::Mariadb,
-            false => Flavour::Mysql,
+        let flavour = if String::from_utf8_lossy(&version).contains("MariaDB") {
+            Flavour::Mariadb
+        } else {
+            Flavour::Mysql
         };
         let program = program.display().to_string();
         anyhow::ensure!(
             self.server.is_none_or(|wanted| wanted == flavour),
             "{program} is MariaDB; put the folder of MySQL's mysqld first on the PATH"
         );
-        let (install, initialize, log_size, more) = match flavour {
-            Flavour::Mariadb => (
-                "mariadb-install-db",
-                "--auth-root-authentication-method=normal",
-                "--innodb-log-file-size=16M",
-                &[][..],
-            ),
-            Flavour::Mysql => (
-                &*program,
-                "--initialize-insecure",
-                // Versions before 8.0.30 do not know it.
-                "--loose-innodb-redo-log-capacity=16M",
-                &[
+        let FlavourArguments {
+            installer,
+            initialize,
+            log_size,
+            server_options,
+        } = match flavour {
+            Flavour::Mariadb => FlavourArguments {
+                installer: "mariadb-install-db",
+                initialize: "--auth-root-authentication-method=normal",
+                log_size: "--innodb-log-file-size=16M",
+                server_options: &[],
+            },
+            Flavour::Mysql => FlavourArguments {
+                installer: &program,
+                initialize: "--initialize-insecure",
+                // `--loose`, because versions before 8.0.30 do not know this option.
+                log_size: "--loose-innodb-redo-log-capacity=16M",
+                server_options: &[
                     "--mysqlx=OFF",
                     "--gtid-mode=ON",
                     "--enforce-gtid-consistency",
                     "--relay-log=relay",
-                ][..],
-            ),
+                ],
+            },
         };
         let data = format!("--datadir={}", slot.data.display());
         // By default, the log of every server takes 100 MB.
         let mut common = vec!["--no-defaults", &data, log_size];
         // A server that starts deletes all temporary tables in this folder, so each uses its data folder.
         common.push("--tmpdir=.");
-        common.extend(geteuid().is_root().then_some("--user=root"));
-        let owned = |words: &[&[&str]]| {
+        if geteuid().is_root() {
+            common.push("--user=root");
+        }
+        let join_words = |words: &[&[&str]]| {
             words
                 .concat()
                 .into_iter()
@@ -145,21 +154,21 @@ impl ForeignSystem for MySqlOptions {
                 .collect::<Vec<_>>()
         };
         if !slot.data.join("mysql").exists() {
-            run(&owned(&[&[install], &common, &[initialize]]))?;
+            run(&join_words(&[&[installer], &common, &[initialize]]))?;
         }
         let file = slot.data.join("orders.sql");
-        fs::write(&file, orders(flavour, slot))?;
+        fs::write(&file, startup_sql(flavour, slot))?;
         let shared = [
             "--bind-address=127.0.0.1",
             "--socket=socket",
             "--log-bin=log",
         ];
-        let mut command = owned(&[&[&program], &common, &shared, more]);
+        let mut command = join_words(&[&[&program], &common, &shared, server_options]);
         command.extend([
             format!("--port={}", slot.port),
             format!("--server-id={}", slot.id.number()),
             format!("--init-file={}", file.display()),
-            format!("--max-connections={MOST_CONNECTIONS}"),
+            format!("--max-connections={MAX_CONNECTIONS}"),
         ]);
         command.extend(settings_of(&self.config).map(|(name, value)| format!("--{name}={value}")));
         Ok(command)
@@ -168,10 +177,11 @@ impl ForeignSystem for MySqlOptions {
     fn ready(&self, slot: &ServerSlot) -> BoxFuture<anyhow::Result<()>> {
         let server = MySqlClient::at(&format!("127.0.0.1:{}", slot.port));
         Box::pin(async move {
-            let (server, select) = (server?, format!("SELECT k FROM {OWN} LIMIT 0"));
+            let server = server?;
+            let select = format!("SELECT k FROM {OWN} LIMIT 0");
             // The table arrives once the server replicates.
             while server.rows(&select).await.is_err() {
-                sleep(LOOK_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
             Ok(())
         })
@@ -189,8 +199,19 @@ impl ForeignSystem for MySqlOptions {
     }
 }
 
-/// What a server executes whenever it starts.
-fn orders(flavour: Flavour, slot: &ServerSlot) -> String {
+/// The parts of the command lines that differ between `MariaDB` and `MySQL`.
+struct FlavourArguments<'a> {
+    /// The program that creates a data folder.
+    installer: &'a str,
+    /// The installer's option for a root account without a password.
+    initialize: &'a str,
+    /// The option that makes the redo log small.
+    log_size: &'a str,
+    server_options: &'a [&'a str],
+}
+
+/// The SQL that a server executes at every start: the primary creates the table, and a replica starts replicating.
+fn startup_sql(flavour: Flavour, slot: &ServerSlot) -> String {
     match (
         slot.primary().and_then(|link| link.rsplit_once(':')),
         flavour,
@@ -210,5 +231,5 @@ fn orders(flavour: Flavour, slot: &ServerSlot) -> String {
 /// The database and the table of a server that a plan starts.
 const OWN: &str = "tidemark";
 const COLUMNS: &str = "(k VARBINARY(255) PRIMARY KEY, v LONGBLOB NOT NULL)";
-const MOST_CONNECTIONS: u32 = 500;
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const MAX_CONNECTIONS: u32 = 500;
+const POLL_INTERVAL: Duration = Duration::from_millis(50);

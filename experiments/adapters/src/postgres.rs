@@ -98,7 +98,7 @@ impl ForeignSystem for PostgresOptions {
     }
 
     fn folders(&self) -> Vec<PathBuf> {
-        folder::of_programs()
+        folder::program_folders()
     }
 
     fn shared_port(&self, _: bool) -> Option<SharedPort> {
@@ -118,7 +118,7 @@ impl ForeignSystem for PostgresOptions {
             ("port", slot.port.to_string()),
             ("listen_addresses", "127.0.0.1".to_owned()),
             ("unix_socket_directories", String::new()),
-            ("max_connections", MOST_CONNECTIONS.to_string()),
+            ("max_connections", MAX_CONNECTIONS.to_string()),
             // Standbys begin at the start of the log.
             ("wal_keep_size", "1GB".to_owned()),
             ("synchronous_commit", commit.to_owned()),
@@ -138,7 +138,7 @@ impl ForeignSystem for PostgresOptions {
             None => {}
         }
         settings.extend(settings_of(&self.config));
-        let mut command = folder::as_its_user(program);
+        let mut command = folder::as_postgres_user(program);
         command.extend(["-D".to_owned(), slot.data.display().to_string()]);
         let settings = settings.into_iter();
         command.extend(
@@ -153,16 +153,16 @@ impl ForeignSystem for PostgresOptions {
         Box::pin(async move {
             let server = server?;
             while is_primary && server.rows(&server.table.create()).await.is_err() {
-                sleep(LOOK_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
-            // The table arrives at a standby once that replicates.
+            // A standby has the table once it replicates.
             let exists = format!("SELECT {}", server.table.exists());
             while !server
                 .first(&exists)
                 .await
                 .is_ok_and(|row| row.is("exists", "t"))
             {
-                sleep(LOOK_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
             Ok(())
         })
@@ -182,5 +182,5 @@ impl ForeignSystem for PostgresOptions {
 
 /// The user and the database that every installation has.
 const USER: &str = "postgres";
-const MOST_CONNECTIONS: u32 = 500;
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const MAX_CONNECTIONS: u32 = 500;
+const POLL_INTERVAL: Duration = Duration::from_millis(50);

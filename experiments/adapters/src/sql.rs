@@ -13,13 +13,24 @@ use tidemark_store::WritePermissions;
 pub(crate) struct Row(pub(crate) Vec<(String, Bytes)>);
 
 impl Row {
+    /// Adds a column.
+    pub(crate) fn push(&mut self, column: String, value: Bytes) {
+        self.0.push((column, value));
+    }
+
+    /// The text of the first column, whatever its name.
+    pub(crate) fn first_text(&self) -> Option<String> {
+        let (column, _) = self.0.first()?;
+        self.text(column)
+    }
+
     pub(crate) fn bytes(&self, column: &str) -> Option<&Bytes> {
         let mut values = self.0.iter();
         let found = values.find(|(name, _)| name.eq_ignore_ascii_case(column));
         found.map(|(_, value)| value)
     }
 
-    /// `None` if it is null or empty.
+    /// The column's value as text; `None` if it is null or empty.
     pub(crate) fn text(&self, column: &str) -> Option<String> {
         let bytes = self.bytes(column).filter(|bytes| !bytes.is_empty())?;
         Some(String::from_utf8_lossy(bytes).into_owned())
@@ -29,12 +40,14 @@ impl Row {
         self.text(column)?.parse().ok()
     }
 
+    /// True if the column has exactly this value.
     pub(crate) fn is(&self, column: &str, value: &str) -> bool {
         self.bytes(column).is_some_and(|bytes| bytes == value)
     }
 }
 
-/// The schema and the table that were typed, without their quotes. `fold` is what the database does with a name without quotes.
+/// Parses `--schema` and `--table` into a schema and a table, without their quotes. `fold` is applied to unquoted names, as the database
+/// would do.
 pub(crate) fn names(
     setup: &WritePermissions,
     fold: fn(&str) -> String,
@@ -48,7 +61,7 @@ pub(crate) fn names(
     });
     let bare = |part: &str| match part
         .strip_prefix(QUOTES)
-        .and_then(|it| it.strip_suffix(QUOTES))
+        .and_then(|rest| rest.strip_suffix(QUOTES))
     {
         Some(bare) => bare.to_owned(),
         None => fold(part),
@@ -58,21 +71,26 @@ pub(crate) fn names(
         return Ok((None, None));
     }
     let is_name = |part: &String| !part.is_empty() && !part.contains(['"', '`', '\'', '\\', '\0']);
-    let most = 1 + usize::from(setup.table.is_some());
+    let max_parts = 1 + usize::from(setup.table.is_some());
     anyhow::ensure!(
-        parts.len() <= most && parts.iter().all(is_name),
+        parts.len() <= max_parts && parts.iter().all(is_name),
         "{typed:?} is no name of a schema or a table; write one like ops or ops.tidemark"
     );
-    let table = setup.table.as_ref().and_then(|_| parts.pop());
+    let table = if setup.table.is_some() {
+        parts.pop()
+    } else {
+        None
+    };
     Ok((parts.pop(), table))
 }
 
-/// Says that there is a table of a release whose measurements have no heartbeat, if this is one.
+/// Returns a note for the user if the table's name shows that an older release left it. Those have no heartbeat, so nobody can tell whether
+/// they are in use.
 pub(crate) fn of_first_release(table: &str) -> Option<String> {
     let parts: Vec<_> = table.split('_').collect();
-    let is_one =
+    let is_old_name =
         matches!(parts[..], ["tidemark", process, _, ""] if process.parse::<u32>().is_ok());
-    is_one.then(|| {
+    is_old_name.then(|| {
         format!("The table {table} is from an older version of Tidemark. Drop it, unless that is measuring now.")
     })
 }
@@ -84,17 +102,20 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     })
 }
 
-/// A refusal before anything was done.
+/// Fails with a refusal which says that nothing was done.
 pub(crate) fn refused<T>(why: impl Into<String>) -> Result<T, Refusal> {
     Err(Refusal::new(StatusCode::FailedPrecondition, why.into()))
 }
 
 const QUOTES: [char; 2] = ['"', '`'];
 
-/// Repeats a query until each of the `servers` behind an address has answered. Its one row has their `identity`, and what they have
-/// `found`, with commas between. Returns each find with its server, or `None` if a server behind a balancer does not answer.
+/// Repeats a query until each of the `servers` behind an address has answered; `None` if one never does.
+///
+/// The query must return one row, with the server's `identity` and a comma-separated list `found`. The result has the items of all these
+/// lists, each prefixed with its server.
 pub(crate) async fn find_at_each<F: Future<Output = Result<Vec<Row>, Refusal>>>(
-    (client, servers): (&dyn MonitoredServer, usize),
+    client: &dyn MonitoredServer,
+    servers: usize,
     query: impl Fn() -> F,
 ) -> Option<Vec<String>> {
     let mut answers = BTreeMap::new();
@@ -104,10 +125,11 @@ pub(crate) async fn find_at_each<F: Future<Output = Result<Vec<Row>, Refusal>>>(
             client.narrow(0);
         }
         for row in query().await.unwrap_or_default() {
-            let [server, found] = ["identity", "found"].map(|it| row.text(it).unwrap_or_default());
+            let [server, found] =
+                ["identity", "found"].map(|column| row.text(column).unwrap_or_default());
             let finds: Vec<_> = found
                 .split_terminator(',')
-                .map(|it| format!("{server} {it}"))
+                .map(|item| format!("{server} {item}"))
                 .collect();
             answers.insert(server, finds);
         }
@@ -133,8 +155,8 @@ mod tests {
                 table: table.map(str::to_owned),
                 ..WritePermissions::default()
             };
-            let names = names(&setup, str::to_lowercase).ok()?;
-            Some([names.0, names.1].map(Option::unwrap_or_default).join("|"))
+            let (schema, table) = names(&setup, str::to_lowercase).ok()?;
+            Some([schema, table].map(Option::unwrap_or_default).join("|"))
         };
         assert_eq!(read(None, Some("Ops.Beat")).unwrap(), "ops|beat");
         assert_eq!(read(Some("\"O.ps\""), Some("a b")).unwrap(), "O.ps|a b");

@@ -13,43 +13,53 @@ use tidemark_store::{Address, AddressTls, Credentials, PasswordSource, TlsMode};
 
 type Settings = BTreeMap<String, String>;
 
+/// Returns the servers that a URL names. Settings that it leaves out come from the option files and the environment.
 pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
-    let own = url.settings(&[USED, OF_TLS, WITHOUT_EFFECT, &["loginpath"]])?;
-    if own.contains_key("loginpath") {
+    let url_settings =
+        url.settings(&[USED_OPTIONS, TLS_OPTIONS, IGNORED_OPTIONS, &["loginpath"]])?;
+    if url_settings.contains_key("loginpath") {
         return Err("has a login-path, which is not supported; put the password into ~/.my.cnf or MYSQL_PWD".to_owned());
     }
-    let files = files(&own)?;
-    let filed = filed(&files)?;
+    let files = files(&url_settings)?;
+    let file_settings = read_option_files(&files)?;
     let get = |name: &str| {
-        own.get(name)
-            .or(filed.get(name))
-            .filter(|it| !it.is_empty())
+        url_settings
+            .get(name)
+            .or(file_settings.get(name))
+            .filter(|value| !value.is_empty())
             .cloned()
     };
     let user = url.user.clone().or_else(|| get("user"));
-    let given = url.password.clone().filter(|it| !it.is_empty());
-    let given = given.or(own.get("password").cloned());
+    let given = url.password.clone().filter(|password| !password.is_empty());
+    let given = given.or(url_settings.get("password").cloned());
     let password = match given.or_else(|| variable("MYSQL_PWD")) {
         // The password of another account would only count towards locking this one.
-        None if filed
+        None if file_settings
             .get("user")
-            .is_none_or(|filed| Some(filed) == user.as_ref()) =>
+            .is_none_or(|file_user| Some(file_user) == user.as_ref()) =>
         {
             PasswordSource::Kept(Arc::new(move || {
-                self::filed(&files).ok()?.remove("password")
+                read_option_files(&files).ok()?.remove("password")
             }))
         }
         given => PasswordSource::given(given),
     };
-    let seconds = own
+    let seconds = url_settings
         .get("connecttimeout")
-        .and_then(|it| it.parse::<u32>().ok());
-    let mut security = security(&own)?;
-    if url.scheme != "mysqls" && !OF_TLS.iter().any(|name| own.contains_key(*name)) {
-        security = self::security(&filed)?;
+        .and_then(|text| text.parse::<u32>().ok());
+    let mut security = security(&url_settings)?;
+    // The option files decide about TLS only if the URL says nothing about it.
+    if url.scheme != "mysqls"
+        && !TLS_OPTIONS
+            .iter()
+            .any(|name| url_settings.contains_key(*name))
+    {
+        security = self::security(&file_settings)?;
     }
     let file = |name| get(name).map(PathBuf::from);
-    (security.ca, security.cert, security.key) = (file("sslca"), file("sslcert"), file("sslkey"));
+    security.ca = file("sslca");
+    security.cert = file("sslcert");
+    security.key = file("sslkey");
     security.mode = match security.mode {
         None if url.scheme == "mysqls" => Some(TlsMode::VerifyFull),
         None if security.ca.is_some() => Some(TlsMode::VerifyCa),
@@ -60,10 +70,10 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
         password,
         database: url.path.clone().or_else(|| get("database")),
         security,
-        // Java counts milliseconds.
+        // Java's driver counts this timeout in milliseconds, so values of 1,000 or more are ignored.
         within: seconds
-            .filter(|it| (1..1_000).contains(it))
-            .map(|it| Duration::from_secs(it.into())),
+            .filter(|seconds| (1..1_000).contains(seconds))
+            .map(|seconds| Duration::from_secs(seconds.into())),
         ..Credentials::default()
     };
     let port = get("port").or_else(|| variable("MYSQL_TCP_PORT"));
@@ -74,7 +84,10 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
         .or_else(|| variable("MYSQL_HOST"))
         .filter(|host| host != "localhost");
     let socket = || get("socket").or_else(|| variable("MYSQL_UNIX_PORT"));
-    let hosts = match own.get("socket").or(own.get("unixsocket")) {
+    let hosts = match url_settings
+        .get("socket")
+        .or(url_settings.get("unixsocket"))
+    {
         Some(socket) => vec![(
             std::path::absolute(socket)
                 .map_err(|_| "has an empty socket")?
@@ -93,7 +106,7 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
     Ok(hosts.into_iter().map(at).collect())
 }
 
-/// The mode that these settings ask for.
+/// Derives the TLS mode from the options that the various clients and drivers have for it.
 fn security(settings: &Settings) -> Result<AddressTls, String> {
     let is = |name: &str| {
         settings
@@ -106,7 +119,7 @@ fn security(settings: &Settings) -> Result<AddressTls, String> {
         settings.get("tls").map(String::as_str),
     ) {
         (Some(mode), _) => Some(TlsMode::named(mode)?),
-        // As the driver for Go has them.
+        // The values of `tls` in the driver for Go.
         (None, Some("skip-verify")) => Some(TlsMode::Require),
         (None, Some("preferred")) => Some(TlsMode::Prefer),
         _ if is("tls")? == Some(true) || is("sslverifyservercert")? == Some(true) => {
@@ -128,8 +141,8 @@ fn security(settings: &Settings) -> Result<AddressTls, String> {
 }
 
 /// The option files, in the order in which the client reads them.
-fn files(own: &Settings) -> Result<Vec<PathBuf>, String> {
-    let named = |name: &str| match own.get(name).map(PathBuf::from) {
+fn files(url_settings: &Settings) -> Result<Vec<PathBuf>, String> {
+    let named = |name: &str| match url_settings.get(name).map(PathBuf::from) {
         Some(file) if lines(&file)?.is_none() => Err(format!(
             "names the option file {}, which cannot be read",
             file.display()
@@ -142,24 +155,34 @@ fn files(own: &Settings) -> Result<Vec<PathBuf>, String> {
     let shared = ["/etc/my.cnf", "/etc/mysql/my.cnf"]
         .map(PathBuf::from)
         .into_iter();
-    let of_server = variable("MYSQL_HOME").map(|home| Path::new(&home).join("my.cnf"));
-    let own = [of_server, named("defaultsextrafile")?, in_home(".my.cnf")];
-    Ok(shared.chain(own.into_iter().flatten()).collect())
+    let in_mysql_home = variable("MYSQL_HOME").map(|home| Path::new(&home).join("my.cnf"));
+    let further = [
+        in_mysql_home,
+        named("defaultsextrafile")?,
+        in_home(".my.cnf"),
+    ];
+    Ok(shared.chain(further.into_iter().flatten()).collect())
 }
 
-/// What option files say to clients. A later setting replaces an earlier one.
-fn filed(files: &[PathBuf]) -> Result<Settings, String> {
-    let (mut settings, mut left) = (Settings::new(), MOST_FILES);
-    files
-        .iter()
-        .try_for_each(|file| add(file, &mut settings, &mut left))?;
+/// Reads the client settings from option files. A later setting replaces an earlier one.
+fn read_option_files(files: &[PathBuf]) -> Result<Settings, String> {
+    let mut settings = Settings::new();
+    let mut files_left = MAX_FILES;
+    for file in files {
+        read_option_file(file, &mut settings, &mut files_left)?;
+    }
     Ok(settings)
 }
 
-/// `left` is how many more files may be read.
-fn add(file: &Path, settings: &mut Settings, left: &mut usize) -> Result<(), String> {
-    *left = (left.checked_sub(1)).ok_or(format!(
-        "needs more than {MOST_FILES} option files; does one include itself?"
+/// Adds the client settings of one option file, and of the files that it includes. `files_left` limits how many more files are read, which
+/// stops a cycle of includes.
+fn read_option_file(
+    file: &Path,
+    settings: &mut Settings,
+    files_left: &mut usize,
+) -> Result<(), String> {
+    *files_left = (files_left.checked_sub(1)).ok_or(format!(
+        "needs more than {MAX_FILES} option files; does one include itself?"
     ))?;
     let lines = lines(file)?.unwrap_or_default();
     for (section, name, value) in sections(&lines) {
@@ -170,13 +193,13 @@ fn add(file: &Path, settings: &mut Settings, left: &mut usize) -> Result<(), Str
                 .flatten()
                 .flatten();
             let mut files: Vec<_> = entries.map(|entry| entry.path()).collect();
-            files.retain(|file| file.extension().is_some_and(|it| it == "cnf"));
+            files.retain(|file| file.extension().is_some_and(|extension| extension == "cnf"));
             files.sort();
-            files
-                .iter()
-                .try_for_each(|file| add(file, settings, left))?;
+            for file in &files {
+                read_option_file(file, settings, files_left)?;
+            }
         } else if let Some(file) = name.strip_prefix("!include") {
-            add(Path::new(file.trim()), settings, left)?;
+            read_option_file(Path::new(file.trim()), settings, files_left)?;
         } else if SECTIONS.contains(&&*section.to_lowercase()) {
             let name = plain(name.split('#').next().unwrap_or_default().trim());
             let name = name.strip_prefix("loose").unwrap_or(&name);
@@ -189,7 +212,8 @@ fn add(file: &Path, settings: &mut Settings, left: &mut usize) -> Result<(), Str
 /// A value without its quotes, its escapes and the comment after it.
 fn unquoted(value: &str) -> String {
     let quote = value.chars().next().filter(|first| "'\"".contains(*first));
-    let (mut letters, mut bare) = (value.chars().skip(quote.iter().len()), String::new());
+    let mut letters = value.chars().skip(quote.iter().len());
+    let mut bare = String::new();
     while let Some(letter) = letters.next() {
         match letter {
             '\\' => match letters.next() {
@@ -207,6 +231,7 @@ fn unquoted(value: &str) -> String {
     bare
 }
 
+/// The sections of an option file that apply to clients.
 const SECTIONS: [&str; 5] = [
     "client",
     "client-server",
@@ -214,8 +239,8 @@ const SECTIONS: [&str; 5] = [
     "mysql",
     "mariadb-client",
 ];
-const MOST_FILES: usize = 100;
-const USED: &[&str] = &[
+const MAX_FILES: usize = 100;
+const USED_OPTIONS: &[&str] = &[
     "user",
     "password",
     "database",
@@ -229,7 +254,7 @@ const USED: &[&str] = &[
     "readdefaultfile",
     "defaultsextrafile",
 ];
-const OF_TLS: &[&str] = &[
+const TLS_OPTIONS: &[&str] = &[
     "sslmode",
     "ssl",
     "usessl",
@@ -237,8 +262,8 @@ const OF_TLS: &[&str] = &[
     "skipssl",
     "sslverifyservercert",
 ];
-/// Only ASCII is sent, and the server's public key is always fetched if the login needs it.
-const WITHOUT_EFFECT: &[&str] = &[
+/// Options that are accepted and ignored. Only ASCII is sent, and the server's public key is always fetched if the login needs it.
+const IGNORED_OPTIONS: &[&str] = &[
     "charset",
     "characterencoding",
     "defaultcharacterset",

@@ -13,6 +13,7 @@ use tidemark_store::{
     MeasurementName, RegisterServer, element_range,
 };
 
+/// A client for one `MySQL` or `MariaDB` address.
 pub(super) struct MySqlClient {
     pub(super) address: Address,
     pub(super) table: Arc<SharedTable>,
@@ -21,24 +22,28 @@ pub(super) struct MySqlClient {
     pub(super) is_status_hidden: AtomicBool,
 }
 
-/// The table that all servers of a run or a measurement use. It is in the database of the connection, because some filters of
-/// replication judge a new table by that database, and its rows by their own.
+/// The table that all servers of a run or a measurement use.
+///
+/// It is always in the connection's default database. Some replication filters judge `CREATE TABLE` by that database, but rows by their
+/// table's database, so the two must agree.
 #[derive(Default)]
 pub(super) struct SharedTable {
     /// In `MariaDB`, the primary's `gtid_binlog_state` at the last poll.
     pub(super) logged: Mutex<String>,
     pub(super) name: String,
-    /// The names of the key and the value, if the owner has made the table.
+    /// The names of the key column and the value column, if the table was given with `--table`.
     pub(super) columns: OnceLock<[String; 2]>,
+    /// True if the table was given with `--table`, so that it must not be created or dropped.
     pub(super) is_owners: bool,
-    /// Is in the name of the measurement's own table, or in its keys in the owner's.
+    /// The measurement's name. It is part of the table's name, or of the keys if the table was given with `--table`.
     pub(super) mark: MeasurementName,
 }
 
 #[async_trait]
 impl RegisterServer for MySqlClient {
     async fn read(&self, key: &[u8]) -> Result<Option<Bytes>, Refusal> {
-        Ok(self.find(key, "''").await?.1)
+        let (_, value) = self.find(key, "''").await?;
+        Ok(value)
     }
 
     async fn write(&self, key: &[u8], value: Bytes) -> Result<(), Refusal> {
@@ -46,7 +51,8 @@ impl RegisterServer for MySqlClient {
     }
 
     async fn remove(&self, key: &[u8]) -> Result<(), Refusal> {
-        let (table, [k, _]) = (quoted(&self.table.name), self.table.columns());
+        let table = quoted(&self.table.name);
+        let [k, _] = self.table.columns();
         let delete = format!("DELETE FROM {table} WHERE {k} = X'{}'", hex(key));
         self.rows(&delete).await.map(drop)
     }
@@ -57,8 +63,10 @@ impl RegisterServer for MySqlClient {
         expected: Option<Bytes>,
         value: Bytes,
     ) -> Result<bool, Refusal> {
-        let (table, [k, v]) = (quoted(&self.table.name), self.table.columns());
-        let (key, value) = (hex(key), hex(&value));
+        let table = quoted(&self.table.name);
+        let [k, v] = self.table.columns();
+        let key = hex(key);
+        let value = hex(&value);
         let change = match expected.as_deref().map(hex) {
             Some(old) => format!(
                 "UPDATE {table} SET {v} = X'{value}' WHERE {k} = X'{key}' AND {v} = X'{old}'"
@@ -70,13 +78,15 @@ impl RegisterServer for MySqlClient {
             return self.keep(connection, Err(error)).map_err(refusal);
         }
         let count = connection.rows("SELECT ROW_COUNT() AS changed").await;
+        // The change has been executed, so a failure to count its rows leaves the outcome unknown.
         let unsure = |error: QueryError| Refusal::new(StatusCode::Unavailable, error.to_string());
         let count = self.keep(connection, count).map_err(unsure)?;
         Ok(count.iter().any(|row| row.is("changed", "1")))
     }
 
     async fn members(&self, set: &[u8]) -> Result<Vec<Bytes>, Refusal> {
-        let (table, [k, v]) = (quoted(&self.table.name), self.table.columns());
+        let table = quoted(&self.table.name);
+        let [k, v] = self.table.columns();
         let [first, end] = element_range(set).map(|key| hex(&key));
         let select =
             format!("SELECT {v} AS value FROM {table} WHERE {k} >= X'{first}' AND {k} < X'{end}'");
@@ -88,6 +98,7 @@ impl RegisterServer for MySqlClient {
     }
 
     async fn leads(&self) -> Result<bool, Refusal> {
+        // In a run, n1 is always the primary, and a server's id is its node's number.
         let rows = self.rows("SELECT @@server_id AS id").await?;
         Ok(rows.iter().any(|row| row.is("id", "1")))
     }
@@ -103,7 +114,7 @@ impl MySqlClient {
         }
     }
 
-    /// A server of a run.
+    /// The client of a server that a run has started at `place` (`host:port`).
     pub(super) fn at(place: &str) -> anyhow::Result<Self> {
         let login = Credentials {
             database: Some(OWN.to_owned()),
@@ -117,13 +128,15 @@ impl MySqlClient {
         Ok(Self::new(address, Arc::new(table)))
     }
 
-    /// Reads a value, and an expression that tells the server. A table that has not arrived yet has no values.
+    /// Reads a key's value together with the SQL expression `identity`, which identifies the server. If the table has not been replicated
+    /// yet, the key has no value.
     pub(super) async fn find(
         &self,
         key: &[u8],
         identity: &str,
     ) -> Result<IdentifiedValue, Refusal> {
-        let (table, [k, v]) = (quoted(&self.table.name), self.table.columns());
+        let table = quoted(&self.table.name);
+        let [k, v] = self.table.columns();
         let select = format!("SELECT {identity} AS identity");
         let both = format!(
             "{select}, (SELECT {v} FROM {table} WHERE {k} = X'{}') AS value",
@@ -143,12 +156,12 @@ impl MySqlClient {
         Ok((identity.into(), row.bytes("value").cloned()))
     }
 
-    /// Executes a statement. If it is given up, its connection is closed.
+    /// Executes a statement, and returns its rows. Dropping the future closes the connection.
     pub(super) async fn rows(&self, statement: &str) -> Result<Vec<Row>, Refusal> {
         self.execute(statement).await?.map_err(refusal)
     }
 
-    /// The outer error says that there is no connection.
+    /// Executes a statement. The outer error means that there is no connection, and the inner one that the statement failed.
     pub(super) async fn execute(
         &self,
         statement: &str,
@@ -158,7 +171,7 @@ impl MySqlClient {
         Ok(self.keep(connection, rows))
     }
 
-    /// Keeps a connection unless it is broken.
+    /// Returns the connection to the pool unless `result` shows that it is broken, and passes `result` on.
     pub(super) fn keep<T>(
         &self,
         connection: Connection,
@@ -186,16 +199,17 @@ impl MySqlClient {
             connection.rows("SET autocommit = 1").await?;
             Ok(connection)
         };
-        dialled.await.map_err(|trouble| match trouble {
+        dialled.await.map_err(|error| match error {
             QueryError::Refused { code, .. } if DENIALS.contains(&code) => {
-                LoginError::Denied(trouble.to_string())
+                LoginError::Denied(error.to_string())
             }
-            trouble => LoginError::Failed(trouble.to_string()),
+            error => LoginError::Failed(error.to_string()),
         })
     }
 }
 
 impl SharedTable {
+    /// The names of the key column and the value column, ready for use in SQL.
     pub(super) fn columns(&self) -> [String; 2] {
         match self.columns.get() {
             Some([key, value]) => [quoted(key), quoted(value)],
@@ -203,8 +217,10 @@ impl SharedTable {
         }
     }
 
+    /// The statement that sets a key to a value.
     pub(super) fn replace(&self, key: &[u8], value: &[u8]) -> String {
-        let (table, [k, v]) = (quoted(&self.name), self.columns());
+        let table = quoted(&self.name);
+        let [k, v] = self.columns();
         format!(
             "REPLACE INTO {table} ({k}, {v}) VALUES (X'{}', X'{}')",
             hex(key),
@@ -213,31 +229,37 @@ impl SharedTable {
     }
 }
 
+/// Quotes the name of a table or a column.
 pub(super) fn quoted(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
-/// After most errors, such as that of a server that shuts down or of a pooler, a write may have happened.
-pub(super) fn refusal(trouble: QueryError) -> Refusal {
-    let code = match &trouble {
+/// Converts an error to a refusal. Only known error codes prove that a write has not happened. After any other, such as that of a pooler or
+/// of a server that shuts down, the outcome is unknown.
+pub(super) fn refusal(error: QueryError) -> Refusal {
+    let code = match &error {
         QueryError::Refused { code, .. } if SHORTAGES.contains(code) => {
             StatusCode::ResourceExhausted
         }
-        QueryError::Refused { code, .. } if NOT_DONE.contains(code) => {
+        QueryError::Refused { code, .. } if NOT_EXECUTED.contains(code) => {
             StatusCode::FailedPrecondition
         }
         QueryError::Unsupported(_) => StatusCode::FailedPrecondition,
         QueryError::Refused { .. } | QueryError::Broken(_) => StatusCode::Unavailable,
     };
-    Refusal::new(code, trouble.to_string())
+    Refusal::new(code, error.to_string())
 }
 
+/// An SQL expression that identifies the server.
 pub(super) const IDENTITY: &str = "CONCAT(@@server_id, ' ', @@hostname, ' ', @@port)";
-/// Error codes of MySQL and MariaDB.
+/// The error code for a query on a table that does not exist.
 pub(super) const NO_SUCH_TABLE: u16 = 1146;
-/// Access denied (twice), host blocked, password expired, and account locked or blocked (twice in each of the two).
+/// The error codes of a refused login: access denied (two codes), host blocked, password expired, and account locked or blocked (two codes
+/// each in `MySQL` and `MariaDB`).
 const DENIALS: [u16; 8] = [1045, 1698, 1129, 1862, 3118, 3955, 4150, 4151];
-/// No right (twice), no table, too long a value, and read-only (three times).
-const NOT_DONE: [u16; 7] = [1044, 1142, NO_SUCH_TABLE, 1406, 1290, 1792, 1836];
-/// A full disk or table, a full cache of the binary log, no memory (three times), a lock timeout, a full lock table, and a deadlock.
+/// The error codes of a statement that was not executed: no privilege (two codes), no such table, value too long, and read-only (three
+/// codes).
+const NOT_EXECUTED: [u16; 7] = [1044, 1142, NO_SUCH_TABLE, 1406, 1290, 1792, 1836];
+/// The error codes of a shortage: disk full, table full, binary log cache full, out of memory (three codes), lock timeout, lock table full,
+/// and deadlock.
 const SHORTAGES: [u16; 9] = [1021, 1114, 1197, 1037, 1038, 1041, 1205, 1206, 1213];

@@ -17,6 +17,7 @@ use tidemark_store::{
     UNCHECKED_SERVER, WritePermissions,
 };
 
+/// Checks a primary and its replicas for a measurement.
 pub(super) async fn inspect(
     addresses: Vec<Address>,
     setup: WritePermissions,
@@ -35,10 +36,9 @@ pub(super) async fn inspect(
     let dial = |mut address: Address| {
         address.login.database = database.clone().or(address.login.database);
         // A position is that of the whole server, and a user for monitoring may have no right to any database.
-        address
-            .login
-            .database
-            .take_if(|_| setup.poll_every.is_some());
+        if setup.poll_every.is_some() {
+            address.login.database = None;
+        }
         ensure!(
             address.login.database.is_some() || setup.poll_every.is_some(),
             "{address} names no database; write one after the port, like {address}/shop, or use --schema"
@@ -75,28 +75,28 @@ impl MonitoredServer for MySqlClient {
         self.idle.narrow(kept);
     }
 
-    async fn vet(&self, duty: MeasurementRole, key: &[u8]) -> Result<Vec<SurveyWarning>, Refusal> {
-        let is_hidden = self.is_status_hidden.load(Ordering::Relaxed);
-        let hidden = is_hidden.then(|| SurveyWarning::Note(STATUS_HIDDEN.to_owned()));
-        if let MeasurementRole::Position { is_primary } = duty {
-            let remarks = self.vet_position(is_primary).await?;
-            return Ok(remarks
-                .into_iter()
-                .chain(hidden.filter(|_| is_primary))
-                .collect());
+    async fn vet(&self, role: MeasurementRole, key: &[u8]) -> Result<Vec<SurveyWarning>, Refusal> {
+        let is_status_hidden = self.is_status_hidden.load(Ordering::Relaxed);
+        let hidden_note = is_status_hidden.then(|| SurveyWarning::Note(STATUS_HIDDEN.to_owned()));
+        if let MeasurementRole::Position { is_primary } = role {
+            let mut remarks = self.vet_position(is_primary).await?;
+            if is_primary {
+                remarks.extend(hidden_note);
+            }
+            return Ok(remarks);
         }
         let table = quoted(&self.table.name);
         if self.table.is_owners {
             self.find_columns().await?;
         }
-        self.may("SELECT", &format!("SELECT 1 FROM {table} LIMIT 0"))
+        self.check_right("SELECT", &format!("SELECT 1 FROM {table} LIMIT 0"))
             .await?;
-        if duty == MeasurementRole::Reads {
+        if role == MeasurementRole::Reads {
             return Ok(Vec::new());
         }
         let replace = format!("EXPLAIN {}", self.table.replace(key, b""));
-        self.may("INSERT and DELETE", &replace).await?;
-        let mut remarks = Vec::from_iter(hidden);
+        self.check_right("INSERT and DELETE", &replace).await?;
+        let mut remarks = Vec::from_iter(hidden_note);
         if !self.table.is_owners {
             remarks.extend(self.may_create_and_drop().await?);
             let tables = self.tables().await?;
@@ -117,11 +117,12 @@ impl MonitoredServer for MySqlClient {
     fn intent(&self) -> String {
         let database = self.address.login.database.as_deref().unwrap_or_default();
         let SharedTable { name, mark, .. } = &*self.table;
-        match self.table.is_owners {
-            true => format!(
+        if self.table.is_owners {
+            format!(
                 "rows of the table {database}.{name} whose keys begin with {mark}, and are deleted at the end"
-            ),
-            false => format!("the new table {database}.{name}, which is dropped at the end"),
+            )
+        } else {
+            format!("the new table {database}.{name}, which is dropped at the end")
         }
     }
 
@@ -143,7 +144,7 @@ impl MonitoredServer for MySqlClient {
 
     async fn leftovers(&self) -> Result<Vec<LeftoverData>, Refusal> {
         let [k, v] = self.table.columns();
-        let beats = async |table: &str| {
+        let select_heartbeats = async |table: &str| {
             let select = format!(
                 "SELECT {k} AS k, {v} AS v FROM {} WHERE {k} LIKE 'tidemark-%:beat' ORDER BY {k} DESC",
                 quoted(table)
@@ -151,71 +152,70 @@ impl MonitoredServer for MySqlClient {
             self.rows(&select).await
         };
         if self.table.is_owners {
-            let rows = beats(&self.table.name).await?;
-            let left = rows.iter().filter_map(|row| {
-                let (mark, beat) = (
-                    MeasurementName::of(&row.text("k")?)?,
-                    row.bytes("v").cloned(),
-                );
+            let rows = select_heartbeats(&self.table.name).await?;
+            let leftovers = rows.iter().filter_map(|row| {
+                let mark = MeasurementName::of(&row.text("k")?)?;
+                let beat = row.bytes("v").cloned();
                 Some(LeftoverData { mark, beat })
             });
-            return Ok(left.collect());
+            return Ok(leftovers.collect());
         }
-        let mut left = Vec::new();
-        for mark in self
-            .tables()
-            .await?
-            .iter()
-            .filter_map(|name| MeasurementName::of(name))
-        {
-            // Its measurement may have dropped it just now.
-            if let Ok(rows) = beats(&mark.table()).await {
+        let mut leftovers = Vec::new();
+        let tables = self.tables().await?;
+        for mark in tables.iter().filter_map(|name| MeasurementName::of(name)) {
+            // The other measurement may have dropped its table just now.
+            if let Ok(rows) = select_heartbeats(&mark.table()).await {
                 let beat = rows.first().and_then(|row| row.bytes("v").cloned());
-                left.push(LeftoverData { mark, beat });
+                leftovers.push(LeftoverData { mark, beat });
             }
         }
-        Ok(left)
+        Ok(leftovers)
     }
 
-    /// A backup that has listed the table fails if it is gone, and at a replica its lock holds up the applier. Only a user with the right
-    /// `PROCESS` sees the transactions of others.
+    /// Looks for long read-only transactions, which may be backups. A backup that has listed the table fails if the table is dropped, and
+    /// at a replica its lock holds up the applier.
     async fn harm_of_drop(&self, _: MeasurementName, servers: usize) -> Option<&'static str> {
         if self.table.is_owners {
             return None;
         }
         let select = format!("SELECT {IDENTITY} AS identity, ({LONG_READERS} LIMIT 1) AS found");
+        // Only a user with the right `PROCESS` sees the transactions of others.
         if let Ok(Err(QueryError::Refused { .. })) = self.execute(&select).await {
             return None;
         }
-        let Some(rows) = find_at_each((self, servers), || self.rows(&select)).await else {
+        let Some(rows) = find_at_each(self, servers, || self.rows(&select)).await else {
             return Some(UNCHECKED_SERVER);
         };
         (!rows.is_empty()).then_some("a long transaction that only reads, perhaps a backup,")
     }
 
     async fn sweep(&self, mark: MeasurementName) -> Result<(), Refusal> {
-        let (table, [k, _]) = (quoted(&self.table.name), self.table.columns());
-        let remove = match self.table.is_owners {
-            // With `sql_safe_updates`, a server refuses it without a limit.
-            true => format!(
+        let table = quoted(&self.table.name);
+        let [k, _] = self.table.columns();
+        let remove = if self.table.is_owners {
+            // With `sql_safe_updates`, a server refuses a `DELETE` without a limit.
+            format!(
                 "DELETE FROM {table} WHERE {k} LIKE '{}%' ORDER BY {k} LIMIT {}",
                 mark.prefix(),
                 u32::MAX
-            ),
-            false => format!("DROP TABLE IF EXISTS {}", mark.table()),
+            )
+        } else {
+            format!("DROP TABLE IF EXISTS {}", mark.table())
         };
         self.rows(&remove).await.map(drop)
     }
 }
 
 impl MySqlClient {
-    /// Galera replicates even a statement that fails, so there only the list of grants is read.
+    /// Checks that the user may create and drop a table, without doing either.
     async fn may_create_and_drop(&self) -> Result<Option<SurveyWarning>, Refusal> {
         let wsrep = self.rows("SHOW VARIABLES LIKE 'wsrep_on'").await?;
+        // Galera replicates even a statement that fails, so there only the list of grants is read.
         if wsrep.iter().any(|row| row.is("Value", "ON")) {
             let grants = self.rows("SHOW GRANTS").await?;
-            let mut grants = grants.iter().filter_map(|row| row.text(&row.0.first()?.0));
-            let may_drop = grants.any(|it| it.contains("ALL PRIVILEGES") || it.contains("DROP"));
+            let mut grants = grants.iter().filter_map(Row::first_text);
+            let may_drop =
+                grants.any(|grant| grant.contains("ALL PRIVILEGES") || grant.contains("DROP"));
             return Ok((!may_drop).then(|| {
                 SurveyWarning::Doubt(
                     "the user seems to lack the right DROP, so the table would stay".to_owned(),
@@ -224,14 +224,15 @@ impl MySqlClient {
         }
         // Both fail, since neither table exists, but the server checks the right first.
         let absent = format!("{}_absent", self.table.name);
-        self.may("CREATE", &format!("CREATE TABLE {absent} LIKE {absent}_"))
+        self.check_right("CREATE", &format!("CREATE TABLE {absent} LIKE {absent}_"))
             .await?;
-        self.may("DROP", &format!("DROP TABLE {absent}")).await?;
+        self.check_right("DROP", &format!("DROP TABLE {absent}"))
+            .await?;
         Ok(None)
     }
 
-    /// Refuses if a statement that changes nothing fails for another reason than a missing table.
-    async fn may(&self, right: &str, statement: &str) -> Result<(), Refusal> {
+    /// Checks that the user has a `right`, by running a statement that needs it but changes nothing. A missing table is no error.
+    async fn check_right(&self, right: &str, statement: &str) -> Result<(), Refusal> {
         match self.execute(statement).await? {
             Ok(_)
             | Err(QueryError::Refused {
@@ -241,17 +242,20 @@ impl MySqlClient {
             Err(QueryError::Refused {
                 code: NO_RIGHT_TO_TABLE,
                 message,
-            }) => refused(match self.table.is_owners {
-                true => format!("{message}; grant {right}"),
-                false => format!(
+            }) => refused(if self.table.is_owners {
+                format!("{message}; grant {right}")
+            } else {
+                format!(
                     "{message}; grant {right}, or name a table that the owner has made with --table"
-                ),
+                )
             }),
-            Err(trouble) => Err(refusal(trouble)),
+            Err(error) => Err(refusal(error)),
         }
     }
 
-    /// A replica that gets a row of a table that it lacks stops, so each one is asked.
+    /// Checks that the table given with `--table` has just a key column and a value column, and records their names.
+    ///
+    /// Every server is checked, because a replica stops if it gets a row of a table that it lacks.
     async fn find_columns(&self) -> Result<(), Refusal> {
         let name = &self.table.name;
         let mut columns = match self
@@ -274,7 +278,7 @@ impl MySqlClient {
             let length = kind
                 .split(['(', ')'])
                 .nth(1)
-                .and_then(|it| it.parse::<u32>().ok());
+                .and_then(|digits| digits.parse::<u32>().ok());
             let kinds = ["varbinary", "varchar", "blob", "text"];
             kinds.iter().any(|fit| kind.contains(fit)) && length.is_none_or(|length| length >= 100)
         };
@@ -292,16 +296,17 @@ impl MySqlClient {
         }
     }
 
+    /// The names of the database's tables that begin with `tidemark`.
     async fn tables(&self) -> Result<Vec<String>, Refusal> {
         let rows = self.rows("SHOW TABLES LIKE 'tidemark%'").await?;
-        let name = |row: &Row| row.text(&row.0.first()?.0);
-        Ok(rows.iter().filter_map(name).collect())
+        Ok(rows.iter().filter_map(Row::first_text).collect())
     }
 }
 
 const LONG_READERS: &str = "SELECT 1 FROM information_schema.INNODB_TRX WHERE trx_rows_modified = 0 AND trx_started < NOW() - INTERVAL 1 SECOND";
 const STATUS_HIDDEN: &str = "The user may not ask for the status of replication, so the servers' roles were checked only in part. \
     Grant REPLICATION CLIENT (in MariaDB, SLAVE MONITOR) for that, and for the store's own figure.";
-/// Error codes of MySQL and MariaDB.
+/// The error code for dropping a table that does not exist.
 const UNKNOWN_TABLE: u16 = 1051;
+/// The error code for a missing privilege on a table.
 const NO_RIGHT_TO_TABLE: u16 = 1142;

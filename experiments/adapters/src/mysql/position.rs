@@ -14,6 +14,7 @@ use tidemark_store::{
 };
 
 impl MySqlClient {
+    /// Reads the server's position in the transactions of `primary`.
     pub(super) async fn transactions(
         &self,
         primary: &ServerStatus,
@@ -24,54 +25,67 @@ impl MySqlClient {
         reading.map_or_else(|| refused(NO_POSITION), Ok)
     }
 
-    /// Refuses a server whose position does not follow the writes.
+    /// Checks that the server's position can be used for a read-only measurement, and returns warnings about its accuracy.
     pub(super) async fn vet_position(
         &self,
         is_primary: bool,
     ) -> Result<Vec<SurveyWarning>, Refusal> {
         let facts = self.facts(ConnectionChoice::Any).await?;
         if !is_primary {
-            return match is_maria(&facts) && facts.role == Role::Peer {
-                true => refused(
-                    "the members of a Galera cluster do not share GTIDs; leave out --read-only",
-                ),
-                false if is_maria(&facts) && facts.sources.len() > 1 => {
-                    let row = self.rows("SELECT @@gtid_slave_pos AS applied").await?.pop();
-                    let applied = row.and_then(|it| it.text("applied")).unwrap_or_default();
-                    let is_shared = applied.split(',').count() < facts.sources.len();
-                    Ok(Vec::from_iter(
-                        is_shared.then(|| SurveyWarning::Doubt(SHARED_DOMAIN.to_owned())),
-                    ))
-                }
-                false => Ok(Vec::new()),
-            };
+            return self.vet_replica_position(&facts).await;
         }
         let logs = self.rows("SELECT @@log_bin AS logs").await?;
-        if !logs.iter().any(|it| it.is("logs", "1")) {
+        if !logs.iter().any(|row| row.is("logs", "1")) {
             return refused("it has no binary log, and so no position");
         }
         let mode = self
             .rows("SHOW GLOBAL VARIABLES LIKE 'group_replication_single_primary_mode'")
             .await?;
-        let is_one_of_several = facts.role == Role::Peer
-            && mode.iter().any(|it| it.is("Value", "OFF"))
-            || facts.role == Role::Replica && !facts.has_gtids;
-        let doubt = is_one_of_several.then(|| SurveyWarning::Doubt(SEVERAL_PRIMARIES.to_owned()));
-        let note = (!facts.has_gtids).then(|| SurveyWarning::Note(NO_GTIDS.to_owned()));
-        Ok(doubt.into_iter().chain(note).collect())
+        let is_multi_primary_group =
+            facts.role == Role::Peer && mode.iter().any(|row| row.is("Value", "OFF"));
+        let is_mutual_without_gtids = facts.role == Role::Replica && !facts.has_gtids;
+        let mut warnings = Vec::new();
+        if is_multi_primary_group || is_mutual_without_gtids {
+            warnings.push(SurveyWarning::Doubt(SEVERAL_PRIMARIES.to_owned()));
+        }
+        if !facts.has_gtids {
+            warnings.push(SurveyWarning::Note(NO_GTIDS.to_owned()));
+        }
+        Ok(warnings)
     }
 
-    /// `None` if the server tells no position. The primary decides which kind counts, since a replica may assign GTIDs of its own.
+    /// Checks for the setups of `MariaDB` in which a replica's GTIDs do not show its progress.
+    async fn vet_replica_position(
+        &self,
+        facts: &ServerStatus,
+    ) -> Result<Vec<SurveyWarning>, Refusal> {
+        if is_mariadb(facts) && facts.role == Role::Peer {
+            return refused(
+                "the members of a Galera cluster do not share GTIDs; leave out --read-only",
+            );
+        }
+        if is_mariadb(facts) && facts.sources.len() > 1 {
+            let row = self.rows("SELECT @@gtid_slave_pos AS applied").await?.pop();
+            let applied = row.and_then(|row| row.text("applied")).unwrap_or_default();
+            // There is one GTID for each domain, so fewer GTIDs than sources suggest a shared domain.
+            if applied.split(',').count() < facts.sources.len() {
+                return Ok(vec![SurveyWarning::Doubt(SHARED_DOMAIN.to_owned())]);
+            }
+        }
+        Ok(Vec::new())
+    }
+
+    /// Reads the server's position; `None` if it reports none. Whether GTIDs or binary log offsets count depends on `primary`, since a
+    /// replica may assign GTIDs of its own.
     async fn read_position(
         &self,
         connection: &mut Connection,
         primary: &ServerStatus,
     ) -> Result<Option<PositionReading>, QueryError> {
-        let columns = match is_maria(primary) {
-            true => {
-                "CONCAT('-', @@server_id, '-') AS own, @@gtid_binlog_state AS gtids, @@gtid_binlog_pos AS newest, @@gtid_slave_pos AS applied"
-            }
-            false => "@@server_uuid AS own, @@global.gtid_executed AS gtids",
+        let columns = if is_mariadb(primary) {
+            "CONCAT('-', @@server_id, '-') AS own, @@gtid_binlog_state AS gtids, @@gtid_binlog_pos AS newest, @@gtid_slave_pos AS applied"
+        } else {
+            "@@server_uuid AS own, @@global.gtid_executed AS gtids"
         };
         let select = format!("SELECT {IDENTITY} AS identity, @@read_only AS term, {columns}");
         let row = connection.rows(&select).await?.pop().unwrap_or_default();
@@ -82,11 +96,11 @@ impl MySqlClient {
         if is_primary && primary.role == Role::Replica {
             gtids = gtids
                 .split_inclusive(',')
-                .filter(|it| it.contains(&text("own")))
+                .filter(|gtid| gtid.contains(&text("own")))
                 .collect();
         }
         let mut commits = None;
-        let position = if is_maria(primary) {
+        let position = if is_mariadb(primary) {
             let mut logged = self
                 .table
                 .logged
@@ -94,39 +108,26 @@ impl MySqlClient {
                 .unwrap_or_else(PoisonError::into_inner);
             Some(if is_primary {
                 *logged = text("gtids");
-                commits = Some(sequence_numbers(&text("newest"), "").count());
-                sequence_numbers(&gtids, "")
+                commits = Some(parse_mariadb_gtids(&text("newest"), "").count());
+                parse_mariadb_gtids(&gtids, "")
             } else {
-                sequence_numbers(&text("applied"), &logged)
+                parse_mariadb_gtids(&text("applied"), &logged)
             })
         } else if primary.has_gtids {
-            let executed = gtid_set(&gtids);
+            let executed = parse_mysql_gtids(&gtids);
             commits = Some(executed.count());
             Some(executed)
         } else if is_primary {
-            let status = match connection.rows("SHOW BINARY LOG STATUS").await {
-                Err(QueryError::Refused { .. }) => connection.rows("SHOW MASTER STATUS").await,
-                rows => rows,
-            };
-            let status = status.or_else(|it| {
-                if let QueryError::Refused { .. } = it {
-                    Ok(Vec::new())
-                } else {
-                    Err(it)
-                }
-            })?;
-            status
-                .first()
-                .and_then(|it| log_place(&it.text("File")?, it.number("Position")?))
+            primary_binlog_position(connection).await?
         } else {
             let channels = self.channels(connection, false).await?.unwrap_or_default();
-            let own = channels.iter().find(|it| {
-                field(it, "Master_Server_Id").is_some_and(|id| primary.ids.contains(&id))
+            let from_primary = channels.iter().find(|channel| {
+                field(channel, "Master_Server_Id").is_some_and(|id| primary.ids.contains(&id))
             });
-            own.and_then(|it| {
-                log_place(
-                    &field(it, "Relay_Master_Log_File")?,
-                    field(it, "Exec_Master_Log_Pos")?.parse().ok()?,
+            from_primary.and_then(|channel| {
+                binlog_position(
+                    &field(channel, "Relay_Master_Log_File")?,
+                    field(channel, "Exec_Master_Log_Pos")?.parse().ok()?,
                 )
             })
         };
@@ -139,14 +140,35 @@ impl MySqlClient {
     }
 }
 
-fn is_maria(facts: &ServerStatus) -> bool {
+/// The end of the primary's binary log; `None` if the server refuses to tell.
+async fn primary_binlog_position(
+    connection: &mut Connection,
+) -> Result<Option<ReplicationPosition>, QueryError> {
+    // Older versions know the statement only by its former name.
+    let status = match connection.rows("SHOW BINARY LOG STATUS").await {
+        Err(QueryError::Refused { .. }) => connection.rows("SHOW MASTER STATUS").await,
+        rows => rows,
+    };
+    let rows = match status {
+        Err(QueryError::Refused { .. }) => return Ok(None),
+        rows => rows?,
+    };
+    Ok(rows
+        .first()
+        .and_then(|row| binlog_position(&row.text("File")?, row.number("Position")?)))
+}
+
+fn is_mariadb(facts: &ServerStatus) -> bool {
     facts.version.starts_with("MariaDB")
 }
 
-/// Reads `MySQL`'s `uuid:1-5:7:tag:1-2,uuid:3`.
-fn gtid_set(text: &str) -> ReplicationPosition {
+/// Parses a GTID set of `MySQL`, like `uuid:1-5:7:tag:1-2,uuid:3`. Each pair of UUID and tag is a stream of its own.
+fn parse_mysql_gtids(text: &str) -> ReplicationPosition {
     let mut ranges = Vec::new();
-    for (uuid, parts) in text.split(',').filter_map(|it| it.trim().split_once(':')) {
+    for (uuid, parts) in text
+        .split(',')
+        .filter_map(|entry| entry.trim().split_once(':'))
+    {
         let mut tag = "";
         for part in parts.split(':') {
             let (first, last) = part.split_once('-').unwrap_or((part, part));
@@ -161,33 +183,56 @@ fn gtid_set(text: &str) -> ReplicationPosition {
     ranges.into_iter().collect()
 }
 
-/// Reads `MariaDB`'s `domain-server-number,…`. Most servers share the domain 0, so only the server tells their numbers apart.
+/// Parses a GTID list of `MariaDB`: `domain-server-number,…`. Each pair of domain and server is a stream, since most servers share domain
+/// 0.
 ///
-/// A replica names only its last GTID in each domain. If the primary has `logged` that server's writes, the GTID also covers the earlier
-/// ones of the other servers in that log.
-fn sequence_numbers(text: &str, logged: &str) -> ReplicationPosition {
-    let read = |gtid: &str| {
-        let numbers: Result<Vec<u64>, _> = gtid.trim().split('-').map(str::parse).collect();
-        <[u64; 3]>::try_from(numbers.ok()?).ok()
-    };
-    let logged: Vec<_> = logged.split(',').filter_map(read).collect();
+/// A replica names only its last GTID in each domain. `logged` is the primary's `gtid_binlog_state`. If it has writes of that GTID's
+/// server, the GTID also covers the earlier writes of the domain's other servers.
+fn parse_mariadb_gtids(text: &str, logged: &str) -> ReplicationPosition {
+    let logged: Vec<_> = logged.split(',').filter_map(MariaDbGtid::parse).collect();
     let mut ranges = Vec::new();
-    for [domain, server, last] in text.split(',').filter_map(read) {
+    for MariaDbGtid {
+        domain,
+        server,
+        number,
+    } in text.split(',').filter_map(MariaDbGtid::parse)
+    {
         let up_to = |server, last: u64| (format!("{domain}-{server}"), 0..last.saturating_add(1));
-        ranges.push(up_to(server, last));
-        if let Some([.., known]) = logged.iter().find(|it| it[..2] == [domain, server]) {
-            let others = logged
-                .iter()
-                .filter(|it| it[0] == domain && it[1] != server);
-            ranges.extend(others.map(|it| up_to(it[1], last.min(*known))));
+        ranges.push(up_to(server, number));
+        let same_domain = || logged.iter().filter(|gtid| gtid.domain == domain);
+        if let Some(at_primary) = same_domain().find(|gtid| gtid.server == server) {
+            for other in same_domain().filter(|gtid| gtid.server != server) {
+                ranges.push(up_to(other.server, number.min(at_primary.number)));
+            }
         }
     }
     ranges.into_iter().collect()
 }
 
-/// A file like `binlog.000007` and an offset in it, which stays far below 2^40.
-fn log_place(file: &str, offset: u64) -> Option<ReplicationPosition> {
-    let number: u64 = file.rsplit_once('.')?.1.parse().ok()?;
+/// A global transaction id of `MariaDB`.
+struct MariaDbGtid {
+    domain: u64,
+    server: u64,
+    number: u64,
+}
+
+impl MariaDbGtid {
+    /// Parses `domain-server-number`.
+    fn parse(text: &str) -> Option<Self> {
+        let parts: Result<Vec<u64>, _> = text.trim().split('-').map(str::parse).collect();
+        let [domain, server, number] = <[u64; 3]>::try_from(parts.ok()?).ok()?;
+        Some(Self {
+            domain,
+            server,
+            number,
+        })
+    }
+}
+
+/// Combines the number of a binary log file like `binlog.000007` and an offset in it into one position. Offsets stay far below 2^40.
+fn binlog_position(file: &str, offset: u64) -> Option<ReplicationPosition> {
+    let (_, extension) = file.rsplit_once('.')?;
+    let number: u64 = extension.parse().ok()?;
     Some(ReplicationPosition::at(
         "binary log",
         number.checked_mul(1 << 40)?.checked_add(offset)?,
@@ -216,7 +261,7 @@ mod tests {
             )
         };
         assert_eq!(
-            gtid_set("a-b:1-5:7:nightly:1-2,\nc:3"),
+            parse_mysql_gtids("a-b:1-5:7:nightly:1-2,\nc:3"),
             of(&[
                 ("a-b:", 1..6),
                 ("a-b:", 7..8),
@@ -225,19 +270,25 @@ mod tests {
             ])
         );
         assert_eq!(
-            sequence_numbers("0-1-100,1-2-5", ""),
+            parse_mariadb_gtids("0-1-100,1-2-5", ""),
             of(&[("0-1", 0..101), ("1-2", 0..6)])
         );
         let logged = "0-1-100,0-7-90,1-2-5";
         assert_eq!(
-            sequence_numbers("0-1-95", logged),
+            parse_mariadb_gtids("0-1-95", logged),
             of(&[("0-1", 0..96), ("0-7", 0..96)])
         );
         assert_eq!(
-            sequence_numbers("0-7-500", logged),
+            parse_mariadb_gtids("0-7-500", logged),
             of(&[("0-1", 0..91), ("0-7", 0..501)])
         );
-        assert_eq!(sequence_numbers("0-9-500", logged), of(&[("0-9", 0..501)]));
-        assert_eq!([gtid_set(""), sequence_numbers("", "")], [of(&[]), of(&[])]);
+        assert_eq!(
+            parse_mariadb_gtids("0-9-500", logged),
+            of(&[("0-9", 0..501)])
+        );
+        assert_eq!(
+            [parse_mysql_gtids(""), parse_mariadb_gtids("", "")],
+            [of(&[]), of(&[])]
+        );
     }
 }

@@ -8,33 +8,33 @@ use std::time::Duration;
 use tidemark_store::{ReplicationChannel, Role, ServerStatus, UpstreamServer};
 
 impl MySqlClient {
+    /// Queries the server's variables and its replication status, and derives its role from them.
     pub(super) async fn ask(
         &self,
         connection: &mut Connection,
     ) -> Result<ServerStatus, QueryError> {
         let select = format!("SELECT {IDENTITY} AS identity, @@max_user_connections AS most");
-        let mut about = connection.rows(&select).await?.pop().unwrap_or_default();
+        let mut variables = connection.rows(&select).await?.pop().unwrap_or_default();
         for show in [VARIABLES, STATUS] {
-            let rows = connection.rows(show).await?.into_iter();
-            (about.0).extend(
-                rows.filter_map(|row| {
-                    Some((row.text("Variable_name")?, row.bytes("Value")?.clone()))
-                }),
-            );
+            for row in connection.rows(show).await? {
+                if let (Some(name), Some(value)) = (row.text("Variable_name"), row.bytes("Value")) {
+                    variables.push(name, value.clone());
+                }
+            }
         }
-        let version = about.text("version").unwrap_or_default();
-        let is_maria = version.contains("MariaDB");
-        let channels = self.channels(connection, is_maria).await?;
+        let version = variables.text("version").unwrap_or_default();
+        let is_mariadb = version.contains("MariaDB");
+        let channels = self.channels(connection, is_mariadb).await?;
         let cluster = [
             "wsrep_cluster_state_uuid",
             "group_replication_group_name",
             "aurora_version",
         ];
-        let cluster = cluster.into_iter().find_map(|name| about.text(name));
-        let number = |name| about.number::<u64>(name);
+        let cluster = cluster.into_iter().find_map(|name| variables.text(name));
+        let number = |name| variables.number::<u64>(name);
         let free = number("max_connections").zip(number("Threads_connected"));
-        let free = free.map(|(most, used)| most.saturating_sub(used));
-        let mut free_for_user = number("most").filter(|most| *most > 0);
+        let free = free.map(|(limit, used)| limit.saturating_sub(used));
+        let mut free_for_user = number("most").filter(|limit| *limit > 0);
         if let Some(free) = &mut free_for_user {
             let open = connection
                 .rows(OWN_CONNECTIONS)
@@ -43,34 +43,39 @@ impl MySqlClient {
                 .unwrap_or_default();
             *free = free.saturating_sub(open.number("n").unwrap_or(1));
         }
-        let place = about.text("hostname").zip(about.text("port"));
+        let place = variables.text("hostname").zip(variables.text("port"));
         let mut facts = ServerStatus {
-            identity: about.text("identity").unwrap_or_default().into(),
+            identity: variables.text("identity").unwrap_or_default().into(),
             name: place.map(|(host, port)| format!("{host}:{port}")),
             version: format!(
                 "{} {}",
-                if is_maria { "MariaDB" } else { "MySQL" },
+                if is_mariadb { "MariaDB" } else { "MySQL" },
                 version.split('-').next().unwrap_or_default()
             ),
-            read_only: (about.is("read_only", "ON") || about.is("innodb_read_only", "ON"))
+            read_only: (variables.is("read_only", "ON") || variables.is("innodb_read_only", "ON"))
                 .then(|| "it is read-only, as replicas are; list the primary first".to_owned()),
-            has_gtids: is_maria || about.is("gtid_mode", "ON"),
-            ids: about.text("server_id").into_iter().collect(),
+            has_gtids: is_mariadb || variables.is("gtid_mode", "ON"),
+            ids: variables.text("server_id").into_iter().collect(),
             free_connections: free.into_iter().chain(free_for_user).min(),
             database: self.address.login.database.clone(),
             ..ServerStatus::default()
         };
         match channels {
-            Some(channels) if !channels.is_empty() => follow(&mut facts, &channels),
+            Some(channels) if !channels.is_empty() => add_replication_status(&mut facts, &channels),
             _ if cluster.is_some() => facts.role = Role::Peer,
             Some(_) => facts.role = Role::Primary,
-            // MariaDB tells this much to everybody.
-            None if about.is("Slave_running", "ON") => facts.role = Role::Replica,
-            None if about.text("Slaves_running").is_some_and(|it| it != "0") => {
+            // The user may not see the channels, but MariaDB shows these variables to everybody.
+            None if variables.is("Slave_running", "ON") => facts.role = Role::Replica,
+            None if variables
+                .text("Slaves_running")
+                .is_some_and(|count| count != "0") =>
+            {
                 facts.role = Role::Detached
             }
-            None if has_only_own_writes(connection, is_maria).await? => facts.role = Role::Primary,
-            None if about.is("Slaves_running", "0") => {
+            None if has_only_own_writes(connection, is_mariadb).await? => {
+                facts.role = Role::Primary
+            }
+            None if variables.is("Slaves_running", "0") => {
                 facts.stopped = Some("it is no replica, or its replication is stopped".to_owned());
             }
             None => {}
@@ -82,9 +87,9 @@ impl MySqlClient {
     pub(super) async fn channels(
         &self,
         connection: &mut Connection,
-        is_maria: bool,
+        is_mariadb: bool,
     ) -> Result<Option<Vec<Row>>, QueryError> {
-        let first = if is_maria {
+        let first = if is_mariadb {
             "SHOW ALL SLAVES STATUS"
         } else {
             "SHOW REPLICA STATUS"
@@ -94,7 +99,9 @@ impl MySqlClient {
                 break;
             }
             match connection.rows(show).await {
-                Err(QueryError::Refused { code: SYNTAX, .. }) => {}
+                Err(QueryError::Refused {
+                    code: SYNTAX_ERROR, ..
+                }) => {}
                 Err(QueryError::Refused { code: NO_RIGHT, .. }) => break,
                 rows => return rows.map(Some),
             }
@@ -104,17 +111,22 @@ impl MySqlClient {
     }
 }
 
-/// A column of the status by the name that `MariaDB` has. `MySQL` has renamed them.
+/// Reads a column of the replication status by its name in `MariaDB`, or else by its newer name in `MySQL`.
 pub(super) fn field(channel: &Row, name: &str) -> Option<String> {
     let renamed = name.replace("Master", "Source").replace("Slave", "Replica");
     channel.text(name).or_else(|| channel.text(&renamed))
 }
 
-/// Adds what the status of replication says. A primary often keeps the channel that it had before a switchover.
-fn follow(facts: &mut ServerStatus, channels: &[Row]) {
-    let is_trying =
-        |it: &Row| runs(it, "SQL") || field(it, "Slave_IO_Running").as_deref() != Some("No");
-    if channels.iter().any(|channel| runs(channel, "IO")) {
+/// Fills in the role, the sources and the replication state from the server's channels.
+fn add_replication_status(facts: &mut ServerStatus, channels: &[Row]) {
+    // A primary often keeps the stopped channel that it had before a switchover, so a channel alone does not make a replica.
+    let is_trying = |row: &Row| {
+        is_thread_running(row, "SQL") || field(row, "Slave_IO_Running").as_deref() != Some("No")
+    };
+    if channels
+        .iter()
+        .any(|channel| is_thread_running(channel, "IO"))
+    {
         facts.role = Role::Replica;
     } else if channels.iter().any(is_trying) {
         facts.role = Role::Detached;
@@ -135,23 +147,28 @@ fn follow(facts: &mut ServerStatus, channels: &[Row]) {
     let states = channels.iter().map(channel);
     facts.set(
         states
-            .max_by_key(|it| (it.stopped.is_none(), it.lag))
+            .max_by_key(|state| (state.stopped.is_none(), state.lag))
             .unwrap_or_default(),
     );
-    facts.database.take_if(|_| {
-        channels
-            .iter()
-            .any(|it| it.text("Replicate_Rewrite_DB").is_some())
-    });
+    // A replica that rewrites database names may have the primary's rows in another database.
+    if channels
+        .iter()
+        .any(|row| row.text("Replicate_Rewrite_DB").is_some())
+    {
+        facts.database = None;
+    }
 }
 
+/// Reads the state of one channel from its row of the replication status.
 fn channel(row: &Row) -> ReplicationChannel {
     let seconds = |name| field(row, name)?.parse().ok().map(Duration::from_secs);
     let threads = [
         ("SQL", "its applier is stopped"),
         ("IO", "it is not connected to its primary"),
     ];
-    let stopped = threads.into_iter().find(|(thread, _)| !runs(row, thread));
+    let stopped = threads
+        .into_iter()
+        .find(|(thread, _)| !is_thread_running(row, thread));
     ReplicationChannel {
         stopped: stopped.map(|(thread, why)| {
             let error = row.text(&format!("Last_{thread}_Error"));
@@ -163,20 +180,20 @@ fn channel(row: &Row) -> ReplicationChannel {
     }
 }
 
-fn runs(channel: &Row, thread: &str) -> bool {
+/// True if the channel's `IO` or `SQL` thread is running.
+fn is_thread_running(channel: &Row, thread: &str) -> bool {
     field(channel, &format!("Slave_{thread}_Running")).as_deref() == Some("Yes")
 }
 
-/// Whether its GTIDs show that it has never applied a write of another server. Any user may ask that.
+/// True if the server's GTIDs show that it has never applied a write of another server. Any user may query them.
 async fn has_only_own_writes(
     connection: &mut Connection,
-    is_maria: bool,
+    is_mariadb: bool,
 ) -> Result<bool, QueryError> {
-    let condition = match is_maria {
-        true => "@@gtid_slave_pos = '' AND @@gtid_binlog_pos <> ''",
-        false => {
-            "@@global.gtid_mode = 'ON' AND @@global.gtid_executed LIKE CONCAT(@@server_uuid, ':%') AND @@global.gtid_executed NOT LIKE '%,%'"
-        }
+    let condition = if is_mariadb {
+        "@@gtid_slave_pos = '' AND @@gtid_binlog_pos <> ''"
+    } else {
+        "@@global.gtid_mode = 'ON' AND @@global.gtid_executed LIKE CONCAT(@@server_uuid, ':%') AND @@global.gtid_executed NOT LIKE '%,%'"
     };
     match connection.rows(&format!("SELECT {condition} AS own")).await {
         Err(QueryError::Refused { .. }) => Ok(false),
@@ -188,6 +205,7 @@ const VARIABLES: &str = "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('version'
     'gtid_mode', 'innodb_read_only', 'max_connections', 'group_replication_group_name', 'aurora_version')";
 const STATUS: &str = "SHOW GLOBAL STATUS WHERE Variable_name IN ('Threads_connected', 'Slave_running', 'Slaves_running', 'wsrep_cluster_state_uuid')";
 const OWN_CONNECTIONS: &str = "SELECT COUNT(*) AS n FROM information_schema.PROCESSLIST WHERE USER = SUBSTRING_INDEX(USER(), '@', 1)";
-/// Error codes of MySQL and MariaDB.
-const SYNTAX: u16 = 1064;
+/// The error code for a statement that this version does not know.
+const SYNTAX_ERROR: u16 = 1064;
+/// The error code for a missing global privilege.
 const NO_RIGHT: u16 = 1227;

@@ -27,11 +27,11 @@ pub(super) struct Connection {
     socket: Socket,
     codec: PacketCodec,
     received: BytesMut,
-    /// What client and server have agreed on; nothing before the handshake.
+    /// The capabilities that client and server have agreed on; empty before the handshake.
     features: CapabilityFlags,
 }
 
-/// Why there is no result.
+/// Why a statement or a login failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum QueryError {
     #[error("{message}")]
@@ -39,7 +39,7 @@ pub(super) enum QueryError {
     /// This client cannot log in as the server demands.
     #[error("{0}")]
     Unsupported(String),
-    /// It is not known whether the server did it.
+    /// The connection broke, so it is unknown whether the server executed the statement.
     #[error("{0}")]
     Broken(#[from] io::Error),
 }
@@ -48,21 +48,22 @@ impl Connection {
     /// Connects and logs in.
     pub(super) async fn dial(address: &Address, password: &str) -> Result<Self, QueryError> {
         let mut codec = PacketCodec::default();
-        codec.max_allowed_packet = LONGEST as usize;
-        let mut this = Self {
+        codec.max_allowed_packet = MAX_PACKET_BYTES as usize;
+        let mut connection = Self {
             socket: Socket::Left(address.dial_plainly().await?),
             codec,
             received: BytesMut::new(),
             features: CapabilityFlags::empty(),
         };
-        let hello = this.receive().await?;
-        let hello: HandshakePacket<'_> = ParseBuf(&hello).parse(()).map_err(|_| odd())?;
-        this.features = FEATURES & hello.capabilities();
+        let hello = connection.receive().await?;
+        let hello: HandshakePacket<'_> =
+            ParseBuf(&hello).parse(()).map_err(|_| protocol_error())?;
+        connection.features = FEATURES & hello.capabilities();
         let database = address.login.database.as_deref().map(str::as_bytes);
-        (this.features).set(CapabilityFlags::CLIENT_CONNECT_WITH_DB, database.is_some());
+        (connection.features).set(CapabilityFlags::CLIENT_CONNECT_WITH_DB, database.is_some());
         let offers_tls = hello.capabilities().contains(CapabilityFlags::CLIENT_SSL);
         if offers_tls && address.mode() > TlsMode::Disable {
-            this = this.encrypted(address).await?;
+            connection = connection.encrypted(address).await?;
         } else if address.mode() >= TlsMode::Require {
             return Err(QueryError::Unsupported(
                 "the server does not offer TLS".to_owned(),
@@ -71,7 +72,7 @@ impl Connection {
         let mut login = AuthChallenge {
             password,
             is_local: address.is_socket(),
-            is_encrypted: matches!(this.socket, Socket::Right(_)),
+            is_encrypted: matches!(connection.socket, Socket::Right(_)),
             scramble: hello.nonce(),
         };
         // The server asks again if the account uses another method.
@@ -82,7 +83,8 @@ impl Connection {
         let mut procedure = login.procedure(&method)?;
         let proof = login.step(&mut procedure, &login.scramble)?;
         let user = address.login.user.as_deref().unwrap_or("root").as_bytes();
-        let (method, features) = (Some(method), this.features);
+        let method = Some(method);
+        let features = connection.features;
         let response = HandshakeResponse::new(
             proof,
             (5, 7, 0),
@@ -91,33 +93,34 @@ impl Connection {
             method,
             features,
             None,
-            LONGEST,
+            MAX_PACKET_BYTES,
         );
-        this.send(&bytes(&response)).await?;
-        for _ in 0..MOST_LOGIN_STEPS {
-            let answer = this.receive().await?;
+        connection.send(&bytes(&response)).await?;
+        for _ in 0..MAX_LOGIN_STEPS {
+            let answer = connection.receive().await?;
             let challenge = match &answer[..] {
-                [OK, ..] => return Ok(this),
-                [SWITCH, ..] => {
+                [OK, ..] => return Ok(connection),
+                [AUTH_SWITCH, ..] => {
                     let switch: AuthSwitchRequest<'_> = ParseBuf(&answer).parse(())?;
                     procedure = login.procedure(&switch.auth_plugin())?;
                     login.scramble = switch.plugin_data().to_vec();
                     &login.scramble
                 }
-                [MORE, challenge @ ..] | challenge => challenge,
+                [AUTH_MORE_DATA, challenge @ ..] | challenge => challenge,
             };
             if let Some(packet) = login.step(&mut procedure, challenge)? {
-                this.send(&packet).await?;
+                connection.send(&packet).await?;
             }
         }
-        Err(odd().into())
+        Err(protocol_error().into())
     }
 
+    /// Upgrades the connection to TLS during the handshake.
     async fn encrypted(mut self, address: &Address) -> Result<Self, QueryError> {
         self.features |= CapabilityFlags::CLIENT_SSL;
         let request = SslRequest::new(
             self.features,
-            LONGEST,
+            MAX_PACKET_BYTES,
             CollationId::UTF8MB4_GENERAL_CI as u8,
         );
         self.send(&bytes(&request)).await?;
@@ -140,16 +143,20 @@ impl Connection {
         self.send(&query).await?;
         let count = match &self.receive().await?[..] {
             [OK, ..] => return Ok(Vec::new()),
-            head => ParseBuf(head).checked_eat_lenenc_int().ok_or_else(odd)?,
+            head => ParseBuf(head)
+                .checked_eat_lenenc_int()
+                .ok_or_else(protocol_error)?,
         };
         let mut columns: Vec<Column> = Vec::new();
         for _ in 0..count {
             columns.push(ParseBuf(&self.receive().await?).parse(())?);
         }
         let _end_of_columns = self.receive().await?;
-        let (columns, mut rows): (Arc<[Column]>, _) = (columns.into(), Vec::new());
+        let columns: Arc<[Column]> = columns.into();
+        let mut rows = Vec::new();
         loop {
             let packet = self.receive().await?;
+            // A row can begin with the same byte, but is then at least 9 bytes long.
             if matches!(packet[..], [END, ..]) && packet.len() < 9 {
                 return Ok(rows);
             }
@@ -164,10 +171,10 @@ impl Connection {
         }
     }
 
-    /// Receives a packet that is no error.
+    /// Receives the next packet. An error packet becomes [`QueryError::Refused`].
     async fn receive(&mut self) -> Result<Vec<u8>, QueryError> {
         let mut packet = Vec::new();
-        while !(self.codec.decode(&mut self.received, &mut packet)).map_err(|_| odd())? {
+        while !(self.codec.decode(&mut self.received, &mut packet)).map_err(|_| protocol_error())? {
             self.received.reserve(4_096);
             if self.socket.read_buf(&mut self.received).await? == 0 {
                 return Err(io::Error::other("the server has closed the connection").into());
@@ -181,7 +188,7 @@ impl Connection {
                 code: error.error_code(),
                 message: error.message_str().into_owned(),
             }),
-            ErrPacket::Progress(_) => Err(odd().into()),
+            ErrPacket::Progress(_) => Err(protocol_error().into()),
         }
     }
 
@@ -203,6 +210,7 @@ struct AuthChallenge<'a> {
 }
 
 impl AuthChallenge<'_> {
+    /// Starts the login method that the server asks for, unless it is unsupported or would send the password in the clear.
     fn procedure(&self, method: &AuthPlugin<'_>) -> Result<AuthProc, QueryError> {
         let name = String::from_utf8_lossy(method.as_bytes());
         let unsupported = || {
@@ -253,7 +261,7 @@ impl Context for &AuthChallenge<'_> {
         &self.scramble
     }
 
-    /// The server is asked for it.
+    /// Returns `None`, so that the login asks the server for its public key.
     fn server_key_pem(&self) -> Option<&[u8]> {
         None
     }
@@ -265,7 +273,7 @@ fn bytes(packet: &impl MySerialize) -> Vec<u8> {
     bytes
 }
 
-fn odd() -> io::Error {
+fn protocol_error() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "this is not the MySQL protocol")
 }
 
@@ -275,11 +283,11 @@ const FEATURES: CapabilityFlags = CapabilityFlags::CLIENT_PROTOCOL_41
     .union(CapabilityFlags::CLIENT_SECURE_CONNECTION)
     .union(CapabilityFlags::CLIENT_PLUGIN_AUTH)
     .union(CapabilityFlags::CLIENT_PLUGIN_AUTH_LENENC_CLIENT_DATA);
-/// How packets begin.
+/// The first byte of an OK packet. The constants below are the first bytes of the other kinds of packets.
 const OK: u8 = 0;
-const MORE: u8 = 1;
+const AUTH_MORE_DATA: u8 = 1;
 const END: u8 = 0xfe;
-const SWITCH: u8 = 0xfe;
+const AUTH_SWITCH: u8 = 0xfe;
 const ERROR: u8 = 0xff;
-const MOST_LOGIN_STEPS: usize = 10;
-const LONGEST: u32 = 1 << 30;
+const MAX_LOGIN_STEPS: usize = 10;
+const MAX_PACKET_BYTES: u32 = 1 << 30;

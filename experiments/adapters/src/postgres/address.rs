@@ -13,10 +13,16 @@ use tidemark_store::{Address, AddressTls, Credentials, PasswordSource, TlsMode};
 
 type Settings = BTreeMap<String, String>;
 
+/// Returns the servers that a URL or a list of keywords names, each with its login.
 pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
     let settings = settings(url)?;
-    let get = |name: &str| settings.get(name).filter(|it| !it.is_empty()).cloned();
-    if let Some((_, name)) = (OTHER_LOGINS.iter()).find(|(name, _)| get(name).is_some()) {
+    let get = |name: &str| {
+        settings
+            .get(name)
+            .filter(|value| !value.is_empty())
+            .cloned()
+    };
+    if let Some((_, name)) = (UNSUPPORTED_OPTIONS.iter()).find(|(name, _)| get(name).is_some()) {
         return Err(format!("has the option {name}, which is not supported"));
     }
     if get("gssencmode").as_deref() == Some("require") {
@@ -29,37 +35,45 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
     let seconds = seconds.map_err(|_| "has a connect_timeout that is no number of seconds")?;
     let list = |name| -> Vec<String> {
         let list = get(name).unwrap_or_default();
-        list.split(',').map(|it| it.trim().to_owned()).collect()
+        list.split(',').map(|item| item.trim().to_owned()).collect()
     };
-    let [hosts, numbers, ports] = ["host", "hostaddr", "port"].map(list);
+    let [hosts, ip_addresses, ports] = ["host", "hostaddr", "port"].map(list);
     let mut addresses = Vec::new();
-    for index in 0..hosts.len().max(numbers.len()) {
-        let nth = |list: &[String]| list.get(index).filter(|it| !it.is_empty()).cloned();
-        let port = nth(&ports).or_else(|| ports[..].first().filter(|_| ports.len() == 1).cloned());
+    for index in 0..hosts.len().max(ip_addresses.len()) {
+        let nth = |list: &[String]| list.get(index).filter(|item| !item.is_empty()).cloned();
+        // A single port applies to all hosts.
+        let shared_port = if ports.len() == 1 {
+            ports.first()
+        } else {
+            None
+        };
+        let port = nth(&ports).or_else(|| shared_port.cloned());
         let port = match port.filter(|port| !port.is_empty()) {
             Some(port) => {
                 (port.parse().ok().filter(|port| *port > 0)).ok_or("has no valid port")?
             }
             None => SYSTEM.port,
         };
-        let named = nth(&hosts).or_else(|| nth(&numbers));
+        let named = nth(&hosts).or_else(|| nth(&ip_addresses));
         let host = match named.as_deref() {
-            None => usual_socket(port),
+            None => default_socket(port),
             Some(folder) if folder.starts_with('/') => socket(folder, port),
             Some(host) if host.contains(':') && !host.starts_with('[') => format!("[{host}]"),
             Some(host) => host.to_owned(),
         };
-        // Departs from `psql`, where user and database are named after who is logged in. That is rarely right on another machine.
-        let own = || whoami::username().ok().filter(|_| host.starts_with('/'));
-        let user = get("user").or_else(own).unwrap_or_else(|| USER.to_owned());
+        // Departs from `psql`, where user and database default to the name of the local user. That is rarely right on another machine.
+        let local_user = || whoami::username().ok().filter(|_| host.starts_with('/'));
+        let user = get("user")
+            .or_else(local_user)
+            .unwrap_or_else(|| USER.to_owned());
         let database = get("dbname").unwrap_or_else(|| USER.to_owned());
         let file = get("passfile").map(PathBuf::from);
         let password = match (get("password"), file.or_else(|| in_home(".pgpass"))) {
             (None, Some(file)) => {
-                let named = named.filter(|host| !SOCKETS.contains(&&**host));
+                let named = named.filter(|host| !SOCKET_FOLDERS.contains(&&**host));
                 let host = named.unwrap_or_else(|| "localhost".to_owned());
                 let host = host.trim_matches(['[', ']']).to_owned();
-                kept(
+                password_from_file(
                     file,
                     [host, port.to_string(), database.clone(), user.clone()],
                 )?
@@ -68,15 +82,15 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
         };
         let mut options = settings.clone();
         options.retain(|name, value| PASSED_ON.contains(&&**name) && !value.is_empty());
-        options.extend(nth(&numbers).map(|number| ("hostaddr".to_owned(), number)));
+        options.extend(nth(&ip_addresses).map(|ip_address| ("hostaddr".to_owned(), ip_address)));
         let login = Credentials {
             user: Some(user),
             password,
             database: Some(database),
             security: security(&get)?,
             within: seconds
-                .filter(|it| *it > 0)
-                .map(|it| Duration::from_secs(it.into())),
+                .filter(|seconds| *seconds > 0)
+                .map(|seconds| Duration::from_secs(seconds.into())),
             options,
             ..Credentials::default()
         };
@@ -85,27 +99,30 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
     Ok(addresses)
 }
 
-/// The address decides first, then its service, then the environment.
+/// Collects the settings. The URL takes precedence over its service in `pg_service.conf`, and that over the environment.
 fn settings(url: &Url) -> Result<Settings, String> {
-    let refused = OTHER_LOGINS.map(|(name, _)| name);
+    let refused = UNSUPPORTED_OPTIONS.map(|(name, _)| name);
     let used = VARIABLES.map(|(name, _)| name);
-    let known = [&used[..], &refused, PASSED_ON, WITHOUT_EFFECT, &["ssl"]];
+    let known = [&used[..], &refused, PASSED_ON, IGNORED_OPTIONS, &["ssl"]];
     let mut settings = url.settings(&known)?;
     let list = |part: fn(&(String, Option<u16>)) -> String| {
         let parts: Vec<_> = url.hosts.iter().map(part).collect();
         parts
             .iter()
-            .any(|it| !it.is_empty())
+            .any(|part| !part.is_empty())
             .then(|| parts.join(","))
     };
-    let own = [
+    let from_url = [
         ("host", list(|(host, _)| host.clone())),
         (
             "port",
-            list(|(_, port)| port.map(|it| it.to_string()).unwrap_or_default()),
+            list(|(_, port)| port.map(|port| port.to_string()).unwrap_or_default()),
         ),
         ("user", url.user.clone()),
-        ("password", url.password.clone().filter(|it| !it.is_empty())),
+        (
+            "password",
+            url.password.clone().filter(|password| !password.is_empty()),
+        ),
         ("dbname", url.path.clone()),
         ("sslmode", implied_mode(url, settings.get("ssl"))),
     ];
@@ -114,7 +131,7 @@ fn settings(url: &Url) -> Result<Settings, String> {
             settings.entry(name.to_owned()).or_insert(value);
         }
     };
-    for (name, value) in own {
+    for (name, value) in from_url {
         fill(&mut settings, name, value);
     }
     let service = settings.get("service").cloned();
@@ -147,18 +164,21 @@ fn implied_mode(url: &Url, ssl: Option<&String>) -> Option<String> {
     Some(mode.to_owned())
 }
 
+/// Reads the settings of a service from the first `pg_service.conf` that defines it.
 fn service(name: &str) -> Result<Vec<(String, String)>, String> {
-    let own = variable("PGSERVICEFILE").map(PathBuf::from);
+    let user_file = variable("PGSERVICEFILE").map(PathBuf::from);
     let shared = variable("PGSYSCONFDIR").unwrap_or_else(|| "/etc/postgresql-common".to_owned());
-    let files = own.or_else(|| in_home(".pg_service.conf")).into_iter();
+    let files = user_file
+        .or_else(|| in_home(".pg_service.conf"))
+        .into_iter();
     for file in files.chain([Path::new(&shared).join("pg_service.conf")]) {
         let lines = lines(&file)?.unwrap_or_default();
-        let own = sections(&lines).filter(|(section, ..)| *section == name);
-        let own: Vec<_> = own
+        let settings = sections(&lines).filter(|(section, ..)| *section == name);
+        let settings: Vec<_> = settings
             .map(|(_, name, value)| (name.to_owned(), value.to_owned()))
             .collect();
-        if !own.is_empty() {
-            return Ok(own);
+        if !settings.is_empty() {
+            return Ok(settings);
         }
     }
     Err(format!(
@@ -166,12 +186,13 @@ fn service(name: &str) -> Result<Vec<(String, String)>, String> {
     ))
 }
 
+/// Derives the TLS settings as libpq does, with the files in `~/.postgresql` as defaults. `get` looks up a setting.
 fn security(get: &impl Fn(&str) -> Option<String>) -> Result<AddressTls, String> {
     let file = |name, usual: &str| {
         let usual = || {
             in_home(".postgresql")
-                .map(|it| it.join(usual))
-                .filter(|it| it.exists())
+                .map(|folder| folder.join(usual))
+                .filter(|path| path.exists())
         };
         get(name).map(PathBuf::from).or_else(usual)
     };
@@ -195,24 +216,28 @@ fn security(get: &impl Fn(&str) -> Option<String>) -> Result<AddressTls, String>
     })
 }
 
-/// The password for a host, a port, a database and a user in a password file.
-fn kept(file: PathBuf, wanted: [String; 4]) -> Result<PasswordSource, String> {
+/// Returns a source that looks up the password in a `.pgpass` file. `wanted` is the host, the port, the database and the user.
+fn password_from_file(file: PathBuf, wanted: [String; 4]) -> Result<PasswordSource, String> {
+    // Report an unreadable file here, since the later look-ups cannot.
     lines(&file)?;
     Ok(PasswordSource::Kept(Arc::new(move || {
         let lines = lines(&file).ok()??;
         let mut entries = lines
             .iter()
             .filter(|line| !line.starts_with('#'))
-            .map(|it| fields(it));
+            .map(|line| fields(line));
         let fits = |(field, wanted): (&String, &String)| field == "*" || field == wanted;
-        let entry = entries.find(|it| it.len() > wanted.len() && it.iter().zip(&wanted).all(fits));
+        let entry =
+            entries.find(|entry| entry.len() > wanted.len() && entry.iter().zip(&wanted).all(fits));
         Some(entry?.swap_remove(wanted.len()))
     })))
 }
 
 /// Splits a line at colons. A backslash escapes the next letter.
 fn fields(line: &str) -> Vec<String> {
-    let (mut fields, mut field, mut letters) = (Vec::new(), String::new(), line.chars());
+    let mut fields = Vec::new();
+    let mut field = String::new();
+    let mut letters = line.chars();
     while let Some(letter) = letters.next() {
         match letter {
             '\\' => field.push(letters.next().unwrap_or('\\')),
@@ -228,14 +253,16 @@ fn socket(folder: &str, port: u16) -> String {
     format!("{}/.s.PGSQL.{port}", folder.trim_end_matches('/'))
 }
 
-fn usual_socket(port: u16) -> String {
-    let mut all = SOCKETS.iter().map(|folder| socket(folder, port));
-    let found = all.find(|socket| Path::new(socket).exists());
-    found.unwrap_or_else(|| socket(SOCKETS[0], port))
+/// The path of the socket for this port, in the first of the usual folders that has one.
+fn default_socket(port: u16) -> String {
+    let mut candidates = SOCKET_FOLDERS.iter().map(|folder| socket(folder, port));
+    let existing = candidates.find(|socket| Path::new(socket).exists());
+    existing.unwrap_or_else(|| socket(SOCKET_FOLDERS[0], port))
 }
 
-/// Where Debian and others, and where builds from the source keep their sockets.
-const SOCKETS: [&str; 2] = ["/var/run/postgresql", "/tmp"];
+/// The folders for sockets: first that of Debian and other distributions, then that of builds from source.
+const SOCKET_FOLDERS: [&str; 2] = ["/var/run/postgresql", "/tmp"];
+/// Each setting with the environment variable that gives its default.
 const VARIABLES: [(&str, &str); 18] = [
     ("host", "PGHOST"),
     ("hostaddr", "PGHOSTADDR"),
@@ -256,7 +283,7 @@ const VARIABLES: [(&str, &str); 18] = [
     ("sslcert", "PGSSLCERT"),
     ("sslkey", "PGSSLKEY"),
 ];
-/// What the connection itself needs. Java and Prisma name a schema with the last two.
+/// The options that are passed on to the connection. Java and Prisma name a schema with the last two.
 const PASSED_ON: &[&str] = &[
     "options",
     "applicationname",
@@ -265,8 +292,8 @@ const PASSED_ON: &[&str] = &[
     "currentschema",
     "schema",
 ];
-/// Every host is measured whatever its role, and connections are short-lived and carry only ASCII.
-const WITHOUT_EFFECT: &[&str] = &[
+/// Options that are accepted and ignored. Every host is measured whatever its role, and connections are short-lived and carry only ASCII.
+const IGNORED_OPTIONS: &[&str] = &[
     "targetsessionattrs",
     "targetservertype",
     "loadbalancehosts",
@@ -289,8 +316,8 @@ const WITHOUT_EFFECT: &[&str] = &[
     "rewritebatchedinserts",
     "stringtype",
 ];
-/// Ignoring these would be less safe than the user has asked for.
-const OTHER_LOGINS: [(&str, &str); 7] = [
+/// Options that are refused, each with its name for the user. Ignoring them would be less safe than the user has asked for.
+const UNSUPPORTED_OPTIONS: [(&str, &str); 7] = [
     ("sslpassword", "sslpassword (a key with a passphrase)"),
     ("sslcrl", "sslcrl (revoked certificates)"),
     ("requireauth", "require_auth"),

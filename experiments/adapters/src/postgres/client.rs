@@ -15,30 +15,32 @@ use tidemark_store::{
 };
 use tokio_postgres::error::SqlState;
 
+/// A client for one Postgres address.
 pub(super) struct PostgresClient {
     pub(super) address: Address,
     pub(super) table: Arc<SharedTable>,
     pub(super) idle: ConnectionPool<Connection>,
     /// LSNs at which a record of the primary's log is known to end, each with the number of transactions that had finished by then.
     pub(super) record_ends: Mutex<BTreeMap<u64, u64>>,
-    /// Questions that the server has refused. Asking again would only fill its log.
+    /// The optional queries that the server has refused. Repeating them would only fill its log.
     refused: Mutex<BTreeSet<&'static str>>,
 }
 
 /// The table that all servers of a run or a measurement use.
 #[derive(Default)]
 pub(super) struct SharedTable {
-    /// Unless it was given, the check of the primary finds it.
+    /// The table's schema. If the user has named none, the check of the primary fills it in.
     pub(super) schema: OnceLock<String>,
     pub(super) name: String,
-    /// The names of the key and the value, if the owner has made the table.
+    /// The names of the key column and the value column, if the table was given with `--table`.
     pub(super) columns: OnceLock<[String; 2]>,
+    /// True if the table was given with `--table`, so that it must not be created or dropped.
     pub(super) is_owners: bool,
     /// Whether a write adds a row. Overwriting leaves dead rows, and removing those cancels long queries on standbys.
     pub(super) appends: bool,
-    /// Is in the name of the measurement's own table, or in its keys in the owner's.
+    /// The measurement's name. It is part of the table's name, or of the keys if the table was given with `--table`.
     pub(super) mark: MeasurementName,
-    /// The users that read it on standbys.
+    /// The users that read the table on standbys, and so must be granted `SELECT`.
     pub(super) readers: Mutex<BTreeSet<String>>,
     /// How many addresses of standbys are listed.
     pub(super) standbys: AtomicUsize,
@@ -47,24 +49,27 @@ pub(super) struct SharedTable {
 #[async_trait]
 impl RegisterServer for PostgresClient {
     async fn read(&self, key: &[u8]) -> Result<Option<Bytes>, Refusal> {
-        Ok(self.find(key, "''").await?.1)
+        let (_, value) = self.find(key, "''").await?;
+        Ok(value)
     }
 
     async fn write(&self, key: &[u8], value: Bytes) -> Result<(), Refusal> {
-        let (table, [k, v]) = (self.table.quoted(), self.table.columns());
-        let (key, value) = (literal(key), literal(&value));
-        let rest = match self.table.appends {
-            true => format!(", number) VALUES ({key}, {value}, txid_current())"),
-            false => format!(
-                ") VALUES ({key}, {value}) ON CONFLICT ({k}) DO UPDATE SET {v} = EXCLUDED.{v}"
-            ),
+        let table = self.table.quoted();
+        let [k, v] = self.table.columns();
+        let key = literal(key);
+        let value = literal(&value);
+        let rest = if self.table.appends {
+            format!(", number) VALUES ({key}, {value}, txid_current())")
+        } else {
+            format!(") VALUES ({key}, {value}) ON CONFLICT ({k}) DO UPDATE SET {v} = EXCLUDED.{v}")
         };
         let write = format!("INSERT INTO {table} ({k}, {v}{rest}");
         self.rows(&write).await.map(drop)
     }
 
     async fn remove(&self, key: &[u8]) -> Result<(), Refusal> {
-        let (table, [k, _]) = (self.table.quoted(), self.table.columns());
+        let table = self.table.quoted();
+        let [k, _] = self.table.columns();
         let delete = format!("DELETE FROM {table} WHERE {k} = {}", literal(key));
         self.rows(&delete).await.map(drop)
     }
@@ -75,8 +80,10 @@ impl RegisterServer for PostgresClient {
         expected: Option<Bytes>,
         value: Bytes,
     ) -> Result<bool, Refusal> {
-        let (table, [k, v]) = (self.table.quoted(), self.table.columns());
-        let (key, value) = (literal(key), literal(&value));
+        let table = self.table.quoted();
+        let [k, v] = self.table.columns();
+        let key = literal(key);
+        let value = literal(&value);
         let change = match expected.as_deref().map(literal) {
             Some(old) => {
                 format!("UPDATE {table} SET {v} = {value} WHERE {k} = {key} AND {v} = {old}")
@@ -92,7 +99,8 @@ impl RegisterServer for PostgresClient {
     }
 
     async fn members(&self, set: &[u8]) -> Result<Vec<Bytes>, Refusal> {
-        let (table, [k, v]) = (self.table.quoted(), self.table.columns());
+        let table = self.table.quoted();
+        let [k, v] = self.table.columns();
         let [first, end] = element_range(set).map(|key| literal(&key));
         let select = format!(
             "SELECT encode({v}, 'hex') AS value FROM {table} WHERE {k} >= {first} AND {k} < {end}"
@@ -123,7 +131,7 @@ impl PostgresClient {
         }
     }
 
-    /// A server of a run.
+    /// The client of a server that a run has started at `place` (`host:port`).
     pub(super) fn at(place: &str) -> anyhow::Result<Self> {
         let login = Credentials {
             user: Some(USER.to_owned()),
@@ -137,28 +145,32 @@ impl PostgresClient {
         Ok(Self::new(address, Arc::new(table)))
     }
 
-    /// Reads a value, and an expression that tells the server. A table that has not arrived yet has no values.
+    /// Reads a key's value together with the SQL expression `identity`, which identifies the server. If the table has not been replicated
+    /// yet, the key has no value.
     pub(super) async fn find(
         &self,
         key: &[u8],
         identity: &str,
     ) -> Result<IdentifiedValue, Refusal> {
-        let (table, [k, v]) = (self.table.quoted(), self.table.columns());
+        let table = self.table.quoted();
+        let [k, v] = self.table.columns();
         let mut connection = self.connection(ConnectionChoice::Any).await?;
-        let (key, newest) = (literal(key), self.table.newest());
+        let key = literal(key);
+        let newest = self.table.newest();
         let mut row = Row::default();
-        // A server writes every error to its log, so the table is only read once it is there.
+        // A server logs every error, so the first query only asks whether the table exists. A second one then reads the value.
         for _ in 0..2 {
             let had_table = connection.has_table;
-            let found = match had_table {
-                true => format!(
+            let column = if had_table {
+                format!(
                     "(SELECT encode({v}::bytea, 'hex') FROM {table} WHERE {k} = {key} {newest}) AS value"
-                ),
-                false => self.table.exists(),
+                )
+            } else {
+                self.table.exists()
             };
-            let select = format!("SELECT {identity} AS identity, {found}");
+            let select = format!("SELECT {identity} AS identity, {column}");
             match connection.first(&select).await {
-                Ok(found) => row = found,
+                Ok(result) => row = result,
                 // A pooler has passed the statement to another server.
                 Err(error) if error.code() == Some(&SqlState::UNDEFINED_TABLE) => {
                     connection.has_table = false;
@@ -179,6 +191,7 @@ impl PostgresClient {
         Ok((row.text("identity").unwrap_or_default().into(), value))
     }
 
+    /// Executes statements on a pooled connection, and returns their rows.
     pub(super) async fn rows(&self, statements: &str) -> Result<Vec<Row>, Refusal> {
         let connection = self.connection(ConnectionChoice::Any).await?;
         let rows = connection.rows(statements).await;
@@ -186,7 +199,7 @@ impl PostgresClient {
         rows.map_err(refusal)
     }
 
-    /// The first row; an empty one if there is none.
+    /// Executes statements, and returns the first row; an empty row if there is none.
     pub(super) async fn first(&self, statements: &str) -> Result<Row, Refusal> {
         Ok(self
             .rows(statements)
@@ -196,7 +209,7 @@ impl PostgresClient {
             .unwrap_or_default())
     }
 
-    /// Asks what some users may not know, and some versions do not have. Then there are no rows.
+    /// Runs a query that some users may not run, or that some versions do not support. In those cases it returns no rows.
     pub(super) async fn select_or_empty(
         &self,
         connection: &Connection,
@@ -227,6 +240,7 @@ impl PostgresClient {
 }
 
 impl SharedTable {
+    /// The table's quoted name, with its schema if that is known.
     pub(super) fn quoted(&self) -> String {
         self.beside(&self.name)
     }
@@ -242,16 +256,17 @@ impl SharedTable {
         parts.map(quoted).collect::<Vec<_>>().join(".")
     }
 
-    /// An expression for its number in the catalog, which is null if there is no such table.
+    /// An SQL expression for the table's OID, which is null if the table does not exist.
     pub(super) fn oid(&self) -> String {
         format!("to_regclass({})", text(&self.quoted()))
     }
 
-    /// A column `exists`.
+    /// An SQL expression for a column named `exists`, which is true if the table exists.
     pub(super) fn exists(&self) -> String {
         format!("{} IS NOT NULL AS exists", self.oid())
     }
 
+    /// The names of the key column and the value column, ready for use in SQL.
     pub(super) fn columns(&self) -> [String; 2] {
         match self.columns.get() {
             Some([key, value]) => [quoted(key), quoted(value)],
@@ -259,12 +274,13 @@ impl SharedTable {
         }
     }
 
+    /// The statement that creates the table.
     pub(super) fn create(&self) -> String {
         let columns = if self.appends { APPENDED } else { COLUMNS };
         format!("CREATE TABLE IF NOT EXISTS {} {columns}", self.quoted())
     }
 
-    /// The end of a query that picks the newest row of a key.
+    /// The clause that picks the newest row of a key; empty if each key has only one row.
     pub(super) fn newest(&self) -> &'static str {
         if self.appends {
             "ORDER BY number DESC LIMIT 1"
@@ -274,32 +290,37 @@ impl SharedTable {
     }
 }
 
+/// Quotes the name of a schema, a table, a column or a user.
 pub(super) fn quoted(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
-/// A text as a literal, whatever `standard_conforming_strings` is.
+/// Quotes a text as an SQL literal that is valid under any setting of `standard_conforming_strings`.
 pub(super) fn text(text: &str) -> String {
     format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
 }
 
-/// Bytes as a literal. Those of a measurement are plain, and fit a column of text too.
+/// Formats bytes as an SQL literal. A measurement's keys and values are plain ASCII, and become a string that also fits a text column.
 pub(super) fn literal(bytes: &[u8]) -> String {
     let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b" -:.%".contains(byte);
-    match bytes.iter().all(is_plain) {
-        true => format!("'{}'", String::from_utf8_lossy(bytes)),
-        false => format!("decode('{}', 'hex')", hex(bytes)),
+    if bytes.iter().all(is_plain) {
+        format!("'{}'", String::from_utf8_lossy(bytes))
+    } else {
+        format!("decode('{}', 'hex')", hex(bytes))
     }
 }
 
+/// Decodes hexadecimal digits.
 pub(super) fn unhex(digits: &[u8]) -> Bytes {
     let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
     digits.chunks(2).filter_map(byte).collect()
 }
 
 pub(super) const COLUMNS: &str = "(key bytea PRIMARY KEY, value bytea NOT NULL)";
-/// Without a default or a column of unlimited length, creating it updates no row of the catalog, which would leave a dead one.
+/// The columns of a table to which every write adds a row. There is no default and no column of unlimited length, because creating those
+/// would update a row of the catalog and leave a dead one.
 const APPENDED: &str = "(key varchar(200), value varchar(200) NOT NULL, number bigint, PRIMARY KEY (key, number)) \
     WITH (autovacuum_enabled = false)";
+/// An SQL expression that identifies the server. Its value changes with a restart.
 pub(super) const IDENTITY: &str =
     "current_setting('port') || ' ' || extract(epoch FROM pg_postmaster_start_time())";

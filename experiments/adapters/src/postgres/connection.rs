@@ -25,42 +25,46 @@ pub(super) struct Connection {
     client: Client,
     address: Address,
     is_encrypted: bool,
-    /// Comes before every statement.
+    /// SQL that is sent before every statement.
     preamble: &'static str,
     /// Whether the measurement's table has arrived at this server.
     pub(super) has_table: bool,
 }
 
 impl Connection {
+    /// Connects and logs in. If `sslmode` leaves TLS optional and the first attempt fails because of TLS, tries the other way.
     pub(super) async fn dial(address: &Address) -> Result<Self, Refusal> {
         let attempt = |password: Option<String>| async move {
-            let (mode, password) = (address.mode(), password.as_deref());
+            let mode = address.mode();
+            let password = password.as_deref();
             let is_optional = matches!(mode, TlsMode::Allow | TlsMode::Prefer);
             match Self::log_in(address, password, mode >= TlsMode::Prefer).await {
-                Err((first, TlsRetry::Yes)) if is_optional => {
+                Err(first) if first.retry == TlsRetry::Yes && is_optional => {
                     let second = Self::log_in(address, password, mode == TlsMode::Allow).await;
-                    second.map_err(|(second, retry)| match retry {
-                        TlsRetry::No => second,
-                        TlsRetry::Yes => first,
+                    // If both attempts failed because of TLS, report the one in the preferred way.
+                    second.map_err(|second| match second.retry {
+                        TlsRetry::No => second.error,
+                        TlsRetry::Yes => first.error,
                     })
                 }
-                first => first.map_err(|(why, _)| why),
+                first => first.map_err(|failure| failure.error),
             }
         };
-        let mut this = address.log_in(attempt).await?;
-        let isolation = this.first("SHOW default_transaction_isolation").await;
-        // A standby refuses every statement at this level.
+        let mut connection = address.log_in(attempt).await?;
+        let isolation = connection.first("SHOW default_transaction_isolation").await;
+        // A standby refuses every statement at the isolation level `serializable`.
         if isolation.is_ok_and(|row| row.is("default_transaction_isolation", "serializable")) {
-            this.preamble = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; ";
+            connection.preamble = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; ";
         }
-        Ok(this)
+        Ok(connection)
     }
 
+    /// Makes one attempt to connect and log in, with or without TLS.
     async fn log_in(
         address: &Address,
         password: Option<&str>,
         wants_tls: bool,
-    ) -> Result<Self, (LoginError, TlsRetry)> {
+    ) -> Result<Self, LoginFailure> {
         let socket = dial(address, wants_tls).await.map_err(|error| {
             let is_of_tls = error.to_string().starts_with("TLS");
             let retry = if is_of_tls {
@@ -68,37 +72,25 @@ impl Connection {
             } else {
                 TlsRetry::No
             };
-            (LoginError::Failed(error.to_string()), retry)
+            LoginFailure {
+                error: LoginError::Failed(error.to_string()),
+                retry,
+            }
         })?;
         let is_encrypted = matches!(socket, Socket::Right(_));
         let config = config(address, password, is_encrypted);
         let dialled = config
             .connect_raw(
-                PostgresStream(socket, FirstToClose::Client),
+                PostgresStream {
+                    socket,
+                    first_to_close: FirstToClose::Client,
+                },
                 EncryptedConnector,
             )
             .await;
-        let (client, connection) = dialled.map_err(|error| {
-            let why = said(&error);
-            // The second is how PgBouncer says it, which has one code for all its errors.
-            if error.code() == Some(&SqlState::INVALID_PASSWORD)
-                || why.contains("authentication failed")
-            {
-                (LoginError::Denied(why), TlsRetry::No)
-            } else if why.contains("password missing") {
-                (LoginError::Denied(NO_PASSWORD.to_owned()), TlsRetry::No)
-            } else if why.contains("unsupported authentication") || why.contains("unsupported SASL")
-            {
-                (LoginError::Failed(OTHER_LOGIN.to_owned()), TlsRetry::No)
-            } else if is_encrypted == wants_tls
-                && (why.contains("pg_hba.conf") || why.contains("SSL"))
-            {
-                (LoginError::Failed(why), TlsRetry::Yes)
-            } else {
-                (LoginError::Failed(why), TlsRetry::No)
-            }
-        })?;
-        // It ends with the client. Requests that are under way get its error.
+        let (client, connection) =
+            dialled.map_err(|error| LoginFailure::classify(&error, is_encrypted == wants_tls))?;
+        // The task ends when the client is dropped. If the connection fails, the requests in progress get its error.
         tokio::spawn(connection);
         Ok(Self {
             client,
@@ -113,14 +105,18 @@ impl Connection {
         !self.client.is_closed()
     }
 
-    /// Executes statements in one transaction, and returns the rows that they find. If that is given up, it is cancelled: the
-    /// server would go on waiting for a lock or a standby, long after the client has gone.
+    /// Executes statements in one transaction, and returns their rows.
+    ///
+    /// Dropping the future cancels the statements. Otherwise the server would go on waiting for a lock or a standby long after the client
+    /// has gone.
     pub(super) async fn rows(&self, statements: &str) -> Result<Vec<Row>, Error> {
-        let mut waiting = PendingStatement(Some(self));
+        let mut pending = PendingStatement {
+            connection: Some(self),
+        };
         let statements = format!("{}{statements}", self.preamble);
-        let found = self.client.simple_query(&statements).await;
-        waiting.0 = None;
-        let rows = found?.into_iter().filter_map(|message| match message {
+        let messages = self.client.simple_query(&statements).await;
+        pending.connection = None;
+        let rows = messages?.into_iter().filter_map(|message| match message {
             SimpleQueryMessage::Row(row) => {
                 let values = row
                     .columns()
@@ -137,7 +133,7 @@ impl Connection {
         Ok(rows.collect())
     }
 
-    /// The first row; an empty one if there is none.
+    /// Executes statements, and returns the first row; an empty row if there is none.
     pub(super) async fn first(&self, statements: &str) -> Result<Row, Error> {
         Ok(self
             .rows(statements)
@@ -148,12 +144,48 @@ impl Connection {
     }
 }
 
-/// Whether the login may succeed with TLS if it failed without, or the other way round.
+/// A failed attempt to log in.
+struct LoginFailure {
+    error: LoginError,
+    retry: TlsRetry,
+}
+
+impl LoginFailure {
+    /// Interprets the library's error. `is_tls_as_wanted` is false if the server has declined TLS, so that a retry would be the same.
+    fn classify(error: &Error, is_tls_as_wanted: bool) -> Self {
+        let why = error_message(error);
+        let without_retry = |error| Self {
+            error,
+            retry: TlsRetry::No,
+        };
+        // PgBouncer has one code for all its errors, so its refusal is recognised by the text.
+        if error.code() == Some(&SqlState::INVALID_PASSWORD)
+            || why.contains("authentication failed")
+        {
+            without_retry(LoginError::Denied(why))
+        } else if why.contains("password missing") {
+            without_retry(LoginError::Denied(NO_PASSWORD.to_owned()))
+        } else if why.contains("unsupported authentication") || why.contains("unsupported SASL") {
+            without_retry(LoginError::Failed(OTHER_LOGIN.to_owned()))
+        } else if is_tls_as_wanted && (why.contains("pg_hba.conf") || why.contains("SSL")) {
+            Self {
+                error: LoginError::Failed(why),
+                retry: TlsRetry::Yes,
+            }
+        } else {
+            without_retry(LoginError::Failed(why))
+        }
+    }
+}
+
+/// Whether a failed login is worth repeating with TLS switched on or off.
+#[derive(PartialEq, Eq)]
 enum TlsRetry {
     Yes,
     No,
 }
 
+/// The library's configuration for a socket that is already open, and encrypted if `is_encrypted`.
 fn config(address: &Address, password: Option<&str>, is_encrypted: bool) -> Config {
     let mut config = Config::new();
     config.user(address.login.user.as_deref().unwrap_or(USER));
@@ -170,10 +202,12 @@ fn config(address: &Address, password: Option<&str>, is_encrypted: bool) -> Conf
         Some("prefer") | None => config::ChannelBinding::Prefer,
         Some(_) => config::ChannelBinding::Require,
     });
-    match is_encrypted {
-        true => (config.ssl_mode(SslMode::Require)).ssl_negotiation(SslNegotiation::Direct),
-        false => config.ssl_mode(SslMode::Disable),
-    };
+    if is_encrypted {
+        config.ssl_mode(SslMode::Require);
+        config.ssl_negotiation(SslNegotiation::Direct);
+    } else {
+        config.ssl_mode(SslMode::Disable);
+    }
     config
 }
 
@@ -181,7 +215,7 @@ fn config(address: &Address, password: Option<&str>, is_encrypted: bool) -> Conf
 async fn dial(address: &Address, wants_tls: bool) -> io::Result<Socket> {
     let mut socket = address.dial_plainly().await?;
     if wants_tls && address.option("sslnegotiation") != Some("direct") {
-        socket.write_all(&ENCRYPT).await?;
+        socket.write_all(&SSL_REQUEST).await?;
         match socket.read_u8().await? {
             b'S' => {}
             b'N' if address.mode() < TlsMode::Require => return Ok(Socket::Left(socket)),
@@ -189,26 +223,36 @@ async fn dial(address: &Address, wants_tls: bool) -> io::Result<Socket> {
             _ => return Err(io::Error::other("it does not answer as Postgres does")),
         }
     }
-    match wants_tls {
-        true => address.encrypt(socket).await,
-        false => Ok(Socket::Left(socket)),
+    if wants_tls {
+        address.encrypt(socket).await
+    } else {
+        Ok(Socket::Left(socket))
     }
 }
 
 /// A statement that waits for its answer. Dropping it cancels the statement.
-struct PendingStatement<'a>(Option<&'a Connection>);
+struct PendingStatement<'a> {
+    /// `None` once the answer has arrived.
+    connection: Option<&'a Connection>,
+}
 
 impl Drop for PendingStatement<'_> {
     fn drop(&mut self) {
-        let Some(connection) = self.0 else { return };
+        let Some(connection) = self.connection else {
+            return;
+        };
         let token: CancelToken = connection.client.cancel_token();
-        let (address, is_encrypted) = (connection.address.clone(), connection.is_encrypted);
+        let address = connection.address.clone();
+        let is_encrypted = connection.is_encrypted;
         tokio::spawn(async move {
             if let Ok(socket) = dial(&address, is_encrypted).await {
-                // Without it, the server only waits for longer.
-                let stream = PostgresStream(socket, FirstToClose::Server);
+                // A failure to cancel is ignored: the server then only waits for longer.
+                let stream = PostgresStream {
+                    socket,
+                    first_to_close: FirstToClose::Server,
+                };
                 let _ = timeout(
-                    CANCELLED_WITHIN,
+                    CANCEL_TIMEOUT,
                     token.cancel_query_raw(stream, EncryptedConnector),
                 )
                 .await;
@@ -217,22 +261,24 @@ impl Drop for PendingStatement<'_> {
     }
 }
 
-/// An ordinary error undoes the statement. If the connection ends, for example because the server shuts down, the outcome is unknown.
+/// Converts an error to a refusal. An ordinary error rolls the statement back. If the connection ends, for example because the server shuts
+/// down, the outcome is unknown.
 pub(super) fn refusal(error: Error) -> Refusal {
     let severity = error.as_db_error().and_then(DbError::parsed_severity);
     // Insufficient resources, a lock timeout, and a deadlock.
-    let is_shortage = error
-        .code()
-        .is_some_and(|it| it.code().starts_with("53") || ["55P03", "40P01"].contains(&it.code()));
+    let is_shortage = error.code().is_some_and(|state| {
+        state.code().starts_with("53") || ["55P03", "40P01"].contains(&state.code())
+    });
     let code = match severity {
         Some(Severity::Error) if is_shortage => StatusCode::ResourceExhausted,
         Some(Severity::Error) => StatusCode::FailedPrecondition,
         _ => StatusCode::Unavailable,
     };
-    Refusal::new(code, said(&error))
+    Refusal::new(code, error_message(&error))
 }
 
-fn said(error: &Error) -> String {
+/// The server's own message, or else the library's with its cause.
+fn error_message(error: &Error) -> String {
     match (error.as_db_error(), std::error::Error::source(error)) {
         (Some(error), _) => error.message().to_owned(),
         (None, Some(cause)) => format!("{error}: {cause}"),
@@ -240,14 +286,19 @@ fn said(error: &Error) -> String {
     }
 }
 
-/// Hands a connection that is encrypted already to the library, which binds the login to it.
+/// A TLS connector that does nothing, because the socket is already encrypted. It lets the library bind the login to that TLS session.
 struct EncryptedConnector;
 
-struct PostgresStream(Socket, FirstToClose);
+/// A socket in the form that `tokio_postgres` needs.
+struct PostgresStream {
+    socket: Socket,
+    first_to_close: FirstToClose,
+}
 
+/// Which side closes the connection first.
 enum FirstToClose {
     Client,
-    /// For a cancel request, as in libpq. PgBouncer 1.18 can crash if the client closes first.
+    /// The client waits for the server to close. libpq does so after a cancel request, and PgBouncer 1.18 can crash otherwise.
     Server,
 }
 
@@ -263,7 +314,8 @@ impl TlsConnect<PostgresStream> for EncryptedConnector {
 
 impl TlsStream for PostgresStream {
     fn channel_binding(&self) -> ChannelBinding {
-        end_point(&self.0).map_or_else(ChannelBinding::none, ChannelBinding::tls_server_end_point)
+        end_point(&self.socket)
+            .map_or_else(ChannelBinding::none, ChannelBinding::tls_server_end_point)
     }
 }
 
@@ -273,7 +325,7 @@ impl AsyncRead for PostgresStream {
         cx: &mut Context<'_>,
         into: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(cx, into)
+        Pin::new(&mut self.socket).poll_read(cx, into)
     }
 }
 
@@ -283,24 +335,24 @@ impl AsyncWrite for PostgresStream {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, bytes)
+        Pin::new(&mut self.socket).poll_write(cx, bytes)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(cx)
+        Pin::new(&mut self.socket).poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.1 {
-            FirstToClose::Client => Pin::new(&mut self.0).poll_shutdown(cx),
+        match self.first_to_close {
+            FirstToClose::Client => Pin::new(&mut self.socket).poll_shutdown(cx),
             FirstToClose::Server => self.poll_read(cx, &mut ReadBuf::new(&mut [0])),
         }
     }
 }
 
 /// The message that asks the server to encrypt the connection: its length and a code.
-const ENCRYPT: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
-const CANCELLED_WITHIN: Duration = Duration::from_secs(30);
+const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
+const CANCEL_TIMEOUT: Duration = Duration::from_secs(30);
 const NO_PASSWORD: &str =
     "the server asks for a password; give it in the address, in PGPASSWORD or in ~/.pgpass";
 const OTHER_LOGIN: &str = "the server asks for a login by GSSAPI, Kerberos, SSPI or OAuth, which is not supported; use a password or a certificate";

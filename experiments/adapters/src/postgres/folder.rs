@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use tidemark_store::system::{ServerSlot, run};
 
 /// The folders in which Debian has the programs of each version, the newest first.
-pub(super) fn of_programs() -> Vec<PathBuf> {
+pub(super) fn program_folders() -> Vec<PathBuf> {
     let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten();
     let mut versions: Vec<_> = versions.flatten().map(|entry| entry.path()).collect();
     let number = |folder: &PathBuf| {
@@ -26,8 +26,8 @@ pub(super) fn prepare(program: &Path, slot: &ServerSlot) -> anyhow::Result<()> {
         let template = data.with_file_name("template");
         if !template.exists() {
             fs::create_dir(&template)?;
-            give_to_its_user(&template)?;
-            let mut command = as_its_user(&program.with_file_name("initdb"));
+            give_to_postgres_user(&template)?;
+            let mut command = as_postgres_user(&program.with_file_name("initdb"));
             command.extend(["-D".to_owned(), template.display().to_string()]);
             command.extend(["--no-sync", "--auth=trust", "--username=postgres"].map(str::to_owned));
             run(&command)?;
@@ -43,8 +43,8 @@ pub(super) fn prepare(program: &Path, slot: &ServerSlot) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The beginning of a command that runs a program as the user `postgres`, if this process is root.
-pub(super) fn as_its_user(program: &Path) -> Vec<String> {
+/// The start of a command that runs `program`. If this process is root, the command switches to the user `postgres`.
+pub(super) fn as_postgres_user(program: &Path) -> Vec<String> {
     let program = program.display().to_string();
     if !geteuid().is_root() {
         return vec![program];
@@ -64,9 +64,10 @@ pub(super) fn as_its_user(program: &Path) -> Vec<String> {
         .collect()
 }
 
-fn give_to_its_user(folder: &Path) -> anyhow::Result<()> {
+/// Makes the user `postgres` the owner of a folder, if this process is root.
+fn give_to_postgres_user(folder: &Path) -> anyhow::Result<()> {
     if geteuid().is_root() {
-        // The folder above it belongs to root, and must let the user pass.
+        // The parent folder belongs to root, and must let the user `postgres` pass.
         let above = folder.parent().context("the data folder has no parent")?;
         run(&[
             "chmod".to_owned(),

@@ -16,6 +16,7 @@ use tidemark_store::{
     ServerStatus, SurveyWarning, UNCHECKED_SERVER, UpstreamServer, WritePermissions,
 };
 
+/// Checks a primary and its standbys or subscribers for a measurement.
 pub(super) async fn inspect(
     addresses: Vec<Address>,
     setup: WritePermissions,
@@ -55,12 +56,18 @@ impl MonitoredServer for PostgresClient {
         let connection = self.connection(over).await?;
         let about = format!("SELECT {IDENTITY} AS identity, {ABOUT}");
         let about = connection.first(&about).await.map_err(refusal)?;
-        let all = async |select| {
+        let all_rows = async |select| {
             self.select_or_empty(&connection, select)
                 .await
                 .unwrap_or_default()
         };
-        let one = async |select| all(select).await.into_iter().next().unwrap_or_default();
+        let first_row = async |select| {
+            all_rows(select)
+                .await
+                .into_iter()
+                .next()
+                .unwrap_or_default()
+        };
         let mut facts = ServerStatus {
             identity: about.text("identity").unwrap_or_default().into(),
             name: about.text("name"),
@@ -70,11 +77,12 @@ impl MonitoredServer for PostgresClient {
             ..ServerStatus::default()
         };
         if over == ConnectionChoice::New {
-            facts.lineage = one(SYSTEM_IDENTIFIER).await.text("lineage");
-            facts.free_connections = one(FREE).await.number("free");
+            facts.lineage = first_row(SYSTEM_IDENTIFIER).await.text("lineage");
+            facts.free_connections = first_row(FREE_CONNECTIONS).await.number("free");
         }
         if about.is("is_standby", "t") {
-            let (standby, receiver) = (one(STANDBY).await, one(RECEIVER).await);
+            let standby = first_row(STANDBY).await;
+            let receiver = first_row(RECEIVER).await;
             facts.role = Role::Replica;
             facts.delay = seconds(&standby, "delay").unwrap_or_default();
             facts.lag = seconds(&standby, "lag");
@@ -82,27 +90,26 @@ impl MonitoredServer for PostgresClient {
             facts.sources.extend(source(&receiver, None));
             // A standby that holds back writes connects only when it has replayed those that it has.
             let is_cut_off = receiver.is("is_cut_off", "t") && facts.delay.is_zero();
-            facts.stopped = match (standby.is("is_paused", "t"), is_cut_off) {
-                (true, _) => {
-                    Some("its replay is paused; pg_wal_replay_resume() goes on".to_owned())
-                }
-                (false, true) => Some("it is not connected to its primary".to_owned()),
-                (false, false) => None,
-            };
+            if standby.is("is_paused", "t") {
+                facts.stopped =
+                    Some("its replay is paused; pg_wal_replay_resume() goes on".to_owned());
+            } else if is_cut_off {
+                facts.stopped = Some("it is not connected to its primary".to_owned());
+            }
         } else {
             facts.read_only = (about.is("read_only", "on"))
                 .then(|| "it is read-only: default_transaction_read_only is on".to_owned());
-            facts.ids = all(IDS)
+            facts.ids = all_rows(IDS)
                 .await
                 .iter()
                 .filter_map(|row| row.text("id"))
                 .collect();
-            let subscriptions = all(SUBSCRIPTIONS).await;
+            let subscriptions = all_rows(SUBSCRIPTIONS).await;
             if let Some(latest) = subscriptions.first() {
                 facts.role = Role::Subscriber;
                 facts.sources = subscriptions
                     .iter()
-                    .filter_map(|it| source(it, Some(channel(it))))
+                    .filter_map(|row| source(row, Some(channel(row))))
                     .collect();
                 facts.set(channel(latest));
             }
@@ -119,8 +126,8 @@ impl MonitoredServer for PostgresClient {
         self.idle.narrow(kept);
     }
 
-    async fn vet(&self, duty: MeasurementRole, _: &[u8]) -> Result<Vec<SurveyWarning>, Refusal> {
-        match duty {
+    async fn vet(&self, role: MeasurementRole, _: &[u8]) -> Result<Vec<SurveyWarning>, Refusal> {
+        match role {
             MeasurementRole::Reads => self.may_read().await.map(|()| Vec::new()),
             MeasurementRole::Writes { subscribers } => self.may_write(subscribers).await,
             MeasurementRole::Position { is_primary: true } => self.remarks_on_lsn().await,
@@ -130,12 +137,13 @@ impl MonitoredServer for PostgresClient {
 
     fn intent(&self) -> String {
         let table = self.table.quoted().replace('"', "");
-        match self.table.is_owners {
-            true => format!(
+        if self.table.is_owners {
+            format!(
                 "rows of the table {table} whose keys begin with {}, and are deleted at the end",
                 self.table.mark
-            ),
-            false => format!("the new table {table}, which is dropped at the end"),
+            )
+        } else {
+            format!("the new table {table}, which is dropped at the end")
         }
     }
 
@@ -143,15 +151,15 @@ impl MonitoredServer for PostgresClient {
         (!self.table.is_owners).then_some(self.table.mark)
     }
 
-    /// The table is only committed if no publication has it, since an event trigger may add new tables to one.
+    /// Creates the table, and lets the standbys' users read it. The transaction is rolled back if a publication has picked up the table, as
+    /// an event trigger may arrange.
     async fn prepare(&self) -> Result<(), Refusal> {
         let table = &self.table;
-        if table.is_owners
-            || self
-                .first(&format!("SELECT {}", table.exists()))
-                .await?
-                .is("exists", "t")
-        {
+        if table.is_owners {
+            return Ok(());
+        }
+        let existence = self.first(&format!("SELECT {}", table.exists())).await?;
+        if existence.is("exists", "t") {
             return Ok(());
         }
         let readers = table
@@ -169,7 +177,7 @@ impl MonitoredServer for PostgresClient {
         let grant =
             |reader: &String| format!("GRANT SELECT ON {} TO {}; ", table.quoted(), quoted(reader));
         let create = format!(
-            "{LOCALLY}; {}; {}DO $$ DECLARE found name; BEGIN SELECT pubname INTO found FROM pg_publication_tables WHERE tablename = '{}'; \
+            "{LOCAL_COMMIT}; {}; {}DO $$ DECLARE found name; BEGIN SELECT pubname INTO found FROM pg_publication_tables WHERE tablename = '{}'; \
              IF found IS NOT NULL THEN RAISE 'the publication \"%\" is in the way', found; END IF; END $$",
             table.create(),
             others.map(grant).collect::<String>(),
@@ -194,8 +202,9 @@ impl MonitoredServer for PostgresClient {
     }
 
     async fn leftovers(&self) -> Result<Vec<LeftoverData>, Refusal> {
-        let ([k, v], newest) = (self.table.columns(), self.table.newest());
-        let beats = async |table: String| {
+        let [k, v] = self.table.columns();
+        let newest = self.table.newest();
+        let select_heartbeats = async |table: String| {
             let select = format!(
                 "SELECT encode({k}::bytea, 'escape') AS key, encode({v}::bytea, 'hex') AS value FROM {table} WHERE {k} LIKE 'tidemark-%:beat' {newest}"
             );
@@ -203,68 +212,72 @@ impl MonitoredServer for PostgresClient {
         };
         let beat = |row: &Row| row.bytes("value").map(|value| unhex(value));
         if self.table.is_owners {
-            let rows = beats(self.table.quoted()).await?;
-            let left = rows.iter().filter_map(|row| {
-                let (mark, beat) = (MeasurementName::of(&row.text("key")?)?, beat(row));
+            let rows = select_heartbeats(self.table.quoted()).await?;
+            let leftovers = rows.iter().filter_map(|row| {
+                let mark = MeasurementName::of(&row.text("key")?)?;
+                let beat = beat(row);
                 Some(LeftoverData { mark, beat })
             });
-            return Ok(left.collect());
+            return Ok(leftovers.collect());
         }
-        let mut left = Vec::new();
-        for mark in self
-            .tables()
-            .await?
-            .iter()
-            .filter_map(|name| MeasurementName::of(name))
-        {
-            // Its measurement may have dropped it just now.
-            if let Ok(rows) = beats(self.table.beside(&mark.table())).await {
+        let mut leftovers = Vec::new();
+        let tables = self.tables().await?;
+        for mark in tables.iter().filter_map(|name| MeasurementName::of(name)) {
+            // The other measurement may have dropped its table just now.
+            if let Ok(rows) = select_heartbeats(self.table.beside(&mark.table())).await {
                 let beat = rows.first().and_then(beat);
-                left.push(LeftoverData { mark, beat });
+                leftovers.push(LeftoverData { mark, beat });
             }
         }
-        Ok(left)
+        Ok(leftovers)
     }
 
-    /// A standby stops replaying until it can lock a table that was dropped, and then ends the session that is in its way. It does the
-    /// same to every older query once the primary removes the dead rows that the drop has left in the catalog.
+    /// Looks for sessions that dropping the table would end.
+    ///
+    /// A standby must lock a dropped table. It stops replaying until it can, and then ends the session that holds the lock. It also cancels
+    /// every older query once the primary removes the dead rows that the drop leaves in the catalog.
     async fn harm_of_drop(&self, mark: MeasurementName, servers: usize) -> Option<&'static str> {
         if self.table.is_owners {
             return None;
         }
-        let others = async |condition: &str| {
+        let other_transactions = async |condition: &str| {
             let select = format!(
                 "SELECT {IDENTITY} AS identity, string_agg(virtualtransaction, ',') AS found FROM pg_locks JOIN pg_stat_activity USING (pid) \
                  WHERE application_name <> current_setting('application_name') AND {condition}"
             );
-            find_at_each((self, servers), || self.rows(&select)).await
+            find_at_each(self, servers, || self.rows(&select)).await
         };
         let table = text(&self.table.beside(&mark.table()));
         let has_lock = format!("relation = to_regclass({table}) AND datname = current_database()");
+        // The outer `None` means that a server did not answer, and the inner one that there is no harm.
         let harm = async {
-            if !others(&has_lock).await?.is_empty() {
+            if !other_transactions(&has_lock).await?.is_empty() {
                 return Some(Some("a session that has locked it, perhaps a backup,"));
             }
-            let before = others(CAN_BE_CANCELLED).await?;
+            let before = other_transactions(CAN_BE_CANCELLED).await?;
             if before.is_empty() {
                 return Some(None);
             }
             tokio::time::sleep(LONG_QUERY).await;
-            let after = others(CAN_BE_CANCELLED).await?;
-            let is_long = after.iter().any(|it| before.contains(it));
+            let after = other_transactions(CAN_BE_CANCELLED).await?;
+            let is_long = after.iter().any(|transaction| before.contains(transaction));
             Some(is_long.then_some("a long query or a backup"))
         };
         harm.await.unwrap_or(Some(UNCHECKED_SERVER))
     }
 
     async fn sweep(&self, mark: MeasurementName) -> Result<(), Refusal> {
-        let (table, [k, _]) = (&self.table, self.table.columns());
+        let table = &self.table;
+        let [k, _] = self.table.columns();
         let keys = literal((mark.prefix() + "%").as_bytes());
-        let remove = match table.is_owners {
-            true => format!("DELETE FROM {} WHERE {k} LIKE {keys}", table.quoted()),
-            false => format!("DROP TABLE IF EXISTS {}", table.beside(&mark.table())),
+        let remove = if table.is_owners {
+            format!("DELETE FROM {} WHERE {k} LIKE {keys}", table.quoted())
+        } else {
+            format!("DROP TABLE IF EXISTS {}", table.beside(&mark.table()))
         };
-        self.rows(&format!("{LOCALLY}; {remove}")).await.map(drop)
+        self.rows(&format!("{LOCAL_COMMIT}; {remove}"))
+            .await
+            .map(drop)
     }
 }
 
@@ -272,6 +285,7 @@ fn seconds(row: &Row, column: &str) -> Option<Duration> {
     Duration::try_from_secs_f64(row.number::<f64>(column)?.max(0.0)).ok()
 }
 
+/// Reads the state of a logical subscription from its row of [`SUBSCRIPTIONS`].
 fn channel(subscription: &Row) -> ReplicationChannel {
     let stopped = if !subscription.is("is_running", "t") {
         Some("its subscription is disabled, or fails; see its log")
@@ -296,25 +310,27 @@ fn source(row: &Row, channel: Option<ReplicationChannel>) -> Option<UpstreamServ
     })
 }
 
+/// The condition for a transaction on a standby that a conflict with replay can cancel.
 const CAN_BE_CANCELLED: &str = "locktype = 'virtualxid' AND backend_xmin IS NOT NULL AND pg_is_in_recovery() AND current_setting('hot_standby_feedback') = 'off'";
+/// A query that is still running after this time counts as long.
 const LONG_QUERY: Duration = Duration::from_secs(1);
-/// Lets a transaction wait neither for a stalled standby nor long for a lock.
-const LOCALLY: &str = "SET LOCAL synchronous_commit = local; SET LOCAL lock_timeout = '20s'";
+/// Keeps a transaction from waiting for a stalled standby, or for more than 20 s for a lock.
+const LOCAL_COMMIT: &str = "SET LOCAL synchronous_commit = local; SET LOCAL lock_timeout = '20s'";
 const ABOUT: &str = "host(inet_server_addr()) || ':' || inet_server_port() AS name, pg_is_in_recovery() AS is_standby, \
     split_part(current_setting('server_version'), ' ', 1) AS version, current_database() AS database, \
     current_setting('transaction_read_only') AS read_only";
 const SYSTEM_IDENTIFIER: &str = "SELECT system_identifier AS lineage FROM pg_control_system()";
-const FREE: &str = "SELECT greatest(0, least( \
+const FREE_CONNECTIONS: &str = "SELECT greatest(0, least( \
     current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int - (SELECT sum(numbackends) FROM pg_stat_database), \
     (SELECT rolconnlimit - (SELECT count(*) FROM pg_stat_activity WHERE usename = rolname) FROM pg_roles WHERE rolname = session_user AND rolconnlimit >= 0), \
     (SELECT datconnlimit - pg_stat_get_db_numbackends(oid) FROM pg_database WHERE datname = current_database() AND datconnlimit >= 0))) AS free";
 const STANDBY: &str = "SELECT pg_is_wal_replay_paused() AS is_paused, pg_last_wal_replay_lsn() AS position, \
     extract(epoch FROM now() - pg_last_xact_replay_timestamp()) AS lag, \
     (SELECT setting::float / 1000 FROM pg_settings WHERE name = 'recovery_min_apply_delay') AS delay";
-/// Only a user with `pg_monitor` sees more than that there is a receiver.
+/// Queries a standby's WAL receiver. A user without `pg_monitor` sees only whether there is one.
 const RECEIVER: &str = "SELECT count(*) = 0 AND NOT EXISTS (SELECT FROM pg_settings WHERE name = 'restore_command' AND setting <> '') AS is_cut_off, \
     'timeline ' || nullif(max(received_tli), 0) AS id, max(sender_host || ':' || sender_port) AS words FROM pg_stat_wal_receiver";
-/// Standbys know their primary by its timeline, and subscribers by a slot.
+/// Queries the ids by which replicas know a primary: its timeline for standbys, and its logical slots for subscribers.
 const IDS: &str = "SELECT 'timeline ' || ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int AS id \
     UNION ALL SELECT 'slot ' || slot_name FROM pg_replication_slots WHERE slot_type = 'logical'";
 const SUBSCRIPTIONS: &str = "SELECT 'slot ' || subslotname AS id, 'the publisher of its subscription ' || s.subname AS words, \

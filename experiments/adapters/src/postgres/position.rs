@@ -9,41 +9,45 @@ use tidemark_replica::request::Refusal;
 use tidemark_store::{PositionReading, ReplicationPosition, ServerStatus, SurveyWarning};
 
 impl PostgresClient {
-    /// A primary sends only what it has flushed. The number of its finished transactions tells commits from checkpoints and the like.
+    /// Reads the server's position in the write-ahead log of `primary`. For the primary itself that is the flushed LSN, since it sends no
+    /// more. Its count of finished transactions tells commits from checkpoints and other upkeep.
     ///
-    /// A standby on another timeline, and a subscription to another server, have LSNs of another log.
+    /// The position is empty for a standby on another timeline and for a subscriber of another server, whose LSNs belong to another log.
     pub(super) async fn lsn(&self, primary: &ServerStatus) -> Result<PositionReading, Refusal> {
         let ids: Vec<_> = primary.ids.iter().map(|id| text(id)).collect();
         let ids = format!("ARRAY[{}]::text[]", ids.join(", "));
         let row = self.first(&format!(
-            "SELECT identity, {FINISHED} AS commits, current_setting('wal_block_size') AS page, \
+            "SELECT identity, {FINISHED_TRANSACTIONS} AS commits, current_setting('wal_block_size') AS page, \
              CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_insert_lsn() - '0/0' END AS inserted, CASE \
              WHEN pg_is_in_recovery() THEN (SELECT pg_last_wal_replay_lsn() - '0/0' \
                  WHERE NOT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE received_tli > 0 AND 'timeline ' || received_tli <> ALL ({ids}))) \
              WHEN identity = {} THEN pg_current_wal_flush_lsn() - '0/0' \
-             ELSE (SELECT min(coalesce((SELECT max({APPLIED}) FROM pg_stat_get_subscription(s.oid) w WHERE relid IS NULL), 0)) \
+             ELSE (SELECT min(coalesce((SELECT max({SUBSCRIBER_APPLIED_LSN}) FROM pg_stat_get_subscription(s.oid) w WHERE relid IS NULL), 0)) \
                  FROM pg_subscription s JOIN pg_database d ON d.oid = subdbid AND datname = current_database() WHERE 'slot ' || subslotname = ANY ({ids})) \
              END AS lsn FROM (SELECT {IDENTITY} AS identity) server",
             text(&primary.identity)
         )).await?;
-        let (lsn, commits) =
-            match ["lsn", "inserted", "page", "commits"].map(|column| row.number(column)) {
-                [Some(flushed), Some(inserted), Some(page), Some(commits)]
-                    if row.is("identity", &primary.identity) =>
-                {
-                    let mut ends = self
-                        .record_ends
-                        .lock()
-                        .unwrap_or_else(PoisonError::into_inner);
-                    Some(last_whole_record(
-                        &mut ends,
-                        (flushed, inserted, commits),
-                        page,
-                    ))
-                    .unzip()
-                }
-                [lsn, .., commits] => (lsn, commits),
+        let mut lsn = row.number("lsn");
+        let mut commits = row.number("commits");
+        if row.is("identity", &primary.identity)
+            && let Some(flushed) = lsn
+            && let Some(finished) = commits
+            && let Some(inserted) = row.number("inserted")
+            && let Some(page_bytes) = row.number("page")
+        {
+            let mut ends = self
+                .record_ends
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner);
+            let poll = WalPoll {
+                flushed,
+                inserted,
+                commits: finished,
             };
+            let end = last_whole_record(&mut ends, poll, page_bytes);
+            lsn = Some(end.lsn);
+            commits = Some(end.commits);
+        }
         Ok(PositionReading {
             identity: row.text("identity").unwrap_or_default().into(),
             position: lsn
@@ -55,7 +59,8 @@ impl PostgresClient {
         })
     }
 
-    /// What makes the primary's position lag behind its commits. The settings of other sessions cannot be seen.
+    /// Returns a note that `synchronous_commit = off` makes the primary's position lag behind its commits. The note is given in any case,
+    /// because the settings of other sessions cannot be seen.
     pub(super) async fn remarks_on_lsn(&self) -> Result<Vec<SurveyWarning>, Refusal> {
         let scopes = self
             .first(EARLY_COMMITS)
@@ -73,33 +78,60 @@ impl PostgresClient {
     }
 }
 
-/// The last known end of a record that is flushed, and the commits up to it. The WAL writer flushes whole pages, and so may stop within
-/// a record, at an LSN that no replica can apply.
-fn last_whole_record(
-    ends: &mut BTreeMap<u64, u64>,
-    (flushed, inserted, commits): (u64, u64, u64),
-    page: u64,
-) -> (u64, u64) {
+/// The state of the primary's write-ahead log at one poll.
+#[derive(Clone, Copy)]
+struct WalPoll {
+    /// The LSN up to which the log is on disk.
+    flushed: u64,
+    /// The LSN at which the next record will be inserted.
+    inserted: u64,
+    /// The number of finished transactions.
+    commits: u64,
+}
+
+/// The LSN at which a record of the log ends, and the number of transactions that had finished by then.
+struct RecordEnd {
+    lsn: u64,
+    commits: u64,
+}
+
+/// Returns the latest known end of a record that is flushed. `ends` keeps the known ends between polls, as commits by LSN.
+///
+/// The flushed LSN itself will not do: the WAL writer flushes whole pages, and so may stop within a record, where no replica can stop.
+fn last_whole_record(ends: &mut BTreeMap<u64, u64>, poll: WalPoll, page: u64) -> RecordEnd {
+    let WalPoll {
+        flushed,
+        inserted,
+        commits,
+    } = poll;
     // If a record fills its page, the next is inserted after the header of a new page.
-    let is_new_page = inserted % page == PAGE_HEADER;
+    let is_new_page = inserted % page == PAGE_HEADER_BYTES;
     ends.insert(
-        inserted - if is_new_page { PAGE_HEADER } else { 0 },
+        inserted - if is_new_page { PAGE_HEADER_BYTES } else { 0 },
         commits,
     );
-    ends.extend((!flushed.is_multiple_of(page)).then_some((flushed, commits)));
-    let last = ends
-        .range(..=flushed)
-        .next_back()
-        .map_or((flushed, commits), |it| (*it.0, *it.1));
-    *ends = ends.split_off(&last.0);
+    // A flush that does not stop at a page boundary stops at the end of a record.
+    if !flushed.is_multiple_of(page) {
+        ends.insert(flushed, commits);
+    }
+    let last = match ends.range(..=flushed).next_back() {
+        Some((&lsn, &commits)) => RecordEnd { lsn, commits },
+        None => RecordEnd {
+            lsn: flushed,
+            commits,
+        },
+    };
+    *ends = ends.split_off(&last.lsn);
     last
 }
 
-const PAGE_HEADER: u64 = 24;
-const FINISHED: &str = "(SELECT txid_snapshot_xmax(t) - (SELECT count(*) FROM txid_snapshot_xip(t)) FROM txid_current_snapshot() t)";
-/// A subscription's worker notes the LSN of a message before it applies that, and one message commits a whole streamed transaction. So
-/// the LSN counts only after a keepalive, or once the worker waits for more. Without `pg_monitor`, only its transaction can be seen.
-const APPLIED: &str = "received_lsn - '0/0' - CASE WHEN latest_end_lsn >= received_lsn OR (SELECT wait_event = 'LogicalApplyMain' \
+const PAGE_HEADER_BYTES: u64 = 24;
+const FINISHED_TRANSACTIONS: &str = "(SELECT txid_snapshot_xmax(t) - (SELECT count(*) FROM txid_snapshot_xip(t)) FROM txid_current_snapshot() t)";
+/// An SQL expression for the LSN up to which a subscriber has applied the log.
+///
+/// A subscription's worker records the LSN of a message before applying it, and one message commits a whole streamed transaction. So the
+/// LSN counts only after a keepalive, or once the worker waits for more. Without `pg_monitor`, only the worker's transaction can be seen.
+const SUBSCRIBER_APPLIED_LSN: &str = "received_lsn - '0/0' - CASE WHEN latest_end_lsn >= received_lsn OR (SELECT wait_event = 'LogicalApplyMain' \
     OR backend_type IS NULL AND backend_xid IS NULL AND backend_xmin IS NULL FROM pg_stat_get_activity(w.pid)) THEN 0 ELSE 1 END";
 const EARLY_COMMITS: &str = "SELECT CASE WHEN current_setting('synchronous_commit') = 'off' THEN 'this connection' \
     ELSE string_agg(DISTINCT coalesce('the role ' || rolname, 'the database ' || datname, 'all roles'), ' and ') END AS scopes \
@@ -114,14 +146,20 @@ mod tests {
     #[test]
     fn a_position_is_the_end_of_a_record() {
         let mut ends = BTreeMap::new();
-        for (poll, last) in [
+        for ((flushed, inserted, commits), expected) in [
             ((800, 800, 1), (800, 1)),
             ((8_192, 9_000, 2), (800, 1)),
             ((16_384, 17_000, 3), (9_000, 2)),
             ((17_400, 18_000, 4), (17_400, 4)),
             ((24_576, 24_600, 5), (24_576, 5)),
         ] {
-            assert_eq!(last_whole_record(&mut ends, poll, 8_192), last);
+            let poll = WalPoll {
+                flushed,
+                inserted,
+                commits,
+            };
+            let end = last_whole_record(&mut ends, poll, 8_192);
+            assert_eq!((end.lsn, end.commits), expected);
         }
     }
 }

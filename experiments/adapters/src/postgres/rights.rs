@@ -10,29 +10,31 @@ use tidemark_replica::request::Refusal;
 use tidemark_store::{ConnectionChoice, SurveyWarning};
 
 impl PostgresClient {
+    /// Checks that the measurement's rows will arrive at this replica and can be read. If the measurement creates its own table, records
+    /// the user, who must be granted access.
     pub(super) async fn may_read(&self) -> Result<(), Refusal> {
-        let (table, oid) = (&self.table, self.table.oid());
+        let table = &self.table;
+        let oid = self.table.oid();
         let about = self.first(&format!(
             "SELECT current_user AS user, pg_is_in_recovery() AS is_standby, has_table_privilege({oid}, 'SELECT') AS may_read, {}, \
              EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid = {oid}) AS is_subscribed",
             table.exists()
         )).await?;
         let name = &table.name;
-        match (
-            about.is("is_standby", "t") || self.optional(SUBSCRIBED).await?.is_empty(),
-            table.is_owners,
-        ) {
-            (true, false) => {
+        let is_subscriber =
+            !about.is("is_standby", "t") && !self.optional_rows(SUBSCRIBED).await?.is_empty();
+        match (is_subscriber, table.is_owners) {
+            (false, false) => {
                 let mut readers = table.readers.lock().unwrap_or_else(PoisonError::into_inner);
                 readers.extend(about.text("user"));
                 table.standbys.fetch_add(1, Ordering::Relaxed);
                 Ok(())
             }
-            (false, false) => refused(format!(
+            (true, false) => refused(format!(
                 "it is a logical subscriber, which gets no new tables. On both servers, run CREATE TABLE tidemark {COLUMNS}; \
                  add it to the publication, refresh the subscription, and name it with --table tidemark"
             )),
-            (false, true) if !about.is("is_subscribed", "t") => refused(format!(
+            (true, true) if !about.is("is_subscribed", "t") => refused(format!(
                 "it does not subscribe to the table {name}; create it there too, add it to the publication, \
                  and run ALTER SUBSCRIPTION … REFRESH PUBLICATION"
             )),
@@ -43,6 +45,8 @@ impl PostgresClient {
         }
     }
 
+    /// Checks that the measurement can write at this primary without hanging or breaking a subscriber. `subscribers` is the number of
+    /// logical subscribers that are measured.
     pub(super) async fn may_write(
         &self,
         subscribers: usize,
@@ -52,41 +56,43 @@ impl PostgresClient {
             .iter()
             .map(|row| row.text("name").unwrap_or_default())
             .collect();
-        let awaited = self.first(AWAITED).await?.text("names");
+        let awaited = self.first(AWAITED_STANDBYS).await?.text("names");
         if awaited.is_some_and(|awaited| lacks_standbys(&awaited, &connected)) {
             return refused(
                 "its writes wait for standbys (synchronous_standby_names) that are not connected",
             );
         }
-        let slots = self.optional(OTHER_SLOTS).await?;
+        let slots = self.optional_rows(OTHER_SLOTS).await?;
         let slots = slots.iter().filter_map(|row| row.text("slot_name"));
-        let unknown = slots.map(|slot| format!("the subscriber of the logical replication slot {slot:?} may get the measurement's rows, and stop for good"));
+        let slot_doubts = slots.map(|slot| format!("the subscriber of the logical replication slot {slot:?} may get the measurement's rows, and stop for good"));
         if self.table.is_owners {
             let was_written = self.may_use_table(subscribers).await?;
-            return Ok(unknown
-                .filter(|_| !was_written)
-                .map(SurveyWarning::Doubt)
-                .collect());
+            if was_written {
+                return Ok(Vec::new());
+            }
+            return Ok(slot_doubts.map(SurveyWarning::Doubt).collect());
         }
         self.may_create_table().await?;
-        let triggers = self.optional(EVENT_TRIGGERS).await?;
+        let triggers = self.optional_rows(EVENT_TRIGGERS).await?;
         let triggers = triggers.iter().filter_map(|row| row.text("evtname"));
         let triggers = triggers.map(|name| {
             format!("the event trigger {name:?} may act on the measurement's new table")
         });
         let tables = self.tables().await?;
         let has_unlisted = connected.len() > self.table.standbys.load(Ordering::Relaxed);
-        let notes = tables
-            .iter()
-            .filter_map(|name| of_first_release(name))
-            .chain(has_unlisted.then(|| UNLISTED.to_owned()));
-        Ok(triggers
-            .chain(unknown)
+        let mut warnings: Vec<_> = triggers
+            .chain(slot_doubts)
             .map(SurveyWarning::Doubt)
-            .chain(notes.map(SurveyWarning::Note))
-            .collect())
+            .collect();
+        let old_tables = tables.iter().filter_map(|name| of_first_release(name));
+        warnings.extend(old_tables.map(SurveyWarning::Note));
+        if has_unlisted {
+            warnings.push(SurveyWarning::Note(UNLISTED.to_owned()));
+        }
+        Ok(warnings)
     }
 
+    /// Checks that the user may create a table, and that no publication or logical slot would pick it up. Records the schema.
     async fn may_create_table(&self) -> Result<(), Refusal> {
         let wanted = self.table.schema.get();
         let schema = wanted.map_or("current_schema()".to_owned(), |schema| text(schema));
@@ -107,7 +113,7 @@ impl PostgresClient {
         }
         let schema = self.table.schema.get_or_init(|| schema);
         if let Some(slot) = self
-            .optional(DECODED)
+            .optional_rows(DECODING_SLOTS)
             .await?
             .first()
             .and_then(|row| row.text("slot_name"))
@@ -116,8 +122,11 @@ impl PostgresClient {
                 "the logical replication slot {slot:?} {WOULD_GET_THE_TABLE}"
             ));
         }
-        let mut publications = self.optional(OF_ALL_TABLES).await?;
-        let of_schemas = self.optional(OF_SCHEMAS).await?.into_iter();
+        let mut publications = self.optional_rows(PUBLICATIONS_OF_ALL_TABLES).await?;
+        let of_schemas = self
+            .optional_rows(PUBLICATIONS_OF_SCHEMAS)
+            .await?
+            .into_iter();
         publications.extend(of_schemas.filter(|row| row.is("nspname", schema)));
         match publications.first().and_then(|row| row.text("pubname")) {
             Some(name) => refused(format!("the publication {name:?} {WOULD_GET_THE_TABLE}")),
@@ -125,9 +134,11 @@ impl PostgresClient {
         }
     }
 
-    /// Returns whether the table was written to before.
+    /// Checks the columns, rights and publications of the table given with `--table`, and records its schema and column names. Returns
+    /// `true` if the table was written to before.
     async fn may_use_table(&self, subscribers: usize) -> Result<bool, Refusal> {
-        let (name, oid) = (&self.table.name, self.table.oid());
+        let name = &self.table.name;
+        let oid = self.table.oid();
         let columns = self.rows(&format!(
             "SELECT nspname, attname, atttypid IN ('bytea'::regtype, 'text'::regtype, 'varchar'::regtype) AND atttypmod NOT BETWEEN 0 AND 103 AS fits, relpersistence, \
              EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indnatts = 1 AND indkey[0] = attnum) AS is_key, \
@@ -145,7 +156,7 @@ impl PostgresClient {
                 ));
             }
             [key, value]
-                if key.is("is_key", "t") && columns.iter().all(|it| it.is("fits", "t")) =>
+                if key.is("is_key", "t") && columns.iter().all(|column| column.is("fits", "t")) =>
             {
                 (key, value)
             }
@@ -165,10 +176,10 @@ impl PostgresClient {
                 "the table {name} is unlogged, so no replica gets its rows"
             ));
         }
-        let has_others = key.number::<usize>("slots") > Some(subscribers);
-        if let Some(publication) = key
-            .text("publication")
-            .filter(|_| has_others && !key.is("was_written", "t"))
+        let has_unlisted_subscribers = key.number::<usize>("slots") > Some(subscribers);
+        if let Some(publication) = key.text("publication")
+            && has_unlisted_subscribers
+            && !key.is("was_written", "t")
         {
             return refused(format!(
                 "the table {name} is in the publication {publication:?} and was never written to. A subscriber that lacks it would stop for good; \
@@ -195,7 +206,8 @@ impl PostgresClient {
             .collect())
     }
 
-    async fn optional(&self, select: &'static str) -> Result<Vec<Row>, Refusal> {
+    /// Runs [`Self::select_or_empty`] on a pooled connection.
+    async fn optional_rows(&self, select: &'static str) -> Result<Vec<Row>, Refusal> {
         let connection = self.connection(ConnectionChoice::Any).await?;
         let rows = self.select_or_empty(&connection, select).await;
         self.idle.put(connection);
@@ -203,11 +215,12 @@ impl PostgresClient {
     }
 }
 
-/// Whether fewer standbys are connected than a value like `ANY 2 (a, "b c")` waits for. Any user sees their names, but not their state.
+/// True if fewer standbys are `connected` than `awaited` requires, which is a value of `synchronous_standby_names` like `ANY 2 (a, "b c")`.
+/// Only names are compared, because an ordinary user cannot see a standby's state.
 fn lacks_standbys(awaited: &str, connected: &[String]) -> bool {
     let (head, list) = awaited.split_once('(').unwrap_or(("", awaited));
     let needed = head
-        .trim_matches(|it: char| !it.is_ascii_digit())
+        .trim_matches(|letter: char| !letter.is_ascii_digit())
         .parse()
         .unwrap_or(1);
     let names: Vec<_> = list
@@ -223,18 +236,18 @@ fn lacks_standbys(awaited: &str, connected: &[String]) -> bool {
 }
 
 const SENDERS: &str = "SELECT application_name AS name FROM pg_stat_replication";
-const AWAITED: &str = "SELECT current_setting('synchronous_standby_names') AS names WHERE current_setting('synchronous_commit') NOT IN ('off', 'local')";
+const AWAITED_STANDBYS: &str = "SELECT current_setting('synchronous_standby_names') AS names WHERE current_setting('synchronous_commit') NOT IN ('off', 'local')";
 const EVENT_TRIGGERS: &str = "SELECT evtname FROM pg_event_trigger WHERE evtenabled IN ('O', 'A') AND evtevent <> 'login' \
     AND (evttags IS NULL OR evttags && ARRAY['CREATE TABLE', 'DROP TABLE', 'GRANT'])";
-/// Only for Postgres's own plugin does the catalog tell which tables a slot gets.
+/// Finds the slots whose tables are unknown. The catalog lists them only for Postgres's own plugin, `pgoutput`.
 const OTHER_SLOTS: &str = "SELECT slot_name FROM pg_replication_slots WHERE database = current_database() AND plugin <> 'pgoutput'";
 const UNLISTED: &str = "The primary may have standbys that are not listed. Dropping the measurement's table can cancel long queries and backups \
     there; --table avoids that.";
-/// Finds a slot that decodes every table of the database. Only Postgres's own plugin keeps to publications, and pglogical to its sets.
-const DECODED: &str = "SELECT slot_name FROM pg_replication_slots \
+/// Finds the slots that decode every table of the database. Only `pgoutput` and pglogical limit themselves to chosen tables.
+const DECODING_SLOTS: &str = "SELECT slot_name FROM pg_replication_slots \
     WHERE database = current_database() AND plugin NOT IN ('pgoutput', 'pglogical_output', 'pglogical')";
-const OF_ALL_TABLES: &str = "SELECT pubname FROM pg_publication WHERE puballtables";
-const OF_SCHEMAS: &str = "SELECT pubname, nspname FROM pg_publication_namespace \
+const PUBLICATIONS_OF_ALL_TABLES: &str = "SELECT pubname FROM pg_publication WHERE puballtables";
+const PUBLICATIONS_OF_SCHEMAS: &str = "SELECT pubname, nspname FROM pg_publication_namespace \
     JOIN pg_publication p ON p.oid = pnpubid JOIN pg_namespace n ON n.oid = pnnspid";
 const SUBSCRIBED: &str = "SELECT subname FROM pg_subscription JOIN pg_database d ON d.oid = subdbid AND datname = current_database()";
 pub(super) const WOULD_GET_THE_TABLE: &str = "would include the measurement's table, which can stop its subscribers for good; \
