@@ -91,8 +91,8 @@ impl ForeignSystem for EtcdOptions {
     }
 
     fn command(&self, program: &Path, slot: &ServerSlot) -> anyhow::Result<Vec<String>> {
-        let own = |port: u16| format!("http://{}:{port}", slot.host());
-        let clients = own(slot.port);
+        let listen_url = |port: u16| format!("http://{}:{port}", slot.host());
+        let client_url = listen_url(slot.port);
         let servers = slot.links.iter();
         let servers: Vec<_> = servers
             .map(|(id, address)| format!("{id}=http://{address}"))
@@ -104,9 +104,12 @@ impl ForeignSystem for EtcdOptions {
         let settings = [
             ("name", slot.id.to_string()),
             ("data-dir", slot.data.display().to_string()),
-            ("listen-client-urls", clients.clone()),
-            ("advertise-client-urls", clients),
-            ("listen-peer-urls", own(slot.peer_port.unwrap_or_default())),
+            ("listen-client-urls", client_url.clone()),
+            ("advertise-client-urls", client_url),
+            (
+                "listen-peer-urls",
+                listen_url(slot.peer_port.unwrap_or_default()),
+            ),
             (
                 "initial-advertise-peer-urls",
                 advertised.unwrap_or_default(),
@@ -123,9 +126,9 @@ impl ForeignSystem for EtcdOptions {
         let server = EtcdClient::at(&format!("127.0.0.1:{}", slot.port), false);
         Box::pin(async move {
             let server = server?;
-            // Until there is a leader, reads of what a majority holds fail.
+            // A linearizable read fails until the cluster has a leader.
             while server.read(b"ready").await.is_err() {
-                sleep(LOOK_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
             Ok(())
         })
@@ -151,9 +154,9 @@ impl ForeignSystem for EtcdOptions {
         &self,
         links: &BTreeMap<(NodeId, NodeId), String>,
     ) -> anyhow::Result<Arc<dyn Store>> {
-        let is_local = self.reads == ReadConsistency::Serializable;
-        RegisterClients::over(links, |address| EtcdClient::at(address, is_local))
+        let is_serializable = self.reads == ReadConsistency::Serializable;
+        RegisterClients::over(links, |address| EtcdClient::at(address, is_serializable))
     }
 }
 
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -103,7 +103,8 @@ impl ForeignSystem for RedisOptions {
             let file = sentinel::configure(slot, self.down_after.0)?;
             return Ok(vec![program, file, "--sentinel".to_owned()]);
         }
-        let (port, data) = (slot.port.to_string(), slot.data.display().to_string());
+        let port = slot.port.to_string();
+        let data = slot.data.display().to_string();
         let mut settings = vec![
             ("port", port),
             ("bind", slot.host().to_owned()),
@@ -118,8 +119,8 @@ impl ForeignSystem for RedisOptions {
         if slot.host() != "127.0.0.1" {
             settings.push(("protected-mode", "no".to_owned()));
         }
-        let own = slot.links.get(&slot.id);
-        if let Some((host, port)) = own.and_then(|link| link.rsplit_once(':')) {
+        let own_address = slot.links.get(&slot.id);
+        if let Some((host, port)) = own_address.and_then(|link| link.rsplit_once(':')) {
             settings.push(("replica-announce-ip", host.to_owned()));
             settings.push(("replica-announce-port", port.to_owned()));
         }
@@ -140,12 +141,12 @@ impl ForeignSystem for RedisOptions {
             let server = server?;
             if slot.id.role() == Role::Gateway {
                 while !sentinel::is_ready(&server, &slot).await {
-                    sleep(LOOK_EVERY).await;
+                    sleep(POLL_INTERVAL).await;
                 }
                 return Ok(());
             }
             loop {
-                // It refuses connections until it has started.
+                // The server refuses connections until it has started.
                 if let Ok(RespReply::Value(Some(about))) =
                     server.ask(&[b"INFO", b"replication"]).await
                 {
@@ -154,7 +155,7 @@ impl ForeignSystem for RedisOptions {
                         return Ok(());
                     }
                 }
-                sleep(LOOK_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
         })
     }
@@ -189,13 +190,15 @@ fn default_down_after() -> Span {
     Span(Duration::from_secs(2))
 }
 
+/// A client for one Redis address.
 struct RedisClient {
     address: Address,
-    /// When a key expires after its last write; `None` for never.
+    /// The time after its last write at which a key expires; `None` for never.
     expiry: Option<Duration>,
-    /// The latest time of day that any server of a measurement has told, in seconds.
+    /// The latest Unix time, in seconds, that any server of the measurement has reported.
     latest_clock: Arc<AtomicU64>,
-    /// How many seconds that is ahead of this server's. A replica lets keys expire by its own clock.
+    /// How many seconds `latest_clock` is ahead of this server's clock. It is added to the expiry, because a replica expires keys by its
+    /// own clock.
     skew: AtomicU64,
     /// How many replicas a write waits for.
     wait: u16,
@@ -214,7 +217,9 @@ impl RegisterServer for RedisClient {
             .expiry
             .map(|expiry| (expiry + skew).as_millis().to_string());
         let mut words = vec![b"SET", key, &value];
-        words.extend(expiry.iter().flat_map(|expiry| [b"PX", expiry.as_bytes()]));
+        if let Some(expiry) = &expiry {
+            words.extend([b"PX", expiry.as_bytes()]);
+        }
         self.change(&words).await.map(drop)
     }
 
@@ -239,7 +244,9 @@ impl RegisterServer for RedisClient {
 
     async fn members(&self, set: &[u8]) -> Result<Vec<Bytes>, Refusal> {
         match self.ask(&[b"SMEMBERS", set]).await? {
-            RespReply::List(all) => Ok(all.into_iter().filter_map(RespReply::value).collect()),
+            RespReply::List(elements) => {
+                Ok(elements.into_iter().filter_map(RespReply::value).collect())
+            }
             _ => Err(Refusal::new(
                 StatusCode::Unavailable,
                 "the answer is no set",
@@ -254,7 +261,7 @@ impl RegisterServer for RedisClient {
 }
 
 impl RedisClient {
-    /// A server of a run.
+    /// The client of a server that a run has started at `place` (`host:port`). Each write waits for `wait` replicas.
     fn at(place: &str, wait: u16) -> anyhow::Result<Self> {
         Ok(Self {
             address: Address::of_run(&SYSTEM, place, Credentials::default())?,
@@ -266,7 +273,7 @@ impl RedisClient {
         })
     }
 
-    /// A server that was running before.
+    /// The client of a running server that is being measured.
     fn measured(address: Address, expiry: Duration, latest_clock: Arc<AtomicU64>) -> Self {
         Self {
             address,
@@ -281,18 +288,19 @@ impl RedisClient {
     /// Sends a command that writes, and waits for replicas if the plan says so.
     async fn change(&self, words: &[&[u8]]) -> Result<RespReply, Refusal> {
         let mut connection = self.connection(ConnectionChoice::Any).await?;
-        let done = match connection.ask(words).await {
-            Ok(done @ (RespReply::Simple | RespReply::Number(_))) if self.wait > 0 => done,
-            done => return self.keep(connection, done),
+        let reply = match connection.ask(words).await {
+            Ok(reply @ (RespReply::Simple | RespReply::Number(_))) if self.wait > 0 => reply,
+            reply => return self.keep(connection, reply),
         };
-        // The client's timeout ends it. The primary has the write, whatever comes of this.
+        // `WAIT` gets no timeout, since the client's own applies. The primary already has the write, so a failure leaves the outcome
+        // unknown.
         let wait = self.wait.to_string();
         let waited = connection.ask(&[b"WAIT", wait.as_bytes(), b"0"]).await;
         let unsure = |refusal: Refusal| Refusal::new(StatusCode::Unavailable, refusal.message);
-        self.keep(connection, waited).map(|_| done).map_err(unsure)
+        self.keep(connection, waited).map(|_| reply).map_err(unsure)
     }
 
-    /// Sends a command. If it is given up, its connection is closed.
+    /// Sends a command, and returns its reply. Dropping the future closes the connection.
     async fn ask(&self, words: &[&[u8]]) -> Result<RespReply, Refusal> {
         let mut connection = self.connection(ConnectionChoice::Any).await?;
         let answer = connection.ask(words).await;
@@ -313,7 +321,8 @@ impl RedisClient {
         }
     }
 
-    /// Keeps a connection unless it is broken, or leads to a primary that has become a replica.
+    /// Returns the connection to the pool, unless it is broken or leads to a primary that has become a replica. Converts an error reply to
+    /// a refusal.
     fn keep(
         &self,
         connection: Connection,
@@ -324,7 +333,7 @@ impl RedisClient {
             self.idle.put(connection);
         }
         match answer {
-            // It has no memory left, or cannot write to its disk.
+            // The server has no memory left, or cannot write to its disk.
             RespReply::Error(message)
                 if message.starts_with("OOM") || message.starts_with("MISCONF") =>
             {
@@ -335,14 +344,14 @@ impl RedisClient {
         }
     }
 
-    /// After a broken connection, it is unknown whether the command was carried out.
+    /// The refusal for a broken connection, after which it is unknown whether the command was executed.
     fn broken(&self, error: &io::Error) -> Refusal {
         let place = self.address.place();
         Refusal::new(StatusCode::Unavailable, format!("{place}: {error}"))
     }
 }
 
-/// No value of a run is empty, so the empty text stands for none.
+/// A Lua script for compare-and-set. An empty expected value means that the key must be absent, since no value of a run is empty.
 const COMPARE_AND_SET: &[u8] =
     b"if (redis.call('GET', KEYS[1]) or '') ~= ARGV[1] then return 0 end redis.call('SET', KEYS[1], ARGV[2]) return 1";
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);

@@ -8,6 +8,7 @@ use tidemark_store::settings::{switch, variable};
 use tidemark_store::url::{Url, host, plain};
 use tidemark_store::{Address, AddressTls, Credentials, PasswordSource, TlsMode};
 
+/// Returns the servers that a URL names. Settings that it leaves out come from the `ETCDCTL_*` environment variables.
 pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
     let known = FLAGS.map(plain);
     let settings = url.settings(&[&known.each_ref().map(String::as_str)])?;
@@ -31,7 +32,7 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
                 .to_owned(),
         );
     }
-    let given = url.password.clone().filter(|it| !it.is_empty());
+    let given = url.password.clone().filter(|password| !password.is_empty());
     let user = url
         .user
         .clone()
@@ -41,11 +42,11 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
         return Err("needs both a user and a password".to_owned());
     }
     let file = |flag| get(flag).map(PathBuf::from);
-    let skips = get(INSECURE)
+    let skips_verification = get(INSECURE)
         .map(|value| switch(INSECURE, &value))
         .transpose()?;
     let has_files = file("CACERT").or(file("CERT")).is_some();
-    let encrypted = if skips == Some(true) {
+    let tls_mode = if skips_verification == Some(true) {
         TlsMode::Require
     } else {
         TlsMode::VerifyFull
@@ -55,9 +56,9 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
         password: PasswordSource::given(password.clone()),
         security: AddressTls {
             mode: match scheme {
-                "https" | "etcds" => Some(encrypted),
+                "https" | "etcds" => Some(tls_mode),
                 "http" => Some(TlsMode::Disable),
-                _ => has_files.then_some(encrypted),
+                _ => has_files.then_some(tls_mode),
             },
             ca: file("CACERT"),
             cert: file("CERT"),
@@ -74,7 +75,7 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
     let endpoints = endpoints
         .split(',')
         .map(str::trim)
-        .filter(|it| !it.is_empty());
+        .filter(|endpoint| !endpoint.is_empty());
     let addresses = endpoints.map(|endpoint| {
         let (scheme, place) = endpoint
             .split_once("://")
@@ -86,7 +87,7 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
     addresses.collect()
 }
 
-/// The flags of `etcdctl`, as in the names of their variables. The last two have no effect.
+/// The supported flags of `etcdctl`, spelled as in their `ETCDCTL_*` variables. The two timeouts are accepted and ignored.
 const FLAGS: [&str; 8] = [
     "USER",
     "PASSWORD",

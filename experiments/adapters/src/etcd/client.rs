@@ -24,19 +24,20 @@ use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::{Channel, Endpoint};
 use tonic_prost::ProstCodec;
 
+/// A gRPC client for one etcd address.
 pub(super) struct EtcdClient {
     pub(super) address: Address,
-    /// They take turns, since each may lead to another member.
+    /// The open channels. They are used round-robin, since each may lead to another member behind a balancer.
     channels: Mutex<VecDeque<Channel>>,
-    /// When keys expire; `None` for never.
+    /// The time after which written keys expire; `None` for never.
     expiry: Option<Duration>,
     /// Whether reads return what this server holds, rather than what a majority holds.
-    is_local: bool,
-    /// `None` before the login; `Some(None)` if none is needed.
+    has_serializable_reads: bool,
+    /// The authentication token: `None` before the login, and `Some(None)` if the server needs no login.
     token: tokio::sync::Mutex<Option<Option<AsciiMetadataValue>>>,
     /// The lease that all written keys have, so that they expire.
     pub(super) lease: OnceCell<i64>,
-    /// The member's page of metrics at the first check; empty if it serves none.
+    /// The member's `/metrics` page, fetched once; empty if it serves none.
     pub(super) metrics: OnceCell<String>,
     /// Whether the user may not ask for the member's status.
     pub(super) is_status_hidden: AtomicBool,
@@ -45,7 +46,10 @@ pub(super) struct EtcdClient {
 #[async_trait]
 impl RegisterServer for EtcdClient {
     async fn read(&self, key: &[u8]) -> Result<Option<Bytes>, Refusal> {
-        Ok(self.find(self.channel(), key, self.is_local).await?.value())
+        Ok(self
+            .find(self.channel(), key, self.has_serializable_reads)
+            .await?
+            .value())
     }
 
     async fn probe(&self, key: &[u8]) -> Result<Option<Bytes>, Refusal> {
@@ -108,7 +112,7 @@ impl RegisterServer for EtcdClient {
     }
 
     async fn members(&self, set: &[u8]) -> Result<Vec<Bytes>, Refusal> {
-        self.elements(set, self.is_local).await
+        self.elements(set, self.has_serializable_reads).await
     }
 
     async fn probe_members(&self, set: &[u8]) -> Result<Vec<Bytes>, Refusal> {
@@ -117,17 +121,23 @@ impl RegisterServer for EtcdClient {
 
     async fn leads(&self) -> Result<bool, Refusal> {
         let status: StatusResponse = self.ask(self.channel(), STATUS, EmptyMessage {}).await?;
-        Ok(status.header.is_some_and(|it| it.member == status.leader))
+        Ok(status
+            .header
+            .is_some_and(|header| header.member == status.leader))
     }
 }
 
 impl EtcdClient {
-    pub(super) fn new(address: Address, expiry: Option<Duration>, is_local: bool) -> Self {
+    pub(super) fn new(
+        address: Address,
+        expiry: Option<Duration>,
+        has_serializable_reads: bool,
+    ) -> Self {
         Self {
             address,
             channels: Mutex::default(),
             expiry,
-            is_local,
+            has_serializable_reads,
             token: tokio::sync::Mutex::default(),
             lease: OnceCell::new(),
             metrics: OnceCell::new(),
@@ -135,13 +145,13 @@ impl EtcdClient {
         }
     }
 
-    /// A server of a run.
-    pub(super) fn at(place: &str, is_local: bool) -> anyhow::Result<Self> {
+    /// The client of a server that a run has started at `place` (`host:port`).
+    pub(super) fn at(place: &str, has_serializable_reads: bool) -> anyhow::Result<Self> {
         let address = Address::of_run(&SYSTEM, place, store::Credentials::default())?;
-        Ok(Self::new(address, None, is_local))
+        Ok(Self::new(address, None, has_serializable_reads))
     }
 
-    /// The channel whose turn it is.
+    /// Returns the next channel in round-robin order, and opens one if there is none.
     pub(super) fn channel(&self) -> Channel {
         let mut channels = self.channels();
         let channel = channels.pop_front().unwrap_or_else(|| self.dial());
@@ -149,6 +159,7 @@ impl EtcdClient {
         channel
     }
 
+    /// Creates a channel that connects when it is first used.
     pub(super) fn dial(&self) -> Channel {
         let named = Endpoint::from_shared(format!("http://{}", self.address.place()));
         let endpoint = named.unwrap_or_else(|_| Endpoint::from_static("http://etcd"));
@@ -159,6 +170,7 @@ impl EtcdClient {
         self.channels.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Reads one key. A `serializable` read is answered by the member alone, without a quorum.
     pub(super) async fn find(
         &self,
         channel: Channel,
@@ -181,10 +193,11 @@ impl EtcdClient {
             serializable,
             ..RangeRequest::default()
         };
-        let found: RangeResponse = self.ask(self.channel(), RANGE, range).await?;
-        Ok(found.pairs.into_iter().map(|pair| pair.value).collect())
+        let response: RangeResponse = self.ask(self.channel(), RANGE, range).await?;
+        Ok(response.pairs.into_iter().map(|pair| pair.value).collect())
     }
 
+    /// Calls the gRPC method at `path` with the current token. If the token is outdated, logs in again and retries once.
     pub(super) async fn ask<A: Message + Default + 'static>(
         &self,
         channel: Channel,
@@ -194,8 +207,11 @@ impl EtcdClient {
         let token = self.token(None).await?;
         let answer = send(channel.clone(), path, message.clone(), token.clone()).await;
         // A token expires, a member forgets it when it restarts, and any change of users or roles outdates it.
-        let is_outdated =
-            |refusal: &Refusal| OUTDATED.iter().any(|words| refusal.message.contains(words));
+        let is_outdated = |refusal: &Refusal| {
+            OUTDATED_TOKEN_ERRORS
+                .iter()
+                .any(|words| refusal.message.contains(words))
+        };
         match answer {
             Err(refusal) if token.is_some() && is_outdated(&refusal) => {
                 send(channel, path, message, self.token(token).await?).await
@@ -207,13 +223,14 @@ impl EtcdClient {
         }
     }
 
-    /// Returns a token for requests other than the one that was `refused`; `None` if no login is needed.
+    /// Returns the authentication token; `None` if no login is needed. Logs in if there is no token yet, or if the cached one is the
+    /// `refused` one.
     async fn token(
         &self,
         refused: Option<AsciiMetadataValue>,
     ) -> Result<Option<AsciiMetadataValue>, Refusal> {
-        let mut kept = self.token.lock().await;
-        if let Some(token) = kept
+        let mut cached = self.token.lock().await;
+        if let Some(token) = cached
             .clone()
             .filter(|token| refused.is_none() || *token != refused)
         {
@@ -241,10 +258,11 @@ impl EtcdClient {
                 Err(Refusal { message, .. }) => Err(LoginError::Failed(message.into_owned())),
             }
         };
-        Ok(kept.insert(self.address.log_in(attempt).await?).clone())
+        Ok(cached.insert(self.address.log_in(attempt).await?).clone())
     }
 }
 
+/// Makes one gRPC call, and converts its error to a refusal.
 async fn send<A: Message + Default + 'static, M: Message + 'static>(
     channel: Channel,
     path: &'static str,
@@ -254,7 +272,7 @@ async fn send<A: Message + Default + 'static, M: Message + 'static>(
     let mut client = Grpc::new(channel);
     // Nothing was sent yet if this fails.
     let ready = client.ready().await;
-    ready.map_err(|error| Refusal::new(StatusCode::FailedPrecondition, cause(&error)))?;
+    ready.map_err(|error| Refusal::new(StatusCode::FailedPrecondition, root_cause(&error)))?;
     let mut request = Request::new(message);
     if let Some(token) = token {
         request.metadata_mut().insert("token", token);
@@ -264,7 +282,7 @@ async fn send<A: Message + Default + 'static, M: Message + 'static>(
     let answer = answer.await.map_err(|status| {
         let mut refusal = tidemark_store::call::refusal(&status);
         if let Some(source) = std::error::Error::source(&status) {
-            refusal.message = cause(source).into();
+            refusal.message = root_cause(source).into();
         }
         // When its disk is full, etcd applies a write and then refuses it.
         if refusal.code == StatusCode::ResourceExhausted {
@@ -275,14 +293,14 @@ async fn send<A: Message + Default + 'static, M: Message + 'static>(
     Ok(answer.into_inner())
 }
 
-/// The words of the deepest cause.
-fn cause(error: &dyn std::error::Error) -> String {
-    error.source().map_or_else(|| error.to_string(), cause)
+/// The message of the innermost source of an error.
+fn root_cause(error: &dyn std::error::Error) -> String {
+    error.source().map_or_else(|| error.to_string(), root_cause)
 }
 
 pub(super) const RANGE: &str = "/etcdserverpb.KV/Range";
 pub(super) const STATUS: &str = "/etcdserverpb.Maintenance/Status";
-const OUTDATED: [&str; 3] = [
+const OUTDATED_TOKEN_ERRORS: [&str; 3] = [
     "invalid auth token",
     "revision of auth store is old",
     "user name is empty",

@@ -49,20 +49,21 @@ impl MonitoredServer for EtcdClient {
             name: Some(format!("member {member}")),
             version: status
                 .as_ref()
-                .map(|it| format!("etcd {}", it.version))
+                .map(|status| format!("etcd {}", status.version))
                 .unwrap_or_default(),
             role: Role::Peer,
-            is_leader: status
-                .as_ref()
-                .map_or_else(|| leads(page, &member), |it| it.leader == header.member),
-            space: status.as_ref().map(|it| StorageLimit {
+            is_leader: status.as_ref().map_or_else(
+                || metrics_show_leader(page, &member),
+                |status| status.leader == header.member,
+            ),
+            space: status.as_ref().map(|status| StorageLimit {
                 name: "quota",
-                used: it.bytes.unsigned_abs(),
+                used: status.bytes.unsigned_abs(),
                 limit,
             }),
             lineage: Some(header.cluster.to_string()),
             stopped: status
-                .filter(|it| it.leader == 0)
+                .filter(|status| status.leader == 0)
                 .map(|_| "it has no leader".to_owned()),
             position: Some(header.revision.to_string()),
             ..ServerStatus::default()
@@ -90,12 +91,12 @@ impl MonitoredServer for EtcdClient {
         refusal.message.contains("space exceeded") || refusal.message.contains("too many requests")
     }
 
-    async fn vet(&self, duty: MeasurementRole, key: &[u8]) -> Result<Vec<SurveyWarning>, Refusal> {
-        if let MeasurementRole::Position { .. } = duty {
+    async fn vet(&self, role: MeasurementRole, key: &[u8]) -> Result<Vec<SurveyWarning>, Refusal> {
+        if let MeasurementRole::Position { .. } = role {
             return Ok(Vec::new());
         }
         self.read(key).await?;
-        if duty != MeasurementRole::Reads {
+        if role != MeasurementRole::Reads {
             // The key does not exist, so this makes no revision.
             self.remove(key).await?;
         }
@@ -107,9 +108,9 @@ impl MonitoredServer for EtcdClient {
     }
 
     async fn look(&self, key: &[u8]) -> Result<IdentifiedValue, Refusal> {
-        let found = self.find(self.channel(), key, true).await?;
-        let member = found.header.as_ref().map_or(0, |header| header.member);
-        Ok((format!("{member:x}").into(), found.value()))
+        let response = self.find(self.channel(), key, true).await?;
+        let member = response.header.as_ref().map_or(0, |header| header.member);
+        Ok((format!("{member:x}").into(), response.value()))
     }
 
     async fn clean(&self, _: Vec<Bytes>) -> Result<(), Refusal> {
@@ -119,37 +120,37 @@ impl MonitoredServer for EtcdClient {
         }
     }
 
-    /// The heartbeat is the first key of a measurement, so one request finds each.
+    /// The heartbeat sorts first among a measurement's keys, so one request for each measurement is enough.
     async fn leftovers(&self) -> Result<Vec<LeftoverData>, Refusal> {
-        let (mut left, mut key) = (Vec::new(), FIRST.to_vec());
-        for _ in 0..MOST_LEFTOVERS {
+        let mut leftovers = Vec::new();
+        let mut key = KEYS_START.to_vec();
+        for _ in 0..MAX_LEFTOVERS {
             let range = RangeRequest {
                 key,
-                end: END.to_vec(),
+                end: KEYS_END.to_vec(),
                 limit: 1,
                 serializable: false,
             };
-            let found: RangeResponse = self.ask(self.channel(), RANGE, range).await?;
-            let Some(pair) = found.pairs.into_iter().next() else {
+            let response: RangeResponse = self.ask(self.channel(), RANGE, range).await?;
+            let Some(pair) = response.pairs.into_iter().next() else {
                 break;
             };
             let name = String::from_utf8_lossy(&pair.key);
             let beat = name.ends_with(BEAT).then_some(pair.value);
-            left.extend(MeasurementName::of(&name).map(|mark| LeftoverData { mark, beat }));
-            // A semicolon comes after the colon that ends the prefix.
+            if let Some(mark) = MeasurementName::of(&name) {
+                leftovers.push(LeftoverData { mark, beat });
+            }
+            // Skip the other keys of this measurement: `;` sorts directly after the `:` that ends their prefix.
             key = format!("{};", name.split(':').next().unwrap_or_default()).into_bytes();
         }
-        Ok(left)
+        Ok(leftovers)
     }
 
     async fn sweep(&self, mark: MeasurementName) -> Result<(), Refusal> {
         let key = mark.prefix() + BEAT;
-        match self
-            .find(self.channel(), key.as_bytes(), false)
-            .await?
-            .pairs
-            .first()
-        {
+        let heartbeat = self.find(self.channel(), key.as_bytes(), false).await?;
+        // All keys of a measurement share the heartbeat's lease.
+        match heartbeat.pairs.first() {
             Some(pair) => self.revoke(pair.lease).await,
             None => Ok(()),
         }
@@ -157,7 +158,9 @@ impl MonitoredServer for EtcdClient {
 }
 
 impl EtcdClient {
-    /// The member and its revision, and its status. Some versions tell that only to root, but every read has the first two.
+    /// Returns a response header, which names the member and its revision, and the member's status if the user may see it.
+    ///
+    /// Some versions show the status only to root. The header then comes from a read.
     async fn status(
         &self,
         channel: Channel,
@@ -174,30 +177,35 @@ impl EtcdClient {
                 ),
             }
         }
-        match self.find(channel, FIRST, true).await {
+        match self.find(channel, KEYS_START, true).await {
             Err(refusal) if refusal.message.contains("permission denied") => refused(format!(
                 "{}; this version tells its status only to root, so grant the right to read the prefix tidemark-",
                 refusal.message
             )),
-            found => Ok((found?.header.unwrap_or_default(), None)),
+            response => Ok((response?.header.unwrap_or_default(), None)),
         }
     }
 
-    /// The metrics on the port for clients need no login. Before version 3.6, only they have the quota.
+    /// Fetches the `/metrics` page from the client port, which needs no login; empty on failure. Before etcd 3.6, only this page has the
+    /// quota.
     async fn fetch_metrics(&self) -> String {
-        let find = async {
-            let (mut socket, mut page) = (self.address.dial().await.ok()?, Vec::new());
+        let fetch = async {
+            let mut socket = self.address.dial().await.ok()?;
+            let mut page = Vec::new();
             socket
                 .write_all(b"GET /metrics HTTP/1.0\r\n\r\n")
                 .await
                 .ok()?;
             socket.flush().await.ok()?;
-            // The line may be there even if the connection ends badly.
-            let _ = socket.take(LONGEST_PAGE).read_to_end(&mut page).await;
+            // The wanted lines may have arrived even if the connection ends with an error.
+            let _ = socket.take(MAX_PAGE_BYTES).read_to_end(&mut page).await;
             Some(String::from_utf8_lossy(&page).into_owned())
         };
-        let found = tokio::time::timeout(PAGE_WITHIN, find).await.ok().flatten();
-        found.unwrap_or_default()
+        let page = tokio::time::timeout(METRICS_TIMEOUT, fetch)
+            .await
+            .ok()
+            .flatten();
+        page.unwrap_or_default()
     }
 
     async fn revoke(&self, id: i64) -> Result<(), Refusal> {
@@ -210,29 +218,30 @@ impl EtcdClient {
     }
 }
 
-/// The value of a series, if it is positive.
+/// Finds the value of a series on a Prometheus metrics page; `None` unless it is positive.
 fn metric(page: &str, series: &str) -> Option<f64> {
     let value = page
         .lines()
-        .find_map(|it| it.strip_prefix(series)?.strip_prefix(' '));
-    value?.parse().ok().filter(|it| *it > 0.0)
+        .find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
+    value?.parse().ok().filter(|value| *value > 0.0)
 }
 
-/// Behind a balancer, the page may be that of another member.
-fn leads(page: &str, member: &str) -> bool {
+/// True if the metrics page belongs to `member` and says that it is the leader. Behind a balancer, the page may be another member's.
+fn metrics_show_leader(page: &str, member: &str) -> bool {
     let id = format!("etcd_server_id{{server_id=\"{member}\"}}");
     metric(page, &id)
         .and(metric(page, "etcd_server_is_leader"))
         .is_some()
 }
 
-/// The keys of all measurements lie between these two.
-const FIRST: &[u8] = b"tidemark-";
-const END: &[u8] = b"tidemark.";
+/// The start of the key range that holds the keys of all measurements.
+const KEYS_START: &[u8] = b"tidemark-";
+/// The exclusive end of that range: `.` sorts directly after `-`.
+const KEYS_END: &[u8] = b"tidemark.";
 const DEFAULT_QUOTA: u64 = 2 << 30;
-const LONGEST_PAGE: u64 = 4 << 20;
-const PAGE_WITHIN: Duration = Duration::from_secs(1);
-const MOST_LEFTOVERS: usize = 100;
+const MAX_PAGE_BYTES: u64 = 4 << 20;
+const METRICS_TIMEOUT: Duration = Duration::from_secs(1);
+const MAX_LEFTOVERS: usize = 100;
 
 #[cfg(test)]
 mod tests {
@@ -243,7 +252,11 @@ mod tests {
     fn the_metrics_name_the_leader() {
         let page =
             |is| format!("etcd_server_id{{server_id=\"8e\"}} 1\netcd_server_is_leader {is}\n");
-        assert!(leads(&page(1), "8e"));
-        assert!(!leads(&page(0), "8e") && !leads(&page(1), "9f") && !leads("", "8e"));
+        assert!(metrics_show_leader(&page(1), "8e"));
+        assert!(
+            !metrics_show_leader(&page(0), "8e")
+                && !metrics_show_leader(&page(1), "9f")
+                && !metrics_show_leader("", "8e")
+        );
     }
 }

@@ -104,15 +104,13 @@ pub(super) struct Compare {
 }
 
 impl Compare {
-    /// Whether a key has this value. One without a value has the version 0.
+    /// A condition that holds if the key has this value. For `None` the key must be absent, which etcd expresses as version 0.
     pub(super) fn holds(key: &[u8], value: Option<Bytes>) -> Self {
-        let (of_version, of_value) = (0, 3);
+        // Values of etcd's enum `CompareTarget`.
+        const VERSION: i32 = 0;
+        const VALUE: i32 = 3;
         Self {
-            target: if value.is_some() {
-                of_value
-            } else {
-                of_version
-            },
+            target: if value.is_some() { VALUE } else { VERSION },
             key: key.to_vec(),
             version: value.is_none().then_some(0),
             value,

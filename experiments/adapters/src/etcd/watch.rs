@@ -13,41 +13,43 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::{Request, Status};
 use tonic_prost::ProstCodec;
 
-pub(super) fn listen(address: String, heard: WriteCallback) -> BoxFuture<()> {
+/// Reports each write that the server at `address` applies, until the connection ends.
+pub(super) fn listen(address: String, on_write: WriteCallback) -> BoxFuture<()> {
     Box::pin(async move {
         if let Ok(server) = EtcdClient::at(&address, true) {
-            // It ends when the server does.
-            let _ = follow(&server, &heard).await;
+            // The watch ends with an error when the server stops, which is expected.
+            let _ = follow(&server, &on_write).await;
         }
     })
 }
 
-async fn follow(server: &EtcdClient, heard: &WriteCallback) -> Result<(), Status> {
+/// Watches all keys, and calls `on_write` for each change.
+async fn follow(server: &EtcdClient, on_write: &WriteCallback) -> Result<(), Status> {
     let mut client = Grpc::new(server.channel());
     let ready = client.ready().await;
     ready.map_err(|error| Status::unavailable(error.to_string()))?;
     let create = WatchCreateRequest {
-        key: ALL.to_vec(),
-        range_end: ALL.to_vec(),
+        key: ALL_KEYS.to_vec(),
+        range_end: ALL_KEYS.to_vec(),
     };
     let watch = WatchRequest {
         create: Some(create),
     };
     let path = PathAndQuery::from_static("/etcdserverpb.Watch/Watch");
     let codec = ProstCodec::<WatchRequest, WatchResponse>::default();
-    // The server ends the watch when the client has nothing more to say.
-    let asked = Request::new(once(watch).chain(pending()));
-    let mut news = client.streaming(asked, path, codec).await?.into_inner();
-    while let Some(WatchResponse { changes }) = news.message().await? {
+    // The server ends the watch when the request stream ends, so the stream is kept open.
+    let request = Request::new(once(watch).chain(pending()));
+    let mut responses = client.streaming(request, path, codec).await?.into_inner();
+    while let Some(WatchResponse { changes }) = responses.message().await? {
         for pair in changes.into_iter().filter_map(|change| change.pair) {
-            heard(&pair.key, &pair.value);
+            on_write(&pair.key, &pair.value);
         }
     }
     Ok(())
 }
 
-/// As both ends of a range, it stands for all keys.
-const ALL: [u8; 1] = [0];
+/// Used as both ends of a range, this key selects all keys.
+const ALL_KEYS: [u8; 1] = [0];
 
 /// etcd's `WatchRequest`.
 #[derive(Clone, PartialEq, Message)]

@@ -8,12 +8,14 @@ use tidemark_store::settings::{switch, variable};
 use tidemark_store::url::Url;
 use tidemark_store::{Address, AddressTls, Credentials, PasswordSource, TlsMode};
 
+/// Returns the servers or sentinels that a URL names, each with its login.
 pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
-    let settings = url.settings(&[USED, WITHOUT_EFFECT])?;
+    let settings = url.settings(&[USED_OPTIONS, IGNORED_OPTIONS])?;
     let get = |names: &[&str]| names.iter().find_map(|name| settings.get(*name).cloned());
     let is = |names: &[&str]| get(names).map(|value| switch(names[0], &value)).transpose();
     let is_socket = url.scheme.ends_with("unix") || url.scheme.ends_with("socket");
     let is_sentinel = url.scheme.ends_with("sentinel");
+    // The path holds the number of a database and, for sentinels, the primary's name. For a socket it is the socket's path instead.
     let parts = url
         .path
         .iter()
@@ -26,26 +28,28 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
     let is_insecure = url.fragment.as_deref() == Some("insecure")
         || is(&["insecure"])? == Some(true)
         || get(&["sslcertreqs"]).is_some_and(|wanted| wanted.to_lowercase().ends_with("none"));
-    let has_s = ["rediss", "valkeys", "+ssl", "+tls"]
+    let has_tls_scheme = ["rediss", "valkeys", "+ssl", "+tls"]
         .iter()
-        .any(|it| url.scheme.contains(it));
+        .any(|part| url.scheme.contains(part));
     let file = |names| get(names).map(PathBuf::from);
     let ca = file(&["cacert", "sslcacerts"]);
-    let mode = match is(&["ssl", "tls"])?.or((has_s || ca.is_some()).then_some(true)) {
+    let mode = match is(&["ssl", "tls"])?.or((has_tls_scheme || ca.is_some()).then_some(true)) {
         Some(true) if is_insecure => Some(TlsMode::Require),
         Some(true) => Some(TlsMode::VerifyFull),
         Some(false) => Some(TlsMode::Disable),
         None => None,
     };
-    let given = url.password.clone().filter(|it| !it.is_empty());
-    let from_outside = || variable("REDISCLI_AUTH").or_else(|| variable("VALKEYCLI_AUTH"));
-    let password = given.or_else(|| get(&["password"])).or_else(from_outside);
-    let in_url = names.first().map(|name| (*name).to_owned());
-    let in_url = in_url.or(url.fragment.clone().filter(|_| is_sentinel));
+    let given = url.password.clone().filter(|password| !password.is_empty());
+    let from_environment = || variable("REDISCLI_AUTH").or_else(|| variable("VALKEYCLI_AUTH"));
+    let password = given
+        .or_else(|| get(&["password"]))
+        .or_else(from_environment);
+    let master_in_url = names.first().map(|name| (*name).to_owned());
+    let master_in_url = master_in_url.or(url.fragment.clone().filter(|_| is_sentinel));
     let options = [
         (
             "master",
-            get(&["master", "mastername", "sentinelmasterid"]).or(in_url),
+            get(&["master", "mastername", "sentinelmasterid"]).or(master_in_url),
         ),
         ("sentinelpassword", get(&["sentinelpassword"])),
         ("sentinel", is_sentinel.then(String::new)),
@@ -56,7 +60,7 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
         // `redis-cli` takes a word without a colon for the password.
         is_user_doubtful: url.user.is_some() && url.password.is_none() && password.is_none(),
         password: PasswordSource::given(password),
-        database: get(&["db", "database"]).or(numbers.first().map(|it| (*it).to_owned())),
+        database: get(&["db", "database"]).or(numbers.first().map(|number| (*number).to_owned())),
         security: AddressTls {
             mode,
             ca,
@@ -75,9 +79,9 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
         Some(path) if is_socket => vec![(format!("/{path}"), None)],
         _ => url.hosts.clone(),
     };
-    let usual = is_sentinel.then_some(SENTINEL_PORT);
+    let default_port = is_sentinel.then_some(SENTINEL_PORT);
     let at = |(host, port): (_, Option<u16>)| {
-        Address::new(&SYSTEM, (host, port.or(usual)), login.clone())
+        Address::new(&SYSTEM, (host, port.or(default_port)), login.clone())
     };
     Ok(hosts.into_iter().map(at).collect())
 }
@@ -99,7 +103,7 @@ pub(super) const SCHEMES: &[&str] = &[
     "rediss-sentinel",
 ];
 const SENTINEL_PORT: u16 = 26379;
-const USED: &[&str] = &[
+const USED_OPTIONS: &[&str] = &[
     "db",
     "database",
     "username",
@@ -121,8 +125,8 @@ const USED: &[&str] = &[
     "sentinelmasterid",
     "sentinelpassword",
 ];
-/// A measurement has timeouts of its own, and never retries.
-const WITHOUT_EFFECT: &[&str] = &[
+/// Options that are accepted and ignored. A measurement has timeouts of its own, and never retries.
+const IGNORED_OPTIONS: &[&str] = &[
     "protocol",
     "family",
     "timeout",

@@ -11,10 +11,11 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 
 pub(super) struct Connection {
     pub(super) socket: BufReader<Socket>,
-    /// Tells the server at its end from others; empty if that is not known.
+    /// The `run_id` of the server at the other end; empty if it is not known.
     pub(super) identity: Arc<str>,
 }
 
+/// A reply in the Redis protocol.
 #[derive(Debug, PartialEq)]
 pub(super) enum RespReply {
     Simple,
@@ -24,7 +25,7 @@ pub(super) enum RespReply {
     List(Vec<RespReply>),
 }
 
-/// What `INFO` says, by the names before the colons. Empty if the user may not ask.
+/// The `name:value` lines of a reply to `INFO`. It is empty if the user may not run `INFO`.
 pub(super) type ServerInfo = BTreeMap<String, String>;
 
 impl Connection {
@@ -33,7 +34,7 @@ impl Connection {
         address: &Address,
         password: Option<String>,
     ) -> Result<Self, LoginError> {
-        let mut this = Self {
+        let mut connection = Self {
             socket: BufReader::new(address.dial().await.map_err(failed)?),
             identity: Arc::default(),
         };
@@ -41,36 +42,46 @@ impl Connection {
         let password = password.as_deref().map(str::as_bytes);
         match (user, password) {
             (None, None) => {}
-            (None, Some(password)) => _ = this.log_in(&[password]).await?,
+            (None, Some(password)) => {
+                connection.log_in(&[password]).await?;
+            }
             (Some(word), None) if address.login.is_user_doubtful => {
-                let as_password = this.log_in(&[word]).await;
+                // The word before the `@` may be a password or a user without one. Try the password first, as `redis-cli` would.
+                let as_password = connection.log_in(&[word]).await;
                 if matches!(as_password, Ok(false) | Err(LoginError::Denied(_))) {
-                    this.log_in(&[word, b""]).await?;
+                    connection.log_in(&[word, b""]).await?;
                     address.confirm_user();
                 }
             }
             (Some(user), password) => {
-                _ = this.log_in(&[user, password.unwrap_or_default()]).await?;
+                connection
+                    .log_in(&[user, password.unwrap_or_default()])
+                    .await?;
             }
         }
-        if let Some(database) = address.login.database.as_ref().filter(|it| *it != "0") {
-            let answer = this.ask(&[b"SELECT", database.as_bytes()]).await;
+        if let Some(database) = address
+            .login
+            .database
+            .as_ref()
+            .filter(|database| *database != "0")
+        {
+            let answer = connection.ask(&[b"SELECT", database.as_bytes()]).await;
             if let RespReply::Error(message) = answer.map_err(failed)? {
                 return Err(LoginError::Failed(message));
             }
         }
-        Ok(this)
+        Ok(connection)
     }
 
-    /// Returns `false` if the server needs no password.
+    /// Sends `AUTH` with these arguments. Returns `false` if the server needs no password.
     async fn log_in(&mut self, words: &[&[u8]]) -> Result<bool, LoginError> {
         let command = [&[b"AUTH".as_slice()], words].concat();
         match self.ask(&command).await.map_err(failed)? {
-            // A server that does not know the command repeats its arguments.
+            // A server that does not know the command repeats its arguments, so its message would reveal the password.
             RespReply::Error(why) if why.contains("unknown command") => {
                 Err(failed("the server does not know the command AUTH"))
             }
-            // Each second text is how Redis said it before version 6.
+            // In this arm and the next, the second text is that of Redis before version 6.
             RespReply::Error(why)
                 if why.contains("without any password") || why.contains("no password is set") =>
             {
@@ -86,7 +97,7 @@ impl Connection {
         }
     }
 
-    /// Learns which server this is, and lets a replica in a cluster answer reads.
+    /// Fetches the server's identity. In a cluster, also sends `READONLY`, so that a replica answers reads.
     pub(super) async fn introduce(&mut self) -> Result<(), LoginError> {
         let answer = self.ask(&[b"INFO"]).await.map_err(failed)?;
         match &answer {
@@ -101,7 +112,11 @@ impl Connection {
         }
         let info = answer.info();
         self.identity = info.get("run_id").map_or("", String::as_str).into();
-        if info.is_empty() || info.get("cluster_enabled").is_some_and(|it| it == "1") {
+        if info.is_empty()
+            || info
+                .get("cluster_enabled")
+                .is_some_and(|value| value == "1")
+        {
             self.ask(&[b"READONLY"]).await.map_err(failed)?;
         }
         Ok(())
@@ -112,6 +127,7 @@ impl Connection {
         is_silent(self.socket.get_ref())
     }
 
+    /// Sends a command, and reads its reply.
     pub(super) async fn ask(&mut self, words: &[&[u8]]) -> io::Result<RespReply> {
         let mut command = format!("*{}\r\n", words.len()).into_bytes();
         for word in words {
@@ -121,31 +137,32 @@ impl Connection {
         }
         self.socket.get_mut().write_all(&command).await?;
         self.socket.get_mut().flush().await?;
-        self.answer(MOST_NESTED).await
+        self.answer(MAX_NESTING).await
     }
 
+    /// Reads one reply. `depth` is how many more levels of nested lists are accepted.
     async fn answer(&mut self, depth: u8) -> io::Result<RespReply> {
         let mut line = String::new();
-        if (&mut self.socket)
-            .take(LONGEST_LINE)
-            .read_line(&mut line)
-            .await?
-            == 0
-        {
+        let mut limited = (&mut self.socket).take(MAX_LINE_BYTES);
+        if limited.read_line(&mut line).await? == 0 {
             return Err(io::Error::other("the server has closed the connection"));
         }
-        let odd = || io::Error::new(io::ErrorKind::InvalidData, "this is not the Redis protocol");
-        let text = line.strip_suffix("\r\n").ok_or_else(odd)?;
-        let (kind, rest) = text.split_at_checked(1).ok_or_else(odd)?;
+        let protocol_error =
+            || io::Error::new(io::ErrorKind::InvalidData, "this is not the Redis protocol");
+        let text = line.strip_suffix("\r\n").ok_or_else(protocol_error)?;
+        let (kind, rest) = text.split_at_checked(1).ok_or_else(protocol_error)?;
         let length = || {
             rest.parse()
                 .ok()
-                .filter(|it| *it <= LONGEST_VALUE)
-                .ok_or_else(odd)
+                .filter(|length| *length <= MAX_VALUE_BYTES)
+                .ok_or_else(protocol_error)
         };
         match kind {
             "+" => Ok(RespReply::Simple),
-            ":" => rest.parse().map(RespReply::Number).map_err(|_| odd()),
+            ":" => rest
+                .parse()
+                .map(RespReply::Number)
+                .map_err(|_| protocol_error()),
             "-" => Ok(RespReply::Error(rest.to_owned())),
             "$" | "*" if rest == "-1" => Ok(RespReply::Value(None)),
             "$" => {
@@ -161,7 +178,7 @@ impl Connection {
                 }
                 Ok(RespReply::List(list))
             }
-            _ => Err(odd()),
+            _ => Err(protocol_error()),
         }
     }
 }
@@ -174,12 +191,12 @@ impl RespReply {
         }
     }
 
-    /// Empty unless it is a value.
+    /// The reply's value as text; empty for any other kind of reply.
     pub(super) fn text(self) -> String {
         String::from_utf8_lossy(&self.value().unwrap_or_default()).into_owned()
     }
 
-    /// Empty unless it is a list.
+    /// The items of a list; empty for any other kind of reply.
     pub(super) fn list(self) -> Vec<Self> {
         match self {
             Self::List(list) => list,
@@ -187,6 +204,7 @@ impl RespReply {
         }
     }
 
+    /// Parses the reply to `INFO`.
     pub(super) fn info(self) -> ServerInfo {
         let text = self.text();
         let lines = text.lines().filter_map(|line| line.split_once(':'));
@@ -200,6 +218,6 @@ fn failed(why: impl ToString) -> LoginError {
     LoginError::Failed(why.to_string())
 }
 
-const LONGEST_LINE: u64 = 1 << 16;
-const LONGEST_VALUE: usize = 512 << 20;
-const MOST_NESTED: u8 = 4;
+const MAX_LINE_BYTES: u64 = 1 << 16;
+const MAX_VALUE_BYTES: usize = 512 << 20;
+const MAX_NESTING: u8 = 4;

@@ -25,12 +25,16 @@ impl MonitoredServer for RedisClient {
     async fn facts(&self, over: ConnectionChoice) -> Result<ServerStatus, Refusal> {
         let mut connection = self.connection(over).await?;
         // A user without the right to ask may still measure.
-        let mut ask =
-            async |words: &[&[u8]]| connection.ask(words).await.map_err(|it| self.broken(&it));
+        let mut ask = async |words: &[&[u8]]| {
+            connection
+                .ask(words)
+                .await
+                .map_err(|error| self.broken(&error))
+        };
         let mut info = ask(&[b"INFO"]).await?.info();
         let has_info = !info.is_empty();
         if !has_info {
-            // Every user may say hello.
+            // Every user may send `HELLO`, whose reply has the role.
             let words = ask(&[b"HELLO", b"2"])
                 .await?
                 .list()
@@ -41,7 +45,7 @@ impl MonitoredServer for RedisClient {
         }
         if let Some(now_us) = info
             .get("server_time_usec")
-            .and_then(|it| it.parse::<u64>().ok())
+            .and_then(|text| text.parse::<u64>().ok())
         {
             let now = now_us / 1_000_000;
             let latest = self.latest_clock.fetch_max(now, Ordering::Relaxed);
@@ -49,7 +53,7 @@ impl MonitoredServer for RedisClient {
                 .store(latest.saturating_sub(now), Ordering::Relaxed);
         }
         let get = |name: &str| info.get(name).cloned();
-        let is = |name: &str, value: &str| info.get(name).is_some_and(|it| it == value);
+        let is = |name: &str, value: &str| info.get(name).is_some_and(|actual| actual == value);
         let number = |name: &str| info.get(name)?.parse::<u64>().ok();
         let program = match get("valkey_version") {
             Some(version) => Some(format!("Valkey {version}")),
@@ -70,7 +74,7 @@ impl MonitoredServer for RedisClient {
                         .saturating_sub(number("mem_not_counted_for_evict").unwrap_or(0)),
                     limit,
                 }),
-            free_connections: free.map(|(most, used)| most.saturating_sub(used)),
+            free_connections: free.map(|(limit, used)| limit.saturating_sub(used)),
             database: Some(
                 self.address
                     .login
@@ -81,7 +85,8 @@ impl MonitoredServer for RedisClient {
             ..ServerStatus::default()
         };
         if is("role", "master") {
-            (facts.role, facts.ids) = (Role::Primary, Vec::from_iter(get("master_replid")));
+            facts.role = Role::Primary;
+            facts.ids = Vec::from_iter(get("master_replid"));
         } else if is("role", "slave") || is("role", "replica") {
             facts.role = Role::Replica;
             let place = get("master_host").zip(get("master_port"));
@@ -93,18 +98,17 @@ impl MonitoredServer for RedisClient {
                     channel: None,
                 });
             facts.sources.extend(source);
-            facts.stopped = match (
-                is("master_sync_in_progress", "1"),
-                is("master_link_status", "down"),
-            ) {
-                (true, _) => Some("it is still copying the data of its primary".to_owned()),
-                (false, true) => Some("it is not connected to its primary".to_owned()),
-                (false, false) => None,
-            };
+            if is("master_sync_in_progress", "1") {
+                facts.stopped = Some("it is still copying the data of its primary".to_owned());
+            } else if is("master_link_status", "down") {
+                facts.stopped = Some("it is not connected to its primary".to_owned());
+            }
         }
         if over == ConnectionChoice::New && has_info {
             let client = ask(&[b"CLIENT", b"INFO"]).await?.text();
-            let place = client.split(' ').find_map(|it| it.strip_prefix("laddr="));
+            let place = client
+                .split(' ')
+                .find_map(|field| field.strip_prefix("laddr="));
             facts.name = place.map(str::to_owned);
             if is("cluster_enabled", "1") {
                 facts.key_tag = topology::tag(&ask(&[b"CLUSTER", b"NODES"]).await?.text());
@@ -115,13 +119,13 @@ impl MonitoredServer for RedisClient {
         Ok(facts)
     }
 
-    /// Pings and the greetings of sentinels move the offset too, but change no key.
+    /// Reads the replication offset. Pings and the messages of sentinels move it too, so commits are counted by changed keys.
     async fn position(&self, _: &ServerStatus) -> Result<PositionReading, Refusal> {
         let info = self.ask(&[b"INFO"]).await?.info();
         let get = |name: &str| info.get(name).cloned();
         let offset = get("slave_repl_offset").or(get("master_repl_offset"));
         let Some((stream, offset)) =
-            get("master_replid").zip(offset.and_then(|it| it.parse().ok()))
+            get("master_replid").zip(offset.and_then(|text| text.parse().ok()))
         else {
             return Err(Refusal::new(
                 StatusCode::FailedPrecondition,
@@ -131,7 +135,7 @@ impl MonitoredServer for RedisClient {
         Ok(PositionReading {
             identity: get("run_id").unwrap_or_default().into(),
             position: ReplicationPosition::at(&stream, offset),
-            commits: get("rdb_changes_since_last_save").and_then(|it| it.parse().ok()),
+            commits: get("rdb_changes_since_last_save").and_then(|text| text.parse().ok()),
             // A promotion starts a new stream.
             term: stream,
         })
@@ -141,8 +145,8 @@ impl MonitoredServer for RedisClient {
         self.idle.narrow(kept);
     }
 
-    async fn vet(&self, duty: MeasurementRole, key: &[u8]) -> Result<Vec<SurveyWarning>, Refusal> {
-        if let MeasurementRole::Position { .. } = duty {
+    async fn vet(&self, role: MeasurementRole, key: &[u8]) -> Result<Vec<SurveyWarning>, Refusal> {
+        if let MeasurementRole::Position { .. } = role {
             return Ok(Vec::new());
         }
         if let Err(refusal) = self.read(key).await
@@ -150,20 +154,20 @@ impl MonitoredServer for RedisClient {
         {
             return Err(refusal);
         }
-        if duty != MeasurementRole::Reads {
+        if role != MeasurementRole::Reads {
             // The key does not exist, so neither command changes anything.
             self.ask(&[b"SET", key, b"", b"XX", b"PX", b"1"]).await?;
             self.remove(key).await?;
         }
-        // This also compares its clock with those of the replicas, which have all answered by now.
-        let is_hidden = self.facts(ConnectionChoice::Any).await?.is_anonymous();
+        // Fetching the status also compares this server's clock with those of the replicas, which have all answered by now.
+        if !self.facts(ConnectionChoice::Any).await?.is_anonymous() {
+            return Ok(Vec::new());
+        }
         let note = format!(
             "The user may not run INFO at {}, so its replication and its memory were not checked, and servers behind that address cannot be told apart.",
             self.address.place()
         );
-        Ok(Vec::from_iter(
-            is_hidden.then_some(SurveyWarning::Note(note)),
-        ))
+        Ok(vec![SurveyWarning::Note(note)])
     }
 
     fn intent(&self) -> String {
@@ -209,12 +213,13 @@ impl MonitoredServer for RedisClient {
 }
 
 impl RedisClient {
-    /// The keys that match; none in a large database, where looking at all keys would be a load of its own.
+    /// Lists the keys that match a pattern. Returns none for a large database, where a scan would itself be a heavy load.
     async fn scan(&self, pattern: &str) -> Result<Vec<Bytes>, Refusal> {
-        let (mut keys, mut cursor) = (Vec::new(), "0".to_owned());
+        let mut keys = Vec::new();
+        let mut cursor = "0".to_owned();
         if !matches!(
             self.ask(&[b"DBSIZE"]).await?,
-            RespReply::Number(..=MOST_SCANNED)
+            RespReply::Number(..=MAX_SCANNED)
         ) {
             return Ok(keys);
         }
@@ -238,4 +243,4 @@ impl RedisClient {
 }
 
 const KEYS_AT_ONCE: usize = 500;
-const MOST_SCANNED: i64 = 100_000;
+const MAX_SCANNED: i64 = 100_000;

@@ -8,41 +8,45 @@ use tidemark_store::system::WriteCallback;
 use tidemark_store::{BoxFuture, ConnectionChoice};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _};
 
-pub(super) fn listen(address: String, heard: WriteCallback) -> BoxFuture<()> {
+/// Reports each `SET` that the server at `address` executes, until the connection ends.
+pub(super) fn listen(address: String, on_write: WriteCallback) -> BoxFuture<()> {
     Box::pin(async move {
         let Ok(server) = RedisClient::at(&address, 0) else {
             return;
         };
         if let Ok(mut connection) = server.connection(ConnectionChoice::New).await {
-            // It ends when the server does.
-            let _ = follow(&mut connection, &heard).await;
+            // Monitoring may end with an error when the server stops, which is expected.
+            let _ = follow(&mut connection, &on_write).await;
         }
     })
 }
 
-async fn follow(connection: &mut Connection, heard: &WriteCallback) -> io::Result<()> {
+async fn follow(connection: &mut Connection, on_write: &WriteCallback) -> io::Result<()> {
     connection.ask(&[b"MONITOR"]).await?;
     let mut line = Vec::new();
-    while (&mut connection.socket)
-        .take(LONGEST_LINE)
-        .read_until(b'\n', &mut line)
-        .await?
-        > 0
-    {
-        if let Some((key, value)) = set(&line) {
-            heard(&key, &value);
+    loop {
+        let mut limited = (&mut connection.socket).take(MAX_LINE_BYTES);
+        if limited.read_until(b'\n', &mut line).await? == 0 {
+            return Ok(());
+        }
+        if let Some((key, value)) = parse_set_command(&line) {
+            on_write(&key, &value);
         }
         line.clear();
     }
-    Ok(())
 }
 
-/// The key and the value in a line like `+1339518083.107412 [0 127.0.0.1:60866] "set" "key" "value"`.
-fn set(line: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
+/// Returns the key and the value of a `MONITOR` line like `+1339518083.107412 [0 127.0.0.1:60866] "set" "key" "value"`; `None` for any
+/// other command.
+fn parse_set_command(line: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
     let mut bytes = line.iter().copied();
     let command = word(&mut bytes)?;
-    let is_set = command.eq_ignore_ascii_case(b"set");
-    is_set.then(|| Some((word(&mut bytes)?, word(&mut bytes)?)))?
+    if !command.eq_ignore_ascii_case(b"set") {
+        return None;
+    }
+    let key = word(&mut bytes)?;
+    let value = word(&mut bytes)?;
+    Some((key, value))
 }
 
 /// The next word in quotes, without its escapes.
@@ -69,7 +73,7 @@ fn word(bytes: &mut impl Iterator<Item = u8>) -> Option<Vec<u8>> {
     }
 }
 
-const LONGEST_LINE: u64 = 1 << 30;
+const MAX_LINE_BYTES: u64 = 1 << 30;
 
 #[cfg(test)]
 mod tests {
@@ -79,9 +83,9 @@ mod tests {
     fn a_write_is_found_whatever_its_bytes() {
         let line = br#"+1339518083.107412 [0 127.0.0.1:60866] "SET" "a\"b\\" "c1.5 \x00\r\n\xff" "PX" "9""#;
         let found = (b"a\"b\\".to_vec(), b"c1.5 \0\r\n\xff".to_vec());
-        assert_eq!(set(line), Some(found));
+        assert_eq!(parse_set_command(line), Some(found));
         for other in [r#"+1.2 [0 x] "get" "a""#, r#"+1.2 [0 x] "set" "a""#, "+OK"] {
-            assert_eq!(set(other.as_bytes()), None, "{other}");
+            assert_eq!(parse_set_command(other.as_bytes()), None, "{other}");
         }
     }
 }

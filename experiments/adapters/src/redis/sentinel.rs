@@ -26,10 +26,11 @@ pub(super) fn configure(slot: &ServerSlot, down_after: Duration) -> anyhow::Resu
                 .map(|(_, port)| port)
                 .context("a sentinel has no address")
         };
-        let (own, primary) = (port(slot.id)?, port(NodeId::node(1))?);
+        let own_port = port(slot.id)?;
+        let primary = port(NodeId::node(1))?;
         let sentinels = slot.links.keys().filter(|id| id.role() == Role::Gateway);
         let text = format!(
-            "port {}\nbind 127.0.0.1\ndir {}\nsentinel announce-ip 127.0.0.1\nsentinel announce-port {own}\n\
+            "port {}\nbind 127.0.0.1\ndir {}\nsentinel announce-ip 127.0.0.1\nsentinel announce-port {own_port}\n\
              sentinel monitor {NAME} 127.0.0.1 {primary} {}\nsentinel down-after-milliseconds {NAME} {}\n\
              sentinel failover-timeout {NAME} {}\n",
             slot.port,
@@ -43,7 +44,7 @@ pub(super) fn configure(slot: &ServerSlot, down_after: Duration) -> anyhow::Resu
     Ok(file.display().to_string())
 }
 
-/// Whether a sentinel knows all others and every replica, so that it can replace the primary.
+/// True if a sentinel has discovered all other sentinels and every replica, so that it can replace the primary.
 pub(super) async fn is_ready(sentinel: &RedisClient, slot: &ServerSlot) -> bool {
     let count = |role: Role| slot.links.keys().filter(|id| id.role() == role).count();
     let known = format!(
@@ -52,7 +53,7 @@ pub(super) async fn is_ready(sentinel: &RedisClient, slot: &ServerSlot) -> bool 
         count(Role::Gateway)
     );
     let answer = sentinel.ask(&[b"INFO", b"sentinel"]).await;
-    answer.is_ok_and(|answer| master(&answer).is_some_and(|line| line.ends_with(&known)))
+    answer.is_ok_and(|answer| primary_line(&answer).is_some_and(|line| line.ends_with(&known)))
 }
 
 /// Clients that ask their sentinel for the primary before each request.
@@ -60,7 +61,7 @@ pub(super) struct SentinelClients {
     servers: Arc<dyn Store>,
     /// The connections of each client to each sentinel.
     sentinels: BTreeMap<(NodeId, NodeId), Arc<RedisClient>>,
-    /// The nodes by the addresses that sentinels know.
+    /// Maps the address under which the sentinels know a server to its node.
     nodes: Arc<BTreeMap<String, NodeId>>,
 }
 
@@ -103,7 +104,8 @@ impl Store for SentinelClients {
             return self.servers.call(client, node, request, k, within);
         }
         let sentinel = Arc::clone(self.sentinels.get(&(client, node))?);
-        let (servers, nodes) = (Arc::clone(&self.servers), Arc::clone(&self.nodes));
+        let servers = Arc::clone(&self.servers);
+        let nodes = Arc::clone(&self.nodes);
         Some(Box::pin(async move {
             let clock = Clock::start();
             // Nothing was written yet, whatever fails here.
@@ -129,8 +131,8 @@ impl Store for SentinelClients {
     }
 }
 
-/// What a sentinel says of its primary: `master0:name=tidemark,status=ok,address=127.0.0.1:7001,slaves=2,sentinels=3`.
-fn master(answer: &RespReply) -> Option<String> {
+/// Finds the line about the primary in a sentinel's `INFO`: `master0:name=tidemark,status=ok,address=127.0.0.1:7001,slaves=2,sentinels=3`.
+fn primary_line(answer: &RespReply) -> Option<String> {
     let RespReply::Value(Some(about)) = answer else {
         return None;
     };
@@ -139,8 +141,9 @@ fn master(answer: &RespReply) -> Option<String> {
     Some(line.to_owned())
 }
 
+/// Finds the primary's address in a sentinel's `INFO`.
 fn primary(answer: &RespReply) -> Option<String> {
-    let line = master(answer)?;
+    let line = primary_line(answer)?;
     let mut parts = line.split(',');
     let address = parts.find_map(|part| part.strip_prefix("address="))?;
     Some(address.to_owned())
@@ -148,5 +151,5 @@ fn primary(answer: &RespReply) -> Option<String> {
 
 /// What the sentinels call the primary and its replicas.
 const NAME: &str = "tidemark";
-/// If no sentinel wins the vote, they wait for twice this time before the next one.
+/// The sentinels' `failover-timeout`. If no sentinel wins the vote, they wait twice this long before the next one.
 const FAILOVER_WITHIN: Duration = Duration::from_secs(2);
