@@ -131,15 +131,15 @@ impl ForeignSystem for CommandOptions {
     fn command(&self, program: &Path, slot: &ServerSlot) -> anyhow::Result<Vec<String>> {
         let template = self.template();
         let filled =
-            |words: &[String]| Vec::from_iter(words.iter().map(|it| template.fill(it, slot)));
+            |words: &[String]| Vec::from_iter(words.iter().map(|word| template.fill(word, slot)));
         let is_empty = fs::read_dir(&slot.data)?.next().is_none();
-        // It is beside the data, so that a wiped node does not begin a second cluster.
+        // The marker file is beside the data folder, so that a wiped node does not bootstrap a second cluster.
         let is_first = File::create_new(slot.data.with_extension("started")).is_ok();
         self.write_files(slot)?;
         let variables = settings_of(&self.env);
         let variables =
             variables.map(|(name, value)| format!("{name}={}", template.fill(&value, slot)));
-        // They go directly before each program, because a shell would drop the names with dots.
+        // The variables are set by `env` directly before each program, because a shell would drop the names with dots.
         let mut env = Vec::new();
         if !self.env.is_empty() {
             env.extend(["env".to_owned(), "--".to_owned()]);
@@ -148,9 +148,9 @@ impl ForeignSystem for CommandOptions {
         let mut command = Vec::new();
         if is_empty && !self.init.is_empty() {
             let init = [env.clone(), filled(&self.init)].concat();
-            // As a part of the server's process, it has the server's namespace, log and time limit.
+            // A shell runs `init` and then replaces itself with the server. That gives `init` the server's namespace, log and time limit.
             let words: String = (1..=init.len())
-                .map(|it| format!("\"${{{it}}}\" "))
+                .map(|position| format!("\"${{{position}}}\" "))
                 .collect();
             let failed = r#"{ status=$?; echo "system.init has failed" >&2; exit $status; }"#;
             let script = format!("{words}|| {failed}; shift {}; exec \"$@\"", init.len());
@@ -167,9 +167,10 @@ impl ForeignSystem for CommandOptions {
     }
 
     fn ready(&self, slot: &ServerSlot) -> BoxFuture<anyhow::Result<()>> {
-        let ends = (NodeId::client(1), NodeId::node(1));
+        let client = NodeId::client(1);
+        let node = NodeId::node(1);
         let address = format!("127.0.0.1:{}", slot.port);
-        let store = self.connect(&BTreeMap::from([(ends, address)]));
+        let store = self.connect(&BTreeMap::from([((client, node), address)]));
         Box::pin(async move {
             let store = store?;
             loop {
@@ -183,11 +184,11 @@ impl ForeignSystem for CommandOptions {
                     },
                     options: Default::default(),
                 };
-                let reply = store.call(ends.0, ends.1, read, 0, ANSWERED_WITHIN);
+                let reply = store.call(client, node, read, 0, ANSWERED_WITHIN);
                 if let Reply::Got(_) = reply.context("it has no link")?.await {
                     return Ok(());
                 }
-                sleep(LOOK_EVERY).await;
+                sleep(POLL_INTERVAL).await;
             }
         })
     }
@@ -214,7 +215,7 @@ impl ForeignSystem for CommandOptions {
                 updates: true,
                 ..Capabilities::default()
             },
-            // What a client program lacks shows when it starts.
+            // If a client program lacks one of these, that shows when it starts.
             Some(Protocol::Redis | Protocol::Etcd | Protocol::Postgres | Protocol::Mysql)
             | None => Capabilities::USUAL,
         }
@@ -234,13 +235,13 @@ impl ForeignSystem for CommandOptions {
         let template = self.template();
         template.check()?;
         for (name, words) in [("command", &self.command), ("init", &self.init)] {
-            if let Some((place, reason)) = template.mistake_in_command(words) {
-                return refuse(format!("{name}[{place}]"), &reason);
+            if let Some((index, reason)) = template.mistake_in_command(words) {
+                return refuse(format!("{name}[{index}]"), &reason);
             }
         }
-        for (place, word) in self.bootstrap.iter().enumerate() {
+        for (index, word) in self.bootstrap.iter().enumerate() {
             if let Some(reason) = template.mistake(word) {
-                return refuse(format!("bootstrap[{place}]"), &reason);
+                return refuse(format!("bootstrap[{index}]"), &reason);
             }
         }
         for (name, text) in &self.files {
@@ -256,23 +257,21 @@ impl ForeignSystem for CommandOptions {
             }
         }
         for ((name, text), value) in settings_of(&self.env).zip(self.env.values()) {
-            let reason = match () {
-                () if name.is_empty() || name.contains('=') => {
-                    Some("is no name of a variable".to_owned())
-                }
-                () if value.is_array() || value.is_object() => {
-                    Some("must be a text or a number; put a name with dots in quotes".to_owned())
-                }
-                () => template.mistake(&text),
+            let reason = if name.is_empty() || name.contains('=') {
+                Some("is no name of a variable".to_owned())
+            } else if value.is_array() || value.is_object() {
+                Some("must be a text or a number; put a name with dots in quotes".to_owned())
+            } else {
+                template.mistake(&text)
             };
             if let Some(reason) = reason {
                 return refuse("env".to_owned(), &format!("has {name:?}, which {reason}"));
             }
         }
-        for (place, word) in self.client.iter().enumerate() {
+        for (index, word) in self.client.iter().enumerate() {
             // Other braces are the program's own, as in a script after `python3 -c`.
             if PLACEHOLDERS.contains(&word.as_str()) {
-                let option = format!("client[{place}]");
+                let option = format!("client[{index}]");
                 let reason = format!(
                     "{option} is {word}, but only command takes placeholders; each request tells the client program its node"
                 );
@@ -298,18 +297,21 @@ impl ForeignSystem for CommandOptions {
 }
 
 impl CommandOptions {
-    /// Writes the files that are missing, or whose text has changed with the server's port. A server may add to the others.
+    /// Writes the plan's files into the data folder. A file is left alone if it exists and its template gives the same text as last time,
+    /// because the server may have added to it.
     fn write_files(&self, slot: &ServerSlot) -> anyhow::Result<()> {
-        let (template, originals) = (self.template(), slot.data.with_extension("files"));
+        let template = self.template();
+        let originals = slot.data.with_extension("files");
         for (name, text) in &self.files {
-            let (text, paths) = (
-                template.fill(text, slot),
-                [slot.data.join(name), originals.join(name)],
-            );
-            if paths[0].exists() && fs::read_to_string(&paths[1]).is_ok_and(|it| it == text) {
+            let text = template.fill(text, slot);
+            let file = slot.data.join(name);
+            // A copy of the text as it was last written, which the server does not touch.
+            let original = originals.join(name);
+            if file.exists() && fs::read_to_string(&original).is_ok_and(|previous| previous == text)
+            {
                 continue;
             }
-            for path in paths {
+            for path in [file, original] {
                 fs::create_dir_all(path.parent().context("a file has a folder")?)?;
                 fs::write(&path, &text).with_context(|| path.display().to_string())?;
             }
@@ -323,7 +325,7 @@ fn default_ready_within() -> Span {
 }
 
 const PLACEHOLDERS: [&str; 6] = ["{id}", "{host}", "{port}", "{data}", "{primary}", "{peers}"];
-/// `{port}` in a network namespace.
+/// The default for `{port}` in a network namespace.
 const PORT: u16 = 7000;
 const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);

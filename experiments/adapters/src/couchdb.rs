@@ -46,16 +46,15 @@ impl ScriptedStore for CouchdbOptions {
     const CLIENT: &str = include_str!("couchdb/client.py");
 
     fn command(&self, program: &Path, slot: &ServerSlot) -> anyhow::Result<Vec<String>> {
-        let (host, data) = (slot.host(), slot.data.display());
+        let host = slot.host();
+        let data = slot.data.display();
         let script = program.canonicalize()?;
         let release = script
             .ancestors()
             .nth(2)
             .context("couchdb is in no folder bin")?;
-        let (ini, args) = (
-            slot.data.with_extension("ini"),
-            slot.data.with_extension("args"),
-        );
+        let ini = slot.data.with_extension("ini");
+        let args = slot.data.with_extension("args");
         fs::write(&args, format!("-name couchdb@{host} {ERLANG}\n"))?;
         // CouchDB adds to this file, and needs that after a restart.
         if !ini.exists() {
@@ -72,7 +71,7 @@ impl ScriptedStore for CouchdbOptions {
         let path = std::env::var("PATH").unwrap_or_default();
         Ok(vec![
             "env".to_owned(),
-            // Its script calls the programs of Erlang that were installed with it.
+            // CouchDB's start script must find the Erlang programs that were installed with it.
             format!("PATH={}:{path}", program.with_file_name("").display()),
             format!("HOME={data}"),
             "ERL_CRASH_DUMP_SECONDS=0".to_owned(),
@@ -89,7 +88,8 @@ impl ScriptedStore for CouchdbOptions {
     fn model(&self, nodes: u16, _: Span) -> Option<ModelPreset> {
         let n = nodes.min(3);
         // A read of all leaves waits for a second answer even with r = 1 (fabric_doc_open_revs.erl).
-        let (r, w) = (self.r.max(2).min(n), self.w.min(n));
+        let r = self.r.max(2).min(n);
+        let w = self.w.min(n);
         let changes = [
             format!("n={n}"),
             format!("preferred_reads={r}"),

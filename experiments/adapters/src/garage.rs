@@ -53,7 +53,7 @@ impl ScriptedStore for GarageOptions {
     const CLIENT: &str = include_str!("garage/client.py");
 
     fn command(&self, program: &Path, slot: &ServerSlot) -> anyhow::Result<Vec<String>> {
-        let at = |port: u16| format!("{}:{port}", slot.host());
+        let own_address = |port: u16| format!("{}:{port}", slot.host());
         let mut settings = json!({
             "replication_factor": hosts(slot).count().min(REPLICAS),
             "consistency_mode": self.mode,
@@ -61,10 +61,10 @@ impl ScriptedStore for GarageOptions {
             "data_dir": slot.data.join("data"),
             // Only the run can reach its namespaces.
             "rpc_secret": "0".repeat(64),
-            "rpc_bind_addr": at(3901),
-            "rpc_public_addr": at(3901),
+            "rpc_bind_addr": own_address(RPC_PORT),
+            "rpc_public_addr": own_address(RPC_PORT),
             "s3_api": { "s3_region": "garage" },
-            "k2v_api": { "api_bind_addr": at(Self::PORT) },
+            "k2v_api": { "api_bind_addr": own_address(Self::PORT) },
         });
         for (name, value) in &self.config {
             settings[name] = value.clone();
@@ -96,4 +96,6 @@ impl ScriptedStore for GarageOptions {
     }
 }
 
+/// The port for traffic between servers.
+const RPC_PORT: u16 = 3901;
 const REPLICAS: usize = 3;

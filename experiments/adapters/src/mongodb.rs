@@ -93,7 +93,7 @@ impl ScriptedStore for MongodbOptions {
             "--replSet=tidemark".to_owned(),
             format!("--bind_ip={}", slot.host()),
             format!("--dbpath={}", slot.data.display()),
-            // All servers would use the same file for it.
+            // All servers would use the same path for their Unix socket.
             "--nounixsocket".to_owned(),
             // By default, each server takes half of the machine's memory, and a twentieth of its disk.
             "--wiredTigerCacheSizeGB=0.25".to_owned(),

@@ -14,31 +14,34 @@ use tidemark_store::system::{
 };
 use tidemark_store::{BoxFuture, Store};
 
-/// What such a store's file says of it.
+/// The description of a store that runs in network namespaces, and whose client is a Python script.
 pub(crate) trait ScriptedStore: Send + serde::Serialize + 'static {
-    /// Its name in plans, and for `experiments/install-store`.
+    /// The store's name in plans, and for `experiments/install-store`.
     const NAME: &str;
+    /// The name of the server's program.
     const PROGRAM: &str;
     /// The port for clients.
     const PORT: u16;
+    /// True if a read may return several versions.
     const HAS_SIBLINGS: bool;
     /// The text of the client program. Its argument is the plan's options as JSON, with the server's path as `program`.
     const CLIENT: &str;
 
-    /// As [`ForeignSystem::command`].
+    /// Prepares a server's files, and returns the command that starts it. See [`ForeignSystem::command`].
     fn command(&self, program: &Path, slot: &ServerSlot) -> anyhow::Result<Vec<String>>;
 
-    /// As [`ForeignSystem::capabilities`].
+    /// What the store offers besides gets, puts and deletes.
     fn capabilities(&self) -> Capabilities {
         Capabilities::default()
     }
 
-    /// As [`ForeignSystem::model`].
+    /// The plan with which the simulator models the store, if there is one. See [`ForeignSystem::model`].
     fn model(&self, _nodes: u16, _timeout: Span) -> Option<ModelPreset> {
         None
     }
 }
 
+/// Wraps the options of a scripted store as the system that a plan runs.
 pub(crate) fn store(options: impl ScriptedStore) -> Option<ForeignStore> {
     Some(ForeignStore {
         has_primary: false,
@@ -53,9 +56,11 @@ pub(crate) fn store(options: impl ScriptedStore) -> Option<ForeignStore> {
 pub(crate) fn hosts(slot: &ServerSlot) -> impl Iterator<Item = &str> {
     slot.links
         .values()
-        .filter_map(|link| Some(link.rsplit_once(':')?.0))
+        .filter_map(|link| link.rsplit_once(':'))
+        .map(|(host, _)| host)
 }
 
+/// Adapts a [`ScriptedStore`] to [`ForeignSystem`].
 struct ScriptedSystem<S>(S);
 
 impl<S: ScriptedStore> ForeignSystem for ScriptedSystem<S> {
@@ -86,7 +91,7 @@ impl<S: ScriptedStore> ForeignSystem for ScriptedSystem<S> {
     fn hosting(&self) -> Hosting {
         let mut options = serde_json::to_value(&self.0).unwrap_or_default();
         let program = installed(&[S::PROGRAM], self.folders());
-        options["program"] = program.map_or(Value::Null, |it| it.display().to_string().into());
+        options["program"] = program.map_or(Value::Null, |path| path.display().to_string().into());
         Hosting::scripted(S::NAME, S::PORT, (S::CLIENT, options), S::HAS_SIBLINGS)
     }
 

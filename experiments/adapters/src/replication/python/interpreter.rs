@@ -10,17 +10,25 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+/// A running Python process.
 pub(super) struct Interpreter {
-    pipes: Mutex<(Child, BufReader<ChildStdout>)>,
-    /// Whether it has died, or is in the middle of an input.
+    process: Mutex<Process>,
+    /// True if the process has died, or is in the middle of handling an input.
     is_busy: AtomicBool,
 }
 
+/// The child process, with a buffered reader for its standard output.
+struct Process {
+    child: Child,
+    answers: BufReader<ChildStdout>,
+}
+
 impl Interpreter {
-    /// Starting one takes longer than a short run, so a thread keeps it.
+    /// Returns this thread's interpreter, and starts one if there is none that is usable. It is kept because starting Python takes longer
+    /// than a short run.
     pub(super) fn of_this_thread() -> Result<Arc<Self>, String> {
         CURRENT.with_borrow_mut(|current| {
-            current.take_if(|it| it.is_busy.load(Ordering::Relaxed));
+            current.take_if(|interpreter| interpreter.is_busy.load(Ordering::Relaxed));
             match current {
                 Some(running) => Ok(Arc::clone(running)),
                 None => Ok(Arc::clone(current.insert(Arc::new(Self::start()?)))),
@@ -28,15 +36,16 @@ impl Interpreter {
         })
     }
 
-    /// Sends a line, and returns the list that comes back.
+    /// Sends `question` as a line of JSON, and returns the list that Python answers with.
     pub(super) fn ask(&self, question: &Value) -> Result<Vec<Value>, String> {
-        let (child, answers) = &mut *self.pipes.lock().unwrap_or_else(PoisonError::into_inner);
+        let Process { child, answers } =
+            &mut *self.process.lock().unwrap_or_else(PoisonError::into_inner);
         let mut line = serde_json::to_vec(question).expect("a value can be written");
         line.push(b'\n');
         let is_sent = child
             .stdin
             .as_mut()
-            .is_some_and(|it| it.write_all(&line).is_ok());
+            .is_some_and(|stdin| stdin.write_all(&line).is_ok());
         line.clear();
         if !is_sent
             || !answers
@@ -46,7 +55,7 @@ impl Interpreter {
             self.set_busy(true);
             let status = child
                 .wait()
-                .map_or_else(|error| error.to_string(), |it| it.to_string());
+                .map_or_else(|error| error.to_string(), |status| status.to_string());
             return Err(format!("{PROGRAM} has ended ({status})"));
         }
         serde_json::from_slice(&line).map_err(|error| {
@@ -55,14 +64,15 @@ impl Interpreter {
         })
     }
 
-    /// Lets it forget a node.
+    /// Tells the interpreter to forget the node with this number.
     pub(super) fn stop(&self, node: u64) {
         if !self.is_busy.load(Ordering::Relaxed) {
             let _ = self.ask(&json!(["stop", node]));
         }
     }
 
-    /// With `true`, nobody else may use it. That lasts if an input is given up halfway, because it may then wait for a query's result.
+    /// Marks the start or the end of an input. If an input is abandoned halfway, the interpreter stays busy and is not reused, because it
+    /// may still wait for the result of a query.
     pub(super) fn set_busy(&self, is_busy: bool) {
         self.is_busy.store(is_busy, Ordering::Relaxed);
     }
@@ -77,7 +87,7 @@ impl Interpreter {
         })?;
         let answers = BufReader::new(child.stdout.take().expect("it is piped"));
         let interpreter = Self {
-            pipes: Mutex::new((child, answers)),
+            process: Mutex::new(Process { child, answers }),
             is_busy: AtomicBool::new(false),
         };
         interpreter.ask(&json!(MODULES))?;
@@ -87,16 +97,20 @@ impl Interpreter {
 
 impl Drop for Interpreter {
     fn drop(&mut self) {
-        // Waiting closes its input, and it ends then.
-        let (child, _) = self.pipes.get_mut().unwrap_or_else(PoisonError::into_inner);
+        // Waiting closes the child's standard input, which makes it exit.
+        let Process { child, .. } = self
+            .process
+            .get_mut()
+            .unwrap_or_else(PoisonError::into_inner);
         let _ = child.wait();
     }
 }
 
-/// The name, the file and the bytes of each module that the user wrote. The protocol's own comes first.
+/// The modules that the user wrote, each as `[name, file, source]`. The protocol's own module comes first.
 pub(super) type Sources = Vec<[String; 3]>;
 
-/// The sources of a protocol when this process first read them, so that an edit changes no sweep halfway.
+/// Reads the protocol in `file` and the user's modules that it imports. The result is cached, so that editing a file does not change a
+/// sweep halfway.
 pub(super) fn sources_of(file: &str) -> Result<Sources, String> {
     static SOURCES: Mutex<BTreeMap<PathBuf, Sources>> = Mutex::new(BTreeMap::new());
     let unreadable = |error| format!("it cannot be read: {error}");
@@ -106,13 +120,13 @@ pub(super) fn sources_of(file: &str) -> Result<Sources, String> {
         return Ok(sources.clone());
     }
     let mut bytes = Vec::new();
-    let read = File::open(&path).and_then(|it| it.take(MOST_BYTES + 1).read_to_end(&mut bytes));
-    if read.map_err(unreadable)? as u64 > MOST_BYTES {
+    let read = File::open(&path).and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut bytes));
+    if read.map_err(unreadable)? as u64 > MAX_BYTES {
         return Err(format!(
-            "it has more than {MOST_BYTES} bytes, which is the limit"
+            "it has more than {MAX_BYTES} bytes, which is the limit"
         ));
     }
-    // Python finds the encoding itself. In a new interpreter, the imports of other protocols hide no module.
+    // Python detects the encoding itself. A new interpreter is used, so that the imports of other protocols hide no module.
     let question = json!([
         "collect",
         path.to_string_lossy(),
@@ -121,12 +135,13 @@ pub(super) fn sources_of(file: &str) -> Result<Sources, String> {
     let sources: Sources = match Interpreter::start()?.ask(&question)?.pop() {
         Some(Value::String(reason)) => return Err(format!("it cannot be used:\n{reason}")),
         answer => {
-            serde_json::from_value(answer.unwrap_or_default()).map_err(|it| it.to_string())?
+            serde_json::from_value(answer.unwrap_or_default()).map_err(|error| error.to_string())?
         }
     };
-    if sources.iter().map(|it| it[2].len()).sum::<usize>() > MOST_BYTES_IN_ALL {
+    let total_bytes: usize = sources.iter().map(|[_, _, source]| source.len()).sum();
+    if total_bytes > MAX_TOTAL_BYTES {
         return Err(format!(
-            "its modules have more than {MOST_BYTES_IN_ALL} bytes, which is the limit; install the large ones with pip"
+            "its modules have more than {MAX_TOTAL_BYTES} bytes, which is the limit; install the large ones with pip"
         ));
     }
     Ok(known.entry(path).or_insert(sources).clone())
@@ -136,10 +151,11 @@ thread_local! {
     static CURRENT: RefCell<Option<Arc<Interpreter>>> = const { RefCell::new(None) };
 }
 
-const MOST_BYTES: u64 = 1_000_000;
-const MOST_BYTES_IN_ALL: usize = 8_000_000;
+const MAX_BYTES: u64 = 1_000_000;
+const MAX_TOTAL_BYTES: usize = 8_000_000;
 const PROGRAM: &str = "python3";
-/// They come with the program, so nothing needs to be installed, and their version is the right one.
+/// Tidemark's own Python modules, each with its source. They are embedded, so nothing needs to be installed and their version always
+/// matches.
 const MODULES: [(&str, &str); 4] = [
     ("tidemark", ""),
     ("tidemark.protocol", include_str!("protocol.py")),

@@ -48,7 +48,7 @@ struct StoredSources {
 impl plugin::Options for PythonOptions {}
 
 impl PythonOptions {
-    /// The sources that the plan holds of its file, or else those on disk.
+    /// The sources stored in the plan if they belong to `file`, and otherwise those on disk.
     fn sources(&self) -> Result<Sources, String> {
         match self.sources.modules.first() {
             Some([_, file, _]) if *file == self.file => Ok(self.sources.modules.clone()),
@@ -56,7 +56,7 @@ impl PythonOptions {
         }
     }
 
-    /// The options for Python, each with its seconds if it is a time.
+    /// The options for Python, each as `[name, JSON text, seconds]`. The seconds are null unless the value is a duration.
     fn with_seconds(&self) -> Value {
         let seconds = |value: &Value| Some(value.as_str()?.parse::<Span>().ok()?.0.as_secs_f64());
         let each = self
@@ -67,7 +67,7 @@ impl PythonOptions {
     }
 }
 
-/// What the class says about itself.
+/// The defaults of the options, the promises and the placement that the Python class declares.
 #[derive(Deserialize)]
 struct ClassDescription {
     options: Options,
@@ -78,12 +78,13 @@ struct ClassDescription {
 /// Loads the file, and asks its class for the defaults of its options, its promises and its placement.
 fn resolve(table: &Options) -> Result<Options, OptionError> {
     let given: PythonOptions = own_options(table)?;
-    let of_file =
+    let file_error =
         |reason: String| OptionError::of("file", format!("file is {:?}, but {reason}", given.file));
-    let sources = given.sources().map_err(of_file)?;
-    let answer = Interpreter::of_this_thread()
-        .and_then(|it| it.ask(&json!(["describe", sources, given.with_seconds()])));
-    let mut described = match answer.map_err(of_file)?.as_slice() {
+    let sources = given.sources().map_err(file_error)?;
+    let answer = Interpreter::of_this_thread().and_then(|interpreter| {
+        interpreter.ask(&json!(["describe", sources, given.with_seconds()]))
+    });
+    let mut described = match answer.map_err(file_error)?.as_slice() {
         [kind, Value::String(option), Value::String(reason)] if kind == "bad option" => {
             return Err(OptionError::of(
                 format!("options.{option}"),
@@ -91,27 +92,29 @@ fn resolve(table: &Options) -> Result<Options, OptionError> {
             ));
         }
         [kind, Value::String(reason)] if kind == "error" => {
-            return Err(of_file(format!("it cannot be used:\n{reason}")));
+            return Err(file_error(format!("it cannot be used:\n{reason}")));
         }
         [_, described] => ClassDescription::deserialize(described)
-            .map_err(|error| of_file(format!("its class is wrong: {error}")))?,
-        _ => return Err(of_file("Python's answer cannot be read".to_owned())),
+            .map_err(|error| file_error(format!("its class is wrong: {error}")))?,
+        _ => return Err(file_error("Python's answer cannot be read".to_owned())),
     };
-    described.declaration.check().map_err(of_file)?;
-    // Python writes its times in microseconds.
+    described.declaration.check().map_err(file_error)?;
+    // Python writes durations in microseconds. Rewrite them in their usual form.
     for value in described.options.values_mut() {
-        let time = value
-            .as_str()
-            .filter(|it| it.ends_with("us"))
-            .and_then(|it| it.parse::<Span>().ok());
-        *value = time.map_or_else(|| value.take(), |it| it.to_string().into());
+        if let Some(text) = value.as_str()
+            && text.ends_with("us")
+            && let Ok(duration) = text.parse::<Span>()
+        {
+            *value = duration.to_string().into();
+        }
     }
+    let [_, file, _] = &sources[0];
     let mut resolved = Options::from_iter([
-        ("file".to_owned(), sources[0][1].clone().into()),
+        ("file".to_owned(), file.clone().into()),
         ("options".to_owned(), described.options.into()),
         ("sources".to_owned(), json!({ "modules": sources })),
     ]);
-    let source = Vec::from_iter(sources.iter().map(|it| it[2].as_str())).join("\0");
+    let source = Vec::from_iter(sources.iter().map(|[_, _, source]| source.as_str())).join("\0");
     let source_hash = Some(format!("{:016x}", xxh3_64(source.as_bytes())));
     Declaration {
         source_hash,

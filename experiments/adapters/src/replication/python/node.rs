@@ -16,12 +16,14 @@ use tidemark_core::id::NodeId;
 use tidemark_core::span::Span;
 use tidemark_replica::plugin::{Protocol, ProtocolNode, Request, received_type, send_as};
 
+/// The Rust side of one node whose protocol is written in Python.
 pub(super) struct PythonProtocol {
     interpreter: Arc<Interpreter>,
-    /// Its number in the interpreter.
+    /// The number that identifies this node in the interpreter, which runs many nodes.
     number: u64,
-    /// The requests that Python has not answered, by a number of their own: a retry has the same operation.
+    /// The requests that Python has not answered, by serial number. The operation's id would not do, because a retry has the same one.
     requests: BTreeMap<u64, Request<Self>>,
+    /// The number of requests received so far, which is also the serial number of the latest.
     received: u64,
 }
 
@@ -48,7 +50,7 @@ impl Protocol for PythonProtocol {
         let sites: Vec<_> = node
             .nodes()
             .into_iter()
-            .map(|it| json!([it, node.site(it)]))
+            .map(|id| json!([id, node.site(id)]))
             .collect();
         let seed = node.random().to_bits();
         let arguments = [
@@ -64,9 +66,11 @@ impl Protocol for PythonProtocol {
 
     fn on_request(&mut self, node: &mut Node<'_>, request: Request<Self>) {
         self.received += 1;
-        let value = (!request.is_read())
-            .then(|| request.version(()).value)
-            .flatten();
+        let value = if request.is_read() {
+            None
+        } else {
+            request.version(()).value
+        };
         let arguments = [
             self.received.into(),
             request.id.bits().into(),
@@ -98,6 +102,7 @@ impl Protocol for PythonProtocol {
 }
 
 impl PythonProtocol {
+    /// Sends an input to Python, and carries out the commands that come back, until Python has no more queries.
     fn input<const N: usize>(&mut self, node: &mut Node<'_>, kind: &str, arguments: [Value; N]) {
         let head = [
             kind.into(),
@@ -108,11 +113,8 @@ impl PythonProtocol {
         let mut line = Some(head.into_iter().chain(arguments).collect());
         self.interpreter.set_busy(true);
         while let Some(question) = line.take() {
-            for command in self
-                .interpreter
-                .ask(&question)
-                .unwrap_or_else(|reason| fail(node, &reason))
-            {
+            let commands = self.interpreter.ask(&question);
+            for command in commands.unwrap_or_else(|reason| fail(node, &reason)) {
                 let result = self.carry_out(node, command);
                 line = result
                     .unwrap_or_else(|| fail(node, "Python gave a command that cannot be read"));
@@ -121,7 +123,8 @@ impl PythonProtocol {
         self.interpreter.set_busy(false);
     }
 
-    /// Returns the result if the command is a query; `None` if it is malformed.
+    /// Carries out one command from Python. Returns `None` if it is malformed, `Some(Some(result))` for a query, and otherwise
+    /// `Some(None)`.
     fn carry_out(&mut self, node: &mut Node<'_>, command: Value) -> Option<Option<Value>> {
         let mut parts = value::items(command)?.into_iter();
         let name = parts.next()?;
@@ -179,7 +182,7 @@ impl PythonProtocol {
                         let records = node.saved::<PythonValue>(next().as_str()?);
                         records
                             .iter()
-                            .map(|(name, it)| json!([name, it.to_json()]))
+                            .map(|(name, record)| json!([name, record.to_json()]))
                             .collect()
                     }
                     _ => return None,

@@ -1,4 +1,4 @@
-//! A Python value: as JSON on the way to the interpreter, and as compact as a Rust type in messages and on disk.
+//! A Python value. It is JSON on the way to and from the interpreter, and has a compact binary form in messages and on disk.
 
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tidemark_core::id::OperationId;
 use tidemark_replica::plugin::Version;
 
-/// Each value costs one byte for its type.
+/// A value of a Python protocol. In the binary form, its type takes one byte.
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "Self")]
 pub(super) enum PythonValue {
@@ -22,22 +22,22 @@ pub(super) enum PythonValue {
     Tuple(Vec<Self>),
     Set(Vec<Self>),
     FrozenSet(Vec<Self>),
-    /// Keys and values in turn.
+    /// Alternating keys and values.
     Dict(Vec<Self>),
     Version(Box<Version<Self>>),
 }
 
 impl PythonValue {
-    /// Reads what `pack` in `lockstep.py` has made. What JSON has no type for is an object whose only key names the type.
+    /// Parses the JSON made by `pack` in `lockstep.py`. A type that JSON lacks is an object whose only key names the type.
     pub(super) fn from_json(value: Value) -> Option<Self> {
         Some(match value {
             Value::Null => Self::None,
             Value::Bool(false) => Self::False,
             Value::Bool(true) => Self::True,
-            Value::Number(it) => it
+            Value::Number(number) => number
                 .as_u64()
                 .map(Self::Natural)
-                .or(it.as_i64().map(Self::Negative))?,
+                .or(number.as_i64().map(Self::Negative))?,
             Value::String(text) => Self::Text(text),
             Value::Array(_) => Self::List(Self::all(value)?),
             Value::Object(object) => {
@@ -64,12 +64,12 @@ impl PythonValue {
         })
     }
 
-    /// Reads a list.
+    /// Parses a JSON list of packed values; `None` if it is malformed.
     pub(super) fn all(list: Value) -> Option<Vec<Self>> {
         items(list)?.into_iter().map(Self::from_json).collect()
     }
 
-    /// Reads a list of versions.
+    /// Parses a JSON list of packed versions; `None` if it holds anything else.
     pub(super) fn versions(list: Value) -> Option<Vec<Version<Self>>> {
         let version = |value| match value {
             Self::Version(version) => Some(*version),
@@ -93,27 +93,29 @@ impl PythonValue {
             Self::Set(items) => tagged("set", list(items)),
             Self::FrozenSet(items) => tagged("frozenset", list(items)),
             Self::Dict(items) => tagged("dict", list(items)),
-            Self::Version(it) => version(it),
+            Self::Version(stored) => version(stored),
         }
     }
 }
 
-/// An explanation shows values without the names of their types.
+/// In human-readable formats, as in explanations, values appear without the names of their types.
 impl Serialize for PythonValue {
     fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
         match self {
             _ if !out.is_human_readable() => Self::serialize(self, out),
             Self::None | Self::False | Self::True => Self::serialize(self, out),
-            Self::Natural(it) => it.serialize(out),
-            Self::Negative(it) => it.serialize(out),
-            Self::Float(it) => it.serialize(out),
-            Self::Text(it) => it.serialize(out),
-            Self::Bytes(it) => latin1(it).serialize(out),
-            Self::List(it) | Self::Tuple(it) | Self::Set(it) | Self::FrozenSet(it) => {
-                it.serialize(out)
+            Self::Natural(number) => number.serialize(out),
+            Self::Negative(number) => number.serialize(out),
+            Self::Float(number) => number.serialize(out),
+            Self::Text(text) => text.serialize(out),
+            Self::Bytes(bytes) => latin1(bytes).serialize(out),
+            Self::List(items) | Self::Tuple(items) | Self::Set(items) | Self::FrozenSet(items) => {
+                items.serialize(out)
             }
-            Self::Dict(it) => out.collect_map(it.chunks_exact(2).map(|it| (&it[0], &it[1]))),
-            Self::Version(it) => it.serialize(out),
+            Self::Dict(items) => {
+                out.collect_map(items.chunks_exact(2).map(|pair| (&pair[0], &pair[1])))
+            }
+            Self::Version(version) => version.serialize(out),
         }
     }
 }
@@ -128,27 +130,28 @@ pub(super) fn list(items: &[PythonValue]) -> Value {
     items.iter().map(PythonValue::to_json).collect()
 }
 
-pub(super) fn version(it: &Version<PythonValue>) -> Value {
+/// Converts a version to the JSON that Python unpacks.
+pub(super) fn version(version: &Version<PythonValue>) -> Value {
     tagged(
         "version",
         json!([
-            it.value.as_deref().map(latin1),
-            it.write.bits(),
-            it.clock.to_json()
+            version.value.as_deref().map(latin1),
+            version.write.bits(),
+            version.clock.to_json()
         ]),
     )
 }
 
-/// Bytes as text, one character for each.
+/// Encodes bytes as text with one character for each byte, so that JSON can carry them.
 pub(super) fn latin1(bytes: &[u8]) -> String {
     bytes.iter().copied().map(char::from).collect()
 }
 
-/// The reverse of [`latin1`].
+/// Decodes text made by [`latin1`] back into bytes.
 pub(super) fn bytes(text: &Value) -> Option<Bytes> {
     text.as_str()?
         .chars()
-        .map(|it| u8::try_from(it).ok())
+        .map(|letter| u8::try_from(letter).ok())
         .collect()
 }
 
