@@ -1,5 +1,5 @@
-//! Sweeps with an axis named `choice`. Its cases are alternatives, of which the user picks one. The other axes are the conditions
-//! that this one has to cope with.
+//! Sweeps with an axis named `choice`. Its cases are alternatives, of which the user picks one. The other axes are the conditions that the
+//! chosen alternative must cope with.
 
 mod best;
 mod findings;
@@ -21,41 +21,44 @@ pub struct ChoiceTable<'a> {
     pub figures: &'a SweepFigures,
     /// The names of the choices, in the order of the plan.
     pub names: &'a [String],
-    /// There is at least one. The first is the baseline.
+    /// The conditions, of which there is at least one. The first is the baseline.
     pub conditions: Vec<Condition<'a>>,
 }
 
-/// A combination of one case from each of the other axes.
+/// A condition that choices are tested under: one case from each axis other than `choice`.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Condition<'a> {
-    /// The names of its cases; empty if the sweep has no other axis.
+    /// The names of the condition's cases. Empty if `choice` is the sweep's only axis.
     pub cases: Vec<&'a str>,
-    /// The cell of each choice.
+    /// For each choice, the index of its cell under this condition.
     cells: Vec<usize>,
 }
 
 impl<'a> ChoiceTable<'a> {
-    /// `None` if the sweep has no axis of this name, lacks cells, or compares back-ends or stored results.
+    /// Arranges a sweep's cells by choice and condition. `None` if the sweep has no axis named `choice`, lacks cells, or compares back-ends
+    /// or stored results.
     #[must_use]
     pub fn of(figures: &'a SweepFigures) -> Option<Self> {
         let facts = &figures.facts;
         let axis = axis(facts)?;
-        let mut found: BTreeMap<Vec<usize>, Condition<'a>> = BTreeMap::new();
+        let mut by_cases: BTreeMap<Vec<usize>, Condition<'a>> = BTreeMap::new();
         for (index, cell) in facts.cells.iter().enumerate() {
             let others = cell.cases.iter().copied().enumerate();
             let others = others.filter(|(other, _)| *other != axis);
             let key = others.clone().map(|(_, case)| case).collect();
             let names = others.map(|(other, case)| facts.axes[other].cases[case].as_str());
-            let condition = found.entry(key).or_insert_with(|| Condition {
+            let condition = by_cases.entry(key).or_insert_with(|| Condition {
                 cases: names.collect(),
                 cells: Vec::new(),
             });
             condition.cells.push(index);
         }
         let names = facts.axes[axis].cases.as_slice();
-        let conditions: Vec<_> = found.into_values().collect();
-        let is_whole = conditions.iter().all(|it| it.cells.len() == names.len());
+        let conditions: Vec<_> = by_cases.into_values().collect();
+        let is_whole = conditions
+            .iter()
+            .all(|condition| condition.cells.len() == names.len());
         (is_whole && !conditions.is_empty()).then_some(Self {
             figures,
             names,
@@ -63,8 +66,8 @@ impl<'a> ChoiceTable<'a> {
         })
     }
 
-    /// The figures to show: those that the plan asks about, or else the usual ones. Bytes are always among them, and write latency
-    /// is beside each read latency.
+    /// The figures to show: those that the plan asks about, or else the usual ones. Bytes are always included, and each read latency is
+    /// followed by the matching write latency.
     #[must_use]
     pub fn columns(&self) -> Vec<FigureDefinition<'a>> {
         let mut columns = self.figures.facts.asked();
@@ -79,7 +82,7 @@ impl<'a> ChoiceTable<'a> {
         let with_twin = |figure: FigureDefinition<'a>| {
             let twin = figure.name.strip_prefix(READS).and_then(|rest| {
                 let mut all = FigureDefinition::all().copied();
-                all.find(|it| it.name.strip_prefix(WRITES) == Some(rest))
+                all.find(|other| other.name.strip_prefix(WRITES) == Some(rest))
             });
             std::iter::once(figure).chain(twin)
         };
@@ -100,8 +103,8 @@ impl<'a> ChoiceTable<'a> {
         condition: &Condition<'_>,
         metric: &str,
     ) -> Option<&'a Estimate> {
-        let found = self.figures.figure(condition.cells[choice], metric);
-        found.filter(|found| found.value.is_some())
+        let estimate = self.figures.figure(condition.cells[choice], metric);
+        estimate.filter(|estimate| estimate.value.is_some())
     }
 
     /// The opening sentences of a report: which choices meet the goals, and which of them is the best by latency and by bytes.
@@ -116,32 +119,35 @@ impl<'a> ChoiceTable<'a> {
 }
 
 impl Condition<'_> {
-    /// The names of its cases, joined as in the name of a cell.
+    /// The names of the condition's cases, joined as in the name of a cell.
     #[must_use]
     pub fn label(&self) -> String {
         self.cases.join(" · ")
     }
 
-    /// Its name for the end of a sentence, after a space; empty if it has none.
+    /// The phrase " under “label”", to end a sentence with. Empty if the condition has no cases.
     fn aside(&self) -> String {
-        match self.cases.is_empty() {
-            true => String::new(),
-            false => format!(" under “{}”", self.label()),
+        if self.cases.is_empty() {
+            String::new()
+        } else {
+            format!(" under “{}”", self.label())
         }
     }
 }
 
-/// The place of the axis of choices.
+/// The index of the axis named `choice`. `None` without one, or if the sweep compares back-ends or stored results.
 fn axis(facts: &SweepFacts) -> Option<usize> {
-    let found = facts.axes.iter().position(|axis| axis.name == AXIS);
-    found.filter(|_| !facts.independent && !facts.by_backend)
+    if facts.independent || facts.by_backend {
+        return None;
+    }
+    facts.axes.iter().position(|axis| axis.name == AXIS)
 }
 
 const AXIS: &str = "choice";
 /// The figure that says which choice is cheaper.
 const COST: &str = "bytes_per_operation";
 const BETWEEN_SITES: &str = "bytes_between_sites_per_operation";
-/// How the names of latencies begin.
+/// The prefixes of the names of read and write latencies.
 const READS: &str = "latency_get_ok_";
 const WRITES: &str = "latency_put_ok_";
 const USUAL: [&str; 5] = [

@@ -16,9 +16,9 @@ use super::relabel::SeedGroups;
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::{FigureDefinition, Unit};
 use tidemark_stats::equivalence::{Equivalence, equivalence, is_within};
-use tidemark_stats::jackknife::student;
+use tidemark_stats::jackknife::{Replicates, student};
 
-/// Two sets of cells, of which the second is the baseline.
+/// A comparison between two sides, each a set of cells. The second side is the baseline.
 pub(super) struct Contrast<'a> {
     cells: [Vec<&'a RunsBySeed>; 2],
     /// Whether both sides are the very same runs.
@@ -36,96 +36,154 @@ impl<'a> Contrast<'a> {
         }
     }
 
-    /// The difference in a figure, whether it matters, and the ratio.
+    /// Compares the two sides in a figure. Returns the difference, whether two shares are equivalent, and the ratio.
     pub(super) fn of(
         &self,
         figure: &FigureDefinition<'_>,
     ) -> (Estimate, Option<Equivalence>, Option<Estimate>) {
-        let all = self.cells.iter().flatten().flat_map(|cell| cell.values());
-        let method = PoolingMethod::of(figure, all);
+        let all_runs = self.cells.iter().flatten().flat_map(|cell| cell.values());
+        let method = PoolingMethod::of(figure, all_runs);
         let groups = (self.cells.each_ref()).map(|cells| PooledRuns::new(figure, method, cells));
         let runs: Vec<_> = groups.iter().flat_map(PooledRuns::runs).collect();
         let pool = SeedContributions::new(figure, method, &runs);
         let sides = SeedGroups::new([&groups[0].seeds, &groups[1].seeds]);
         // The side with fewer seeds limits what can be said.
         let smaller = &groups[usize::from(groups[1].seeds.len() < groups[0].seeds.len())];
-        let [Some(mut one), Some(mut other)] = [0, 1].map(|it| pool.statistic(&sides.seeds[it]))
+        let [Some(mut case), Some(mut baseline)] =
+            [0, 1].map(|side| pool.statistic(&sides.seeds[side]))
         else {
             return (smaller.estimate(figure, None, None), None, None);
         };
         let is_paired = groups[0].seeds == groups[1].seeds;
-        let mut link = match sides.correlation([&one.influence, &other.influence]) {
+        let mut link = match sides.correlation([&case.influence, &baseline.influence]) {
             Some(correlation) => ErrorCorrelation::Correlation(correlation),
             None => ErrorCorrelation::Independence(
-                groups.each_ref().map(|it| it.seeds.len().saturating_sub(1)),
+                groups
+                    .each_ref()
+                    .map(|group| group.seeds.len().saturating_sub(1)),
             ),
         };
+
+        // With one run on each side, the seeds give no interval, so use the runs' own.
         if let ([[first], [second]], true) = (&runs[..], is_paired && self.takes_single_runs) {
-            (one.sampling, other.sampling) = (first.interval(figure), second.interval(figure));
+            (case.sampling, baseline.sampling) = (first.interval(figure), second.interval(figure));
             link = UNCORRELATED;
         }
+
+        // Sides that are the same in every seed differ by exactly 0.
         let is_same = self.is_identical
             || is_paired && runs.len() > 2 && pool.has_equal_distributions(&sides.seeds);
         let compare = |scale: fn(f64) -> f64| {
-            let value = scale(one.value) - scale(other.value);
-            let ends = match is_same {
-                true => Some((value, value)),
-                false => combined([&one, &other], link, scale),
+            let value = scale(case.value) - scale(baseline.value);
+            let ends = if is_same {
+                Some((value, value))
+            } else {
+                combined([&case, &baseline], link, scale)
             };
             let ends = ends.map(|ends| sides.widen(ends, &pool, scale));
             smaller.estimate(figure, Some(value), ends)
         };
         let difference = compare(|value| value);
-        let has_ratio = one.value > 0.0 && other.value > 0.0;
+        let has_ratio = case.value > 0.0 && baseline.value > 0.0;
         let ratio = has_ratio.then(|| compare(|value| value.max(0.0).ln()).exp());
         let ends = difference.low.zip(difference.high);
-        let equivalence = ends
-            .filter(|_| figure.unit == Unit::Share)
-            .map(|(low, high)| {
-                let (difference, margin) =
-                    (one.value - other.value, margin(one.value, other.value));
-                let [first, second] = [0, 1].map(|side| pool.replicates(&sides.seeds[side]));
-                let paired = equivalence(&first.with(&second, |one, other| one - other), margin);
-                // Without pairs, the 95% interval stands in for the 90% interval, which is stricter.
-                let (least, most) = paired
-                    .filter(|_| is_paired)
-                    .map_or((low, high), |it| (it.low, it.high));
-                let (below, above) =
-                    reach([&one, &other], |it| Some(it.unseen), UNCORRELATED, |it| it)
-                        .unwrap_or_default();
-                let (least, most) = match is_same {
-                    true => (low, high),
-                    false => (least.min(difference - below), most.max(difference + above)),
+        let equivalence = match ends {
+            Some(ends) if figure.unit == Unit::Share => {
+                let shares = ComparedShares {
+                    sides: [&case, &baseline],
+                    is_paired,
+                    is_same,
                 };
-                Equivalence {
-                    margin,
-                    difference,
-                    low: least,
-                    high: most,
-                    is_equivalent: is_same || margin == 0.0 || is_within((least, most), margin),
-                    is_different: low > 0.0 || high < 0.0,
-                }
-            });
+                let replicates = [0, 1].map(|side| pool.replicates(&sides.seeds[side]));
+                Some(shares.equivalence(ends, &replicates))
+            }
+            _ => None,
+        };
         (difference, equivalence, ratio)
+    }
+}
+
+/// Two shares whose equivalence is to be tested.
+struct ComparedShares<'a> {
+    /// The case and the baseline.
+    sides: [&'a Statistic; 2],
+    /// True if both sides have the same seeds.
+    is_paired: bool,
+    /// True if both sides have the same results in every seed.
+    is_same: bool,
+}
+
+impl ComparedShares<'_> {
+    /// Tests whether the shares are equivalent, given the 95% interval of their difference and the jackknife replicates of each side.
+    fn equivalence(
+        &self,
+        (low, high): (f64, f64),
+        [first, second]: &[Replicates; 2],
+    ) -> Equivalence {
+        let [case, baseline] = self.sides;
+        let difference = case.value - baseline.value;
+        let margin = margin(case.value, baseline.value);
+
+        // Without pairs, the 95% interval stands in for the 90% interval, which is stricter.
+        let paired = equivalence(
+            &first.with(second, |case, baseline| case - baseline),
+            margin,
+        );
+        let (test_low, test_high) = match paired {
+            Some(paired) if self.is_paired => (paired.low, paired.high),
+            _ => (low, high),
+        };
+
+        // Leave room for events that the seeds may have missed.
+        let (below, above) = reach(
+            self.sides,
+            |side| Some(side.unseen),
+            UNCORRELATED,
+            |value| value,
+        )
+        .unwrap_or_default();
+        let (test_low, test_high) = if self.is_same {
+            (low, high)
+        } else {
+            (
+                test_low.min(difference - below),
+                test_high.max(difference + above),
+            )
+        };
+        Equivalence {
+            margin,
+            difference,
+            low: test_low,
+            high: test_high,
+            is_equivalent: self.is_same
+                || margin == 0.0
+                || is_within((test_low, test_high), margin),
+            is_different: low > 0.0 || high < 0.0,
+        }
     }
 }
 
 /// How the errors of two sides are related.
 #[derive(Clone, Copy)]
 enum ErrorCorrelation {
+    /// The sides share seeds, and their errors have this correlation coefficient.
     Correlation(f64),
-    /// The sides have no seed in common, and these degrees of freedom.
+    /// The sides have no seed in common. The numbers are the degrees of freedom of each side.
     Independence([usize; 2]),
 }
 
 impl ErrorCorrelation {
-    /// The margin of a difference whose sides have these margins.
+    /// The half-width of a difference's interval, from the half-widths `a` and `b` of the two sides.
     fn joint(self, a: f64, b: f64) -> f64 {
         match self {
             Self::Correlation(r) => (a * a + b * b - 2.0 * r * a * b).max(0.0).sqrt(),
-            Self::Independence([one, other]) => {
-                let [x, y] = [(a, one), (b, other)].map(|it| (it.0 / student(it.1)).powi(2));
-                let freedom = (x + y).powi(2) / (x * x / one as f64 + y * y / other as f64);
+            Self::Independence([freedom_a, freedom_b]) => {
+                let [x, y] = [(a, freedom_a), (b, freedom_b)]
+                    .map(|(margin, freedom)| (margin / student(freedom)).powi(2));
+
+                // The Welch–Satterthwaite degrees of freedom.
+                let freedom =
+                    (x + y).powi(2) / (x * x / freedom_a as f64 + y * y / freedom_b as f64);
                 student((freedom + 1e-9) as usize) * (x + y).sqrt()
             }
         }
@@ -134,38 +192,50 @@ impl ErrorCorrelation {
 
 const UNCORRELATED: ErrorCorrelation = ErrorCorrelation::Correlation(0.0);
 
-/// The interval of a difference on this scale. Events that the seeds missed do not cancel out, however alike the seeds are.
+/// The 95% interval of the difference between two sides, after applying `scale` to each (the logarithm for a ratio).
+///
+/// It allows for events that the seeds missed. Those do not cancel out, however alike the seeds are.
 fn combined(
     sides: [&Statistic; 2],
     link: ErrorCorrelation,
     scale: fn(f64) -> f64,
 ) -> Option<(f64, f64)> {
-    let sampling = reach(sides, |side| side.sampling, link, scale)?;
-    let unseen = reach(sides, |side| Some(side.unseen), UNCORRELATED, scale)?;
+    let (sampling_below, sampling_above) = reach(sides, |side| side.sampling, link, scale)?;
+    let (unseen_below, unseen_above) = reach(sides, |side| Some(side.unseen), UNCORRELATED, scale)?;
     let value = scale(sides[0].value) - scale(sides[1].value);
     Some((
-        value - sampling.0.max(unseen.0),
-        value + sampling.1.max(unseen.1),
+        value - sampling_below.max(unseen_below),
+        value + sampling_above.max(unseen_above),
     ))
 }
 
-/// How far the interval of a difference reaches below and above it.
+/// How far the interval of the difference between two sides reaches below and above that difference. `interval` selects each side's own
+/// interval.
 fn reach(
     sides: [&Statistic; 2],
     interval: fn(&Statistic) -> Option<(f64, f64)>,
     link: ErrorCorrelation,
     scale: fn(f64) -> f64,
 ) -> Option<(f64, f64)> {
-    let [one, other] = sides.map(|side| {
-        let ((low, high), value) = (interval(side)?, scale(side.value));
+    let [case, baseline] = sides.map(|side| {
+        let (low, high) = interval(side)?;
+        let value = scale(side.value);
         Some((value - scale(low), scale(high) - value))
     });
-    let (one, other) = one.zip(other)?;
-    let joint = |a: f64, b: f64| match a.is_finite() && b.is_finite() {
-        true => link.joint(a, b),
-        false => f64::INFINITY,
+    let (case_below, case_above) = case?;
+    let (baseline_below, baseline_above) = baseline?;
+    let joint = |a: f64, b: f64| {
+        if a.is_finite() && b.is_finite() {
+            link.joint(a, b)
+        } else {
+            f64::INFINITY
+        }
     };
-    Some((joint(one.0, other.1), joint(one.1, other.0)))
+    // The difference is lowest where the case is low and the baseline is high.
+    Some((
+        joint(case_below, baseline_above),
+        joint(case_above, baseline_below),
+    ))
 }
 
 /// The largest difference at which two shares are equivalent. It shrinks near 0% and 100%, where 3 points can be a large factor.
@@ -236,7 +306,8 @@ mod tests {
             let sample = RunSummary::made(&[("stale", value)], &[]);
             BTreeMap::from([(1, sample.within(&[("stale", interval)]))])
         };
-        let (one, other) = (run(0.10, (0.07, 0.14)), run(0.02, (0.0, 0.05)));
+        let one = run(0.10, (0.07, 0.14));
+        let other = run(0.02, (0.0, 0.05));
         // By hand: 0.08 − √(0.03² + 0.03²) and 0.08 + √(0.04² + 0.02²).
         let (difference, _, ratio) = compared("stale", &one, &other);
         check(&difference, [0.08, 0.03757, 0.12472]);
@@ -287,10 +358,10 @@ mod tests {
     /// One run in 20 has stale reads that are seconds old, so that many sides of 40 runs have none of them.
     #[test]
     fn rare_events_on_one_side_are_chance() {
-        let mut chance = Xoshiro256PlusPlus::seed_from_u64(3);
+        let mut rng = Xoshiro256PlusPlus::seed_from_u64(3);
         let mut side = |first: u64| {
             let runs = (first..first + 40).map(|seed| {
-                let is_rare = chance.next_u64() % 20 == 0;
+                let is_rare = rng.next_u64() % 20 == 0;
                 let times = if is_rare { [4_000; 60] } else { [2; 60] };
                 (seed, RunSummary::made(&[], &[("t_staleness", &times)]))
             });
@@ -311,26 +382,25 @@ mod tests {
     /// If this fails, further seeds on one side hide a difference, or make one up.
     #[test]
     fn a_side_with_further_seeds_is_tested_with_all_of_them() {
-        let (figure, mut chance) = (
-            FigureDefinition::named("stale").expect("it is one"),
-            Xoshiro256PlusPlus::seed_from_u64(1),
-        );
+        let figure = FigureDefinition::named("stale").expect("it is one");
+        let mut rng = Xoshiro256PlusPlus::seed_from_u64(1);
         let mut found = |shift: f64, tries| {
-            let mut skewed = || -0.01 * (chance.next_u64() as f64 / u64::MAX as f64).ln();
+            let mut skewed = || -0.01 * (rng.next_u64() as f64 / u64::MAX as f64).ln();
             let is_found = |_: &u32| {
                 let of_seeds = Vec::from_iter((0..40).map(|_| skewed() / 2.0));
                 let mut cell = |seeds, shift| {
                     (0..seeds)
                         .zip(&of_seeds)
-                        .map(|(seed, own)| {
+                        .map(|(seed, seed_effect)| {
                             (
                                 seed,
-                                RunSummary::made(&[("stale", shift + own + skewed())], &[]),
+                                RunSummary::made(&[("stale", shift + seed_effect + skewed())], &[]),
                             )
                         })
                         .collect()
                 };
-                let (many, few) = (cell(40, shift), cell(10, 0.0));
+                let many = cell(40, shift);
+                let few = cell(10, 0.0);
                 let difference = Contrast::new([vec![&many], vec![&few]], false)
                     .of(&figure)
                     .0;
@@ -338,7 +408,8 @@ mod tests {
             };
             (0..tries).filter(is_found).count()
         };
-        let (alarms, hits) = (found(0.0, 500), found(0.015, 40));
+        let alarms = found(0.0, 500);
+        let hits = found(0.015, 40);
         assert!(alarms <= 25 && hits >= 30, "{alarms} of 500, {hits} of 40");
     }
 }

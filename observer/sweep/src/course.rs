@@ -1,8 +1,9 @@
-//! What a sweep keeps of how a run went over time.
+//! What a sweep keeps about the course of a run over time: its timeline, faults and named spans.
 
 use tidemark_metrics::figures::Figures;
 use tidemark_metrics::timeline::Timeline;
 
+/// A run's figures over time, with its faults and named spans.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct RunCourse {
     pub(super) timeline: Timeline,
@@ -11,7 +12,7 @@ pub(super) struct RunCourse {
     pub(super) spans: Vec<NamedSpan>,
 }
 
-/// A fault, or a span of time that the plan has named, in the plan's seconds.
+/// A fault, or a span of time that the plan has named. Times are in the plan's seconds, before any stretching.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NamedSpan {
     pub name: String,
@@ -21,6 +22,7 @@ pub struct NamedSpan {
 }
 
 impl RunCourse {
+    /// Takes the course of a run from its figures. `scale` is the factor by which the run stretched the plan's times.
     pub(super) fn of(figures: &Figures, scale: f64) -> Self {
         let span = |name: &String, from_s, until_s, is_fault| NamedSpan {
             name: name.clone(),
@@ -31,11 +33,11 @@ impl RunCourse {
         let faults = figures
             .faults
             .iter()
-            .map(|it| span(&it.name, it.from_s, it.until_s, true));
+            .map(|fault| span(&fault.name, fault.from_s, fault.until_s, true));
         let windows = figures
             .windows
             .iter()
-            .map(|it| span(&it.name, it.from_s, it.until_s, false));
+            .map(|window| span(&window.name, window.from_s, window.until_s, false));
         Self {
             timeline: Timeline::of_figures(figures),
             scale,

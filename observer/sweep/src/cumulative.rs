@@ -5,14 +5,19 @@ use super::steps::CumulativeBuckets;
 use std::collections::BTreeMap;
 use tidemark_stats::spread::MS;
 
-/// Each time in milliseconds that the histogram of this name has in any run, ascending, with the number of observations up to it.
+/// Merges the histogram called `histogram` of all runs into a cumulative distribution: ascending pairs of (time in ms, number of
+/// observations up to that time).
 #[must_use]
 pub fn cumulative(runs: &BTreeMap<u64, RunSummary>, histogram: &str) -> Vec<(f64, u64)> {
-    let all = CumulativeBuckets::merged(runs.values().filter_map(|run| run.histogram(histogram)));
+    let merged =
+        CumulativeBuckets::merged(runs.values().filter_map(|run| run.histogram(histogram)));
+
+    // The next step of the distribution is at the first observation after the `passed` ones.
     let after = |passed: u64| {
-        let quantile = (passed < all.len()).then(|| (passed as f64 + 0.5) / all.len() as f64)?;
-        let time = all.quantile(quantile, |time| all.up_to(time))?;
-        Some((time as f64 / MS, all.up_to(time)))
+        let quantile =
+            (passed < merged.len()).then(|| (passed as f64 + 0.5) / merged.len() as f64)?;
+        let time = merged.quantile(quantile, |time| merged.up_to(time))?;
+        Some((time as f64 / MS, merged.up_to(time)))
     };
     std::iter::successors(after(0), |(_, passed)| after(*passed)).collect()
 }

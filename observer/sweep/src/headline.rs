@@ -57,7 +57,11 @@ fn goals(figures: &SweepFigures) -> Option<String> {
     };
     let labels = figures.facts.cells.iter().map(|cell| cell.label.as_str());
     let judged: Vec<_> = labels.filter(|label| !goals(label).is_empty()).collect();
-    let is_met = |label: &&&str| goals(label).iter().all(|it| *it == Verdict::Holds);
+    let is_met = |label: &&&str| {
+        goals(label)
+            .iter()
+            .all(|verdict| *verdict == Verdict::Holds)
+    };
     let met: Vec<_> = judged.iter().filter(is_met).collect();
     (judged.len() > 1).then(|| match met[..] {
         [] => "No cell was shown to meet all its goals.".to_owned(),

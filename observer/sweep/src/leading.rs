@@ -4,29 +4,38 @@ use super::{Difference, SweepFigures};
 use tidemark_metrics::figure::FigureDefinition;
 
 impl SweepFigures {
-    /// The figures that the plan asks about, or else the usual ones, as far as any cell has them. The most important is first.
+    /// The figures that a report leads with, the most important first: those that the plan asks about, or else a default selection. Figures
+    /// that no cell has are left out.
     #[doc(hidden)]
     pub fn leading(&self) -> Vec<FigureDefinition<'_>> {
         let mut figures = self.facts.asked();
         if figures.is_empty() {
-            let load = self.is_about_load().then_some("goodput");
-            let mut lost = (0..self.runs.len()).filter_map(|cell| self.figure(cell, LOST)?.value);
-            let lost = lost.any(|share| share > 0.0).then_some(LOST);
+            let has_losses = (0..self.runs.len())
+                .filter_map(|cell| self.figure(cell, LOST)?.value)
+                .any(|share| share > 0.0);
             let varies = |name| self.detected(name).any(Difference::is_large);
-            let detection = DETECTION.into_iter().any(varies).then_some(DETECTION);
-            let (costs, topics): (Vec<_>, Vec<_>) = self
+            let (costs, mut names): (Vec<_>, Vec<_>) = self
                 .facts
                 .topics()
-                .partition(|it| it.contains("_per_operation"));
-            let names = topics.into_iter().chain(detection.into_iter().flatten());
-            let names = names.chain(lost).chain(load).chain([USUAL[0]]).chain(costs);
-            for figure in names
-                .chain(USUAL)
-                .filter_map(|name| -> Option<FigureDefinition<'_>> {
-                    FigureDefinition::named(name)
-                })
-            {
-                if !figures.contains(&figure) {
+                .partition(|name| name.contains("_per_operation"));
+            if DETECTION.into_iter().any(varies) {
+                names.extend(DETECTION);
+            }
+            if has_losses {
+                names.push(LOST);
+            }
+            if self.is_about_load() {
+                names.push("goodput");
+            }
+            // Stale reads come before the costs, and the other usual figures after them.
+            names.push(USUAL[0]);
+            names.extend(costs);
+            names.extend(USUAL);
+
+            for name in names {
+                if let Some(figure) = FigureDefinition::named(name)
+                    && !figures.contains(&figure)
+                {
                     figures.push(figure);
                 }
             }
@@ -35,11 +44,11 @@ impl SweepFigures {
         figures
     }
 
-    /// The differences in a figure that are larger than chance explains.
+    /// The differences in `metric` that are statistically significant.
     pub(super) fn detected<'a>(&'a self, metric: &'a str) -> impl Iterator<Item = &'a Difference> {
         self.differences
             .iter()
-            .filter(move |found| found.difference.metric == metric && found.is_detected())
+            .filter(move |effect| effect.difference.metric == metric && effect.is_detected())
     }
 }
 

@@ -4,7 +4,8 @@
 //!
 //! Begin with [`SweepFigures`].
 //!
-//! Sweeps: the figures of each cell over its seeds, and how cells differ.
+//! A *sweep* runs a plan with varied settings. An *axis* is what it varies, a *case* is one value of an axis, and a *cell* is one
+//! combination of cases, which runs with several seeds.
 //!
 //! The unit of observation is the seed. Shares are averaged over seeds; for quantiles, distributions are merged first. Seeds
 //! that two cells share make their difference more precise, because the effects of the seed itself cancel out.
@@ -66,7 +67,7 @@ pub struct SweepFacts {
     pub backend: String,
     /// The variables of the sweep.
     pub axes: Vec<Axis>,
-    /// The seeds that every cell runs with. A cell that reached a plan's precision early has only the first of them.
+    /// The seeds that every cell runs with. A cell that reached the plan's precision early has only the first few of them.
     pub seeds: Vec<u64>,
     /// All combinations of cases. The last axis changes fastest.
     pub cells: Vec<Cell>,
@@ -76,10 +77,10 @@ pub struct SweepFacts {
     /// The figures that the plan asks for by name.
     #[serde(default)]
     pub report: Vec<String>,
-    /// Whether the cells were run separately. A cell with a single run then has that run's own intervals.
+    /// True if the cells were run separately. A cell with a single run then uses that run's own intervals.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub independent: bool,
-    /// Whether the last axis is the back-end, with the prediction as a possible case.
+    /// True if the last axis is the back-end. The prediction may be one of its cases.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub by_backend: bool,
 }
@@ -87,20 +88,20 @@ pub struct SweepFacts {
 /// A variable of the sweep.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Axis {
-    /// Its name.
+    /// The name of the axis, such as `replication.w`.
     pub name: String,
-    /// Its values. The first is the baseline for the others.
+    /// The values of the axis. The first is the baseline that the others are compared with.
     pub cases: Vec<String>,
 }
 
 /// A combination of one case from each axis.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cell {
-    /// The names of its cases.
+    /// The names of the cell's cases, joined into one text.
     pub label: String,
-    /// Its name in paths.
+    /// The cell's name in file paths.
     pub slug: String,
-    /// The index of its case on each axis.
+    /// The index of the cell's case on each axis.
     pub cases: Vec<usize>,
 }
 
@@ -119,7 +120,7 @@ pub struct SweepFigures {
     pub figures: Vec<Vec<Estimate>>,
     /// How each case differs from the first of its axis.
     pub differences: Vec<Difference>,
-    /// What each case pays for being fresher than the first of its axis.
+    /// The extra messages and bytes that each case spends on having fewer stale reads than the first case of its axis.
     #[serde(default)]
     pub prices: Vec<FreshnessCost>,
     /// The oracles and goals, with the figures they were checked against.
@@ -133,13 +134,13 @@ pub struct SweepFigures {
 /// How a figure differs between a case and the first case of its axis.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Difference {
-    /// The axis.
+    /// The name of the axis whose cases are compared.
     pub axis: String,
-    /// The case.
+    /// The case that is compared with the baseline.
     pub case: String,
-    /// The first case of the axis.
+    /// The baseline: the first case of the axis.
     pub against: String,
-    /// The cases of the other axes, which are the same on both sides; `None` if all of them are taken together.
+    /// The cases of the other axes, which are the same on both sides. `None` if the comparison pools all cases of the other axes.
     pub among: Option<String>,
     /// The case's figure minus that of the first case.
     pub difference: Estimate,
@@ -151,7 +152,7 @@ pub struct Difference {
     pub ratio: Option<Estimate>,
 }
 
-/// What a sweep over this part of a plan is about.
+/// For an axis whose name starts with one of these plan keys, the figures that such a sweep is mainly about.
 const TOPICS: [(&str, &[&str]); 4] = [
     ("storage.sync", &["lost_writes"]),
     (
@@ -163,24 +164,28 @@ const TOPICS: [(&str, &[&str]); 4] = [
 ];
 
 impl SweepFacts {
-    /// Whether it compares stored results, each of which has its own seeds.
+    /// True if the sweep compares stored results, each of which has its own seeds.
     pub(crate) fn compares_results(&self) -> bool {
         self.independent && !self.by_backend
     }
 
-    /// Each cell with this case of this axis, and the cell that has the axis's first case instead.
+    /// The cells to compare for one case of an axis, as [index of a cell with that case, index of the same cell with the axis's first
+    /// case].
     pub(crate) fn pairs(&self, axis: usize, case: usize) -> Vec<[usize; 2]> {
         let cells = self.cells.iter().enumerate();
         let pairs = cells.filter(|(_, cell)| cell.cases[axis] == case);
         let pairs = pairs.filter_map(|(index, cell)| {
             let mut cases = cell.cases.clone();
             cases[axis] = 0;
-            Some([index, self.cells.iter().position(|it| it.cases == cases)?])
+            Some([
+                index,
+                self.cells.iter().position(|other| other.cases == cases)?,
+            ])
         });
         pairs.collect()
     }
 
-    /// The figures that what varies is about, beside those that every sweep compares.
+    /// The figures that are of special interest because of what the sweep varies, such as lost writes if it varies `storage.sync`.
     pub(crate) fn topics(&self) -> impl Iterator<Item = &'static str> {
         let axes = self.axes.iter().map(|axis| axis.name.as_str());
         let topics = axes.filter_map(|axis| {
@@ -226,7 +231,7 @@ impl SweepFacts {
         metrics
     }
 
-    /// The oracles and goals of a cell, for a run of that cell alone.
+    /// The oracles and goals that apply to the cell called `label`, with the cell's name removed, for a run of that cell alone.
     #[must_use]
     pub fn oracles_of(&self, label: &str) -> Vec<Oracle> {
         let is_of = |oracle: &&Oracle| oracle.cell.as_ref().is_none_or(|of| of == label);
@@ -246,15 +251,19 @@ impl SweepFigures {
         let metrics = facts.metrics();
         let figures = samples.iter().map(|cell| {
             let estimates = metrics.iter().map(|metric| {
-                let found = estimate(metric, cell);
-                match cell.values().next().filter(|_| facts.independent) {
-                    Some(run) if cell.len() == 1 => found.within(run.interval(metric)),
-                    _ => found,
+                let over_seeds = estimate(metric, cell);
+
+                // A single run has no interval over seeds. If the cells were run separately, use its own.
+                match cell.values().next() {
+                    Some(run) if facts.independent && cell.len() == 1 => {
+                        over_seeds.within(run.interval(metric))
+                    }
+                    _ => over_seeds,
                 }
             });
             estimates.collect()
         });
-        let mut all = Self {
+        let mut sweep = Self {
             runs: samples.iter().map(|cell| cell.len() as u64).collect(),
             figures: figures.collect(),
             differences: differences(&facts, samples),
@@ -263,22 +272,27 @@ impl SweepFigures {
             overlays: Vec::new(),
             facts,
         };
-        all.oracles = oracles::check(&all, samples);
-        choice::adapt(&mut all, samples);
-        all
+        sweep.oracles = oracles::check(&sweep, samples);
+        choice::adapt(&mut sweep, samples);
+        sweep
     }
 
-    /// How measured shares differ between back-ends in each cell, for the shares that the plan asks about.
+    /// The differences between measured back-ends in each cell, for the shares that the plan asks about.
     pub fn between_backends(&self) -> impl Iterator<Item = &Difference> {
-        let axis = self.facts.axes.last().filter(|_| self.facts.by_backend);
-        let is_cell = move |found: &&Difference| {
-            let is_one = found.among.is_some() || self.facts.axes.len() == 1;
-            is_one && axis.is_some_and(|axis| axis.name == found.axis)
+        let axis = if self.facts.by_backend {
+            self.facts.axes.last()
+        } else {
+            None
+        };
+        let is_cell = move |effect: &&Difference| {
+            let is_one = effect.among.is_some() || self.facts.axes.len() == 1;
+            is_one && axis.is_some_and(|axis| axis.name == effect.axis)
         };
         let asked = self.facts.asked();
-        let is_share = move |found: &&Difference| {
+        let is_share = move |effect: &&Difference| {
             let mut shares = asked.iter().filter(|figure| figure.unit == Unit::Share);
-            found.against != PREDICT && shares.any(|figure| figure.name == found.difference.metric)
+            effect.against != PREDICT
+                && shares.any(|figure| figure.name == effect.difference.metric)
         };
         self.differences.iter().filter(is_cell).filter(is_share)
     }
@@ -291,19 +305,19 @@ impl SweepFigures {
         estimates.any(|estimate| estimate.value.is_some())
     }
 
-    /// Whether goodput differs so much between cells that the sweep must be about load. One with a prediction is about that, whatever
-    /// its rates.
+    /// True if goodput differs so much between cells that the sweep must be about load. Never true for a sweep with a prediction.
     #[must_use]
     pub fn is_about_load(&self) -> bool {
         let cells = 0..self.facts.cells.len();
         let goodput = cells.filter_map(|cell| self.figure(cell, "goodput")?.value);
-        let ends = goodput.fold((f64::INFINITY, 0.0_f64), |(least, most), value| {
-            (least.min(value), most.max(value))
-        });
-        self.overlays.is_empty() && ends.0 * LOADS_APART < ends.1
+        let (lowest, highest) = goodput
+            .fold((f64::INFINITY, 0.0_f64), |(lowest, highest), value| {
+                (lowest.min(value), highest.max(value))
+            });
+        self.overlays.is_empty() && lowest * LOADS_APART < highest
     }
 
-    /// Whether tables for people show this figure.
+    /// True if reports should show this figure: some cell has a value for it, and it is either always shown or relevant to this sweep.
     #[must_use]
     pub fn shows(&self, metric: &FigureDefinition<'_>) -> bool {
         let oracles = self.facts.oracles.iter().map(|oracle| &oracle.metric);
@@ -316,7 +330,7 @@ impl SweepFigures {
         is_asked_for && self.has(metric.name)
     }
 
-    /// Whether this is the rate of false positives, in a sweep in which no node was ever declared down. Most have no failure detector.
+    /// True if `metric` is the rate of false positives and no node was ever declared down. Most such sweeps have no failure detector.
     fn is_about_an_idle_detector(&self, metric: &FigureDefinition<'_>) -> bool {
         let mut estimates =
             (0..self.facts.cells.len()).filter_map(|cell| self.figure(cell, metric.name));
@@ -325,7 +339,7 @@ impl SweepFigures {
             && !self.has("time_to_detect_p50_ms")
     }
 
-    /// The figure of a cell.
+    /// The estimate of `metric` in the cell with this index, if it was computed.
     #[must_use]
     pub fn figure(&self, cell: usize, metric: &str) -> Option<&Estimate> {
         self.figures
@@ -336,26 +350,39 @@ impl SweepFigures {
 }
 
 impl Difference {
+    /// True if the two shares were shown to be equivalent.
     #[doc(hidden)]
     pub fn is_equivalent(&self) -> bool {
-        self.equivalence.is_some_and(|found| found.is_equivalent)
+        self.equivalence
+            .is_some_and(|equivalence| equivalence.is_equivalent)
     }
 }
 
+/// Compares every case with the first of its axis, in every figure: first pooled over the other axes, and then cell by cell.
 fn differences(facts: &SweepFacts, samples: &RunsByCell) -> Vec<Difference> {
-    let (metrics, mut differences) = (facts.metrics(), Vec::new());
+    let metrics = facts.metrics();
+    let mut differences = Vec::new();
     for (index, axis) in facts.axes.iter().enumerate() {
         for (case, name) in axis.cases.iter().enumerate().skip(1) {
             let pairs = facts.pairs(index, case);
             if pairs.is_empty() {
                 continue;
             }
-            let apart = pairs.chunks(1).filter(|_| facts.axes.len() > 1);
-            let apart =
-                apart.map(|pair| (Some(among(facts, index, &facts.cells[pair[0][0]])), pair));
+
+            // With a single axis, the pooled comparison is already that of one pair of cells.
+            let mut comparisons = vec![(None, &pairs[..])];
+            if facts.axes.len() > 1 {
+                for pair in &pairs {
+                    let [cell, _] = *pair;
+                    let condition = among(facts, index, &facts.cells[cell]);
+                    comparisons.push((Some(condition), std::slice::from_ref(pair)));
+                }
+            }
+
             let begin = differences.len();
-            for (among, pairs) in [(None, &pairs[..])].into_iter().chain(apart) {
-                let sides = [0, 1].map(|side| pairs.iter().map(|it| &samples[it[side]]).collect());
+            for (among, pairs) in comparisons {
+                let sides =
+                    [0, 1].map(|side| pairs.iter().map(|pair| &samples[pair[side]]).collect());
                 let contrast = Contrast::new(sides, facts.independent);
                 differences.extend(metrics.iter().map(|metric| {
                     let (difference, equivalence, ratio) = contrast.of(metric);
@@ -370,10 +397,12 @@ fn differences(facts: &SweepFacts, samples: &RunsByCell) -> Vec<Difference> {
                     }
                 }));
             }
+
+            // The pooled cells are equivalent only if each pair of cells is.
             let (pooled, each) = differences[begin..].split_at_mut(metrics.len());
-            for (index, found) in each.iter().enumerate() {
+            for (index, single) in each.iter().enumerate() {
                 if let Some(pooled) = &mut pooled[index % metrics.len()].equivalence {
-                    pooled.is_equivalent &= found.is_equivalent();
+                    pooled.is_equivalent &= single.is_equivalent();
                 }
             }
         }
@@ -381,19 +410,21 @@ fn differences(facts: &SweepFacts, samples: &RunsByCell) -> Vec<Difference> {
     differences
 }
 
-/// The names of a cell's cases, except for the axis `but`.
-fn among(facts: &SweepFacts, but: usize, cell: &Cell) -> String {
+/// The names of a cell's cases on all axes except the one with the index `except`.
+fn among(facts: &SweepFacts, except: usize, cell: &Cell) -> String {
     let cases = facts.axes.iter().zip(&cell.cases).enumerate();
     let others = cases
-        .filter(|(index, _)| *index != but)
+        .filter(|(index, _)| *index != except)
         .map(|(_, (axis, case))| axis.cases[*case].as_str());
     let others: Vec<_> = others.collect();
     others.join(" · ")
 }
 
-/// The largest difference at which two shares are still equivalent. Below 15%, the margin is a fifth of their mean instead, and
-/// above 85% a fifth of what their mean lacks of 100%.
+/// The largest difference at which two shares are still equivalent.
+///
+/// If their mean is below 15% or above 85%, the margin is instead a fifth of the mean's distance from 0% or 100%.
 pub const MARGIN: f64 = 0.03;
+/// Near 0% or 100%, the margin is this fraction of the distance to that end.
 const RELATIVE_MARGIN: f64 = 0.2;
 /// In a sweep about load, the best cell has more than this many times the goodput of the worst.
 const LOADS_APART: f64 = 2.0;
@@ -429,12 +460,12 @@ mod tests {
         metric: &str,
     ) -> &'a Difference {
         let mut found = figures.differences.iter();
-        let is_it = |found: &&Difference| {
+        let is_wanted = |found: &&Difference| {
             found.case == case
                 && found.among.as_deref() == among
                 && found.difference.metric == metric
         };
-        found.find(is_it).expect("it was compared")
+        found.find(is_wanted).expect("it was compared")
     }
 
     /// The figure of one cell whose runs have these distributions of t-staleness.

@@ -9,17 +9,21 @@ use tidemark_metrics::figure::{FigureDefinition, own};
 /// The runs of a cell, by seed.
 pub(super) type RunsBySeed = BTreeMap<u64, RunSummary>;
 
-/// The runs of cells that are taken together, for each seed that all of them have.
+/// The runs of several cells that are pooled, grouped by seed. Only seeds that all of the cells have are included.
 pub(super) struct PooledRuns<'a> {
     /// The seeds that count for the figure, in ascending order.
     pub(super) seeds: Vec<u64>,
+    /// For each of `seeds`, its run in each cell.
     runs: Vec<Vec<&'a RunSummary>>,
-    /// The number of seeds whose runs are complete.
+    /// The number of seeds that have a run in every cell, whether or not they count for the figure.
     complete: u64,
 }
 
 impl<'a> PooledRuns<'a> {
-    /// A mean leaves out the seeds without a value. For a percentile all count: a run without stale reads adds nothing to t-staleness.
+    /// Groups the runs of `cells` by seed.
+    ///
+    /// For a mean, seeds without a value are left out. For a percentile, all seeds count: a run without stale reads simply adds nothing to
+    /// t-staleness.
     pub(super) fn new(
         figure: &FigureDefinition<'_>,
         method: PoolingMethod,
@@ -30,16 +34,16 @@ impl<'a> PooledRuns<'a> {
             let runs: Option<Vec<_>> = cells.iter().map(|cell| cell.get(seed)).collect();
             Some((*seed, runs?))
         });
-        let mut all: Vec<_> = complete.collect();
-        let complete = all.len() as u64;
+        let mut by_seed: Vec<_> = complete.collect();
+        let complete = by_seed.len() as u64;
         let has_value = |run: &&RunSummary| run.value(figure).0.is_some();
         // A counter that some runs have is 0 in the others.
         let is_counter = figure.name.starts_with(own::COUNTER)
-            && all.iter().any(|it| it.1.iter().any(has_value));
-        all.retain(|(_, runs)| {
+            && by_seed.iter().any(|(_, runs)| runs.iter().any(has_value));
+        by_seed.retain(|(_, runs)| {
             is_counter || method != PoolingMethod::Mean || runs.iter().all(has_value)
         });
-        let (seeds, runs) = all.into_iter().unzip();
+        let (seeds, runs) = by_seed.into_iter().unzip();
         Self {
             seeds,
             runs,
@@ -52,7 +56,7 @@ impl<'a> PooledRuns<'a> {
         self.runs.iter().map(Vec::as_slice)
     }
 
-    /// An estimate from these runs.
+    /// Wraps a value and its interval in an [`Estimate`], with the numbers of seeds, runs and observations behind it.
     pub(super) fn estimate(
         &self,
         figure: &FigureDefinition<'_>,
@@ -72,14 +76,16 @@ impl<'a> PooledRuns<'a> {
     }
 }
 
-/// The figure of one cell.
+/// Estimates a figure of one cell over its seeds, with a 95% interval.
 #[must_use]
 pub fn estimate(figure: &FigureDefinition<'_>, cell: &BTreeMap<u64, RunSummary>) -> Estimate {
     let method = PoolingMethod::of(figure, cell.values());
     let group = PooledRuns::new(figure, method, &[cell]);
     let runs: Vec<_> = group.runs().collect();
     let seeds: Vec<_> = (0..runs.len()).collect();
-    let found = SeedContributions::new(figure, method, &runs).statistic(&seeds);
-    let interval = found.as_ref().and_then(|found| found.interval());
-    group.estimate(figure, found.map(|found| found.value), interval)
+    let statistic = SeedContributions::new(figure, method, &runs).statistic(&seeds);
+    let interval = statistic
+        .as_ref()
+        .and_then(|statistic| statistic.interval());
+    group.estimate(figure, statistic.map(|statistic| statistic.value), interval)
 }

@@ -6,24 +6,27 @@ use super::over_seeds::{RunsBySeed, estimate};
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::FigureDefinition;
 
-/// A figure in one bin of time, in the plan's seconds.
+/// The estimate of a figure in one bin of time. Times are in the plan's seconds, before any stretching.
 pub struct TimePoint {
     pub from_s: f64,
     pub until_s: f64,
     pub estimate: Estimate,
 }
 
-/// Runs with other bins than the first are left out. Only a sweep that another version has begun has such runs.
+/// Estimates a figure in each bin of time, over the runs of a cell.
+///
+/// Runs whose bins differ from the first run's are left out. That happens only if another version of Tidemark began the sweep.
 #[must_use]
 pub fn points(figure: &FigureDefinition<'_>, runs: &RunsBySeed) -> Vec<TimePoint> {
-    let Some(first) = runs.values().next().map(|it| &it.course) else {
+    let Some(first) = runs.values().next().map(|run| &run.course) else {
         return Vec::new();
     };
     let alike = || {
-        let bins =
-            |it: &tidemark_metrics::timeline::Timeline| (it.format, (it.step_s * 1e6).round());
+        let bins = |timeline: &tidemark_metrics::timeline::Timeline| {
+            (timeline.format, (timeline.step_s * 1e6).round())
+        };
         runs.iter()
-            .filter(move |it| bins(&it.1.course.timeline) == bins(&first.timeline))
+            .filter(move |(_, run)| bins(&run.course.timeline) == bins(&first.timeline))
     };
     let point = |bin| {
         let (from, until) = first.timeline.span(figure, bin)?;
@@ -39,16 +42,16 @@ pub fn points(figure: &FigureDefinition<'_>, runs: &RunsBySeed) -> Vec<TimePoint
     (0..first.timeline.bins()).filter_map(point).collect()
 }
 
-/// The faults and named spans of a cell's first run, and whether other runs have them at noticeably other times.
+/// The faults and named spans of a cell's first run, and true if in another run they differ by a time step or more.
 #[must_use]
 pub fn spans(runs: &RunsBySeed) -> (Vec<NamedSpan>, bool) {
-    let Some(first) = runs.values().next().map(|it| &it.course) else {
+    let Some(first) = runs.values().next().map(|run| &run.course) else {
         return (Vec::new(), false);
     };
-    let is_near = |(one, other): (&NamedSpan, &NamedSpan)| {
-        (one.from_s - other.from_s)
+    let is_near = |(span, reference): (&NamedSpan, &NamedSpan)| {
+        (span.from_s - reference.from_s)
             .abs()
-            .max((one.until_s - other.until_s).abs())
+            .max((span.until_s - reference.until_s).abs())
             < first.timeline.step_s / first.scale
     };
     let is_alike = |spans: &[NamedSpan]| {
@@ -56,6 +59,6 @@ pub fn spans(runs: &RunsBySeed) -> (Vec<NamedSpan>, bool) {
     };
     (
         first.spans.clone(),
-        runs.values().any(|it| !is_alike(&it.course.spans)),
+        runs.values().any(|run| !is_alike(&run.course.spans)),
     )
 }

@@ -18,9 +18,9 @@ use serde::{Deserialize, Serialize};
 pub struct PredictionOverlay {
     /// The cell's name; empty if the plan varies nothing.
     pub cell: String,
-    /// The cell's first case, if it has several.
+    /// The cell's case on the first axis, if the sweep has several axes. Cells with the same group share a plot.
     pub group: String,
-    /// The other cases.
+    /// The cell's remaining cases, which name it within its group.
     pub case: String,
     /// The prediction and the measurements, in the order of the back-ends.
     pub sources: Vec<OverlaySeries>,
@@ -29,16 +29,16 @@ pub struct PredictionOverlay {
 /// An assumption of the model that a plan breaks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct BrokenAssumption {
-    /// The assumption.
+    /// What the model assumes, in words.
     pub supposed: String,
-    /// What in the plan breaks it.
+    /// The part of the plan that breaks the assumption, in words.
     pub by: String,
 }
 
 /// The mean errors of one back-end over some cells.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MeanErrors {
-    /// The back-end.
+    /// The name of the back-end.
     pub source: String,
     /// The error of t-visibility, over the cells in which a read may be stale.
     pub visible: Option<MeanError>,
@@ -48,7 +48,7 @@ pub struct MeanErrors {
     pub writes: Option<MeanError>,
 }
 
-/// A mean over cells, and the worst cell.
+/// The prediction error of one figure: its mean over cells, the mean noise floor, and the worst cell.
 #[derive(Clone, Debug, PartialEq)]
 #[expect(missing_docs, reason = "the fields are named for what they hold")]
 pub struct MeanError {
@@ -72,7 +72,7 @@ impl PredictionOverlay {
     }
 }
 
-/// Groups cells by their first case, in order.
+/// Groups cells by their `group`, in order of first appearance.
 #[must_use]
 pub fn groups(overlays: &[PredictionOverlay]) -> Vec<(&str, Vec<&PredictionOverlay>)> {
     let mut groups: Vec<(&str, Vec<&PredictionOverlay>)> = Vec::new();
@@ -98,7 +98,11 @@ pub fn means(overlays: &[PredictionOverlay]) -> Vec<MeanErrors> {
         source: name.to_owned(),
         visible: mean(overlays, name, |cell, source| {
             let may_be_stale = cell.predicted()?.fresh_at_0?.value < 1.0;
-            source.distance?.visible.filter(|_| may_be_stale)
+            if may_be_stale {
+                source.distance?.visible
+            } else {
+                None
+            }
         }),
         reads: mean(overlays, name, |_, source| source.distance?.reads),
         writes: mean(overlays, name, |_, source| source.distance?.writes),
@@ -106,24 +110,26 @@ pub fn means(overlays: &[PredictionOverlay]) -> Vec<MeanErrors> {
     means.collect()
 }
 
+/// Averages one kind of error of the back-end `name` over the cells. `error_of` selects that error. `None` if no cell has it.
 fn mean(
     overlays: &[PredictionOverlay],
     name: &str,
-    off: impl Fn(&PredictionOverlay, &OverlaySeries) -> Option<ErrorAndNoise>,
+    error_of: impl Fn(&PredictionOverlay, &OverlaySeries) -> Option<ErrorAndNoise>,
 ) -> Option<MeanError> {
     let of_cell = |cell: &PredictionOverlay| {
         let source = cell.measured().find(|source| source.name == name)?;
-        off(cell, source)
+        error_of(cell, source)
     };
-    let all: Vec<ErrorAndNoise> = overlays.iter().filter_map(of_cell).collect();
-    let worst = all
+    let errors: Vec<ErrorAndNoise> = overlays.iter().filter_map(of_cell).collect();
+    let worst = errors
         .iter()
-        .max_by(|one, other| one.error.total_cmp(&other.error))?;
-    let mean = |of: fn(&ErrorAndNoise) -> f64| all.iter().map(of).sum::<f64>() / all.len() as f64;
+        .max_by(|left, right| left.error.total_cmp(&right.error))?;
+    let mean =
+        |of: fn(&ErrorAndNoise) -> f64| errors.iter().map(of).sum::<f64>() / errors.len() as f64;
     Some(MeanError {
-        cells: all.len(),
-        error: mean(|off| off.error),
-        by_chance: mean(|off| off.by_chance),
+        cells: errors.len(),
+        error: mean(|cell| cell.error),
+        by_chance: mean(|cell| cell.by_chance),
         worst: *worst,
     })
 }
@@ -138,7 +144,8 @@ mod tests {
     fn a_stretched_run_is_told_in_the_times_of_the_plan() {
         let figures = sample::figures();
         let overlay = &crate::overlays::overlays()[0];
-        let (predicted, measured) = (&overlay.sources[0], &overlay.sources[1]);
+        let predicted = &overlay.sources[0];
+        let measured = &overlay.sources[1];
         assert!(predicted.is_predicted() && !measured.is_predicted());
         let arrivals = figures.freshness.arrivals.known().unwrap();
         let fresh = measured.fresh_at_0.map(|figure| figure.value);
@@ -147,7 +154,10 @@ mod tests {
         let stretched = stretched.filter(|point| point.p == 0.999);
         let stretched = stretched.filter_map(|point| point.from_arrivals_ms.known());
         let expected = stretched.map(|ms| ms / 2.0).next();
-        assert_eq!(measured.visible_p999_ms.map(|it| it.value), expected);
+        assert_eq!(
+            measured.visible_p999_ms.map(|figure| figure.value),
+            expected
+        );
         assert_eq!(
             measured.curve[0].age_ms,
             figures.freshness.curve[0].mean_ms / 2.0

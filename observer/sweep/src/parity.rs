@@ -6,28 +6,34 @@ use crate::words::about;
 use tidemark_metrics::oracle::Verdict;
 use tidemark_stats::words::count;
 
-/// Says whether the back-ends are equivalent in every cell. `None` if there is nothing to compare, or only one seed.
+/// Judges whether the back-ends give equivalent shares in every cell, and says so in a sentence. `None` if there is nothing to compare, or
+/// only one seed.
 #[must_use]
 pub fn parity(figures: &SweepFigures) -> Option<(Verdict, String)> {
-    let all: Vec<_> = figures.between_backends().collect();
-    if all.is_empty() || figures.facts.seeds.len() < 2 {
+    let differences: Vec<_> = figures.between_backends().collect();
+    if differences.is_empty() || figures.facts.seeds.len() < 2 {
         return None;
     }
-    let number_of = count(all.len() as u64);
+    let number_of = count(differences.len() as u64);
     let backends = &figures.facts.backend;
-    let place = |found: &&Difference| {
-        let cell = found.among.as_deref().unwrap_or(&figures.facts.plan);
-        format!("{cell}: {}", about(found))
+    let place = |effect: &&Difference| {
+        let cell = effect.among.as_deref().unwrap_or(&figures.facts.plan);
+        format!("{cell}: {}", about(effect))
     };
-    let has_value = |found: &&Difference| found.difference.value.is_some();
-    let (compared, missing): (Vec<_>, Vec<_>) = all.into_iter().partition(has_value);
+    let has_value = |effect: &&Difference| effect.difference.value.is_some();
+    let (compared, missing): (Vec<_>, Vec<_>) = differences.into_iter().partition(has_value);
     let missing: Vec<_> = missing.iter().map(place).collect();
-    let (shown, open): (Vec<_>, Vec<_>) = compared.into_iter().partition(|it| it.is_equivalent());
-    let (rare, open): (Vec<_>, Vec<_>) = open.into_iter().partition(|it| is_rare(it));
+    let (equivalent, unproven): (Vec<_>, Vec<_>) = compared
+        .into_iter()
+        .partition(|effect| effect.is_equivalent());
+    let (rare, unproven): (Vec<_>, Vec<_>) =
+        unproven.into_iter().partition(|effect| is_rare(effect));
     let rare: Vec<_> = rare.iter().map(place).collect();
-    let agree = count(shown.len() as u64);
-    let (verdict, said) = match (open.as_slice(), missing.as_slice()) {
-        ([], []) if shown.is_empty() => (
+    let agree = count(equivalent.len() as u64);
+
+    // `unproven` has the shares that were compared, but not shown to be equivalent.
+    let (verdict, sentence) = match (unproven.as_slice(), missing.as_slice()) {
+        ([], []) if equivalent.is_empty() => (
             Verdict::Unknown,
             format!("no percentage could be compared between {backends}"),
         ),
@@ -47,38 +53,42 @@ pub fn parity(figures: &SweepFigures) -> Option<(Verdict, String)> {
                 missing.join("; ")
             ),
         ),
-        (open, missing) => {
-            let is_refuted = |found: &&Difference| {
-                let found = found.equivalence;
-                found.is_some_and(|it| it.low > it.margin || it.high < -it.margin)
+        (unproven, missing) => {
+            let is_refuted = |effect: &&Difference| {
+                effect
+                    .equivalence
+                    .is_some_and(|test| test.low > test.margin || test.high < -test.margin)
             };
-            let verdict = match open.iter().any(is_refuted) {
-                true => Verdict::Fails,
-                false => Verdict::Unknown,
+            let verdict = if unproven.iter().any(is_refuted) {
+                Verdict::Fails
+            } else {
+                Verdict::Unknown
             };
-            let named = open
+            let named = unproven
                 .iter()
-                .map(|found| format!("{} {}", place(found), difference(&found.difference)));
-            let missing = missing.iter().map(|one| format!("{one} (not compared)"));
+                .map(|effect| format!("{} {}", place(effect), difference(&effect.difference)));
+            let missing = missing
+                .iter()
+                .map(|place| format!("{place} (not compared)"));
             let named: Vec<_> = named.chain(missing).collect();
-            let said = format!(
+            let sentence = format!(
                 "{} of {number_of} percentages could not be shown equivalent between {backends}: {}",
                 count(named.len() as u64),
                 named.join("; ")
             );
-            (verdict, said)
+            (verdict, sentence)
         }
     };
     let rare = match rare.join("; ").as_str() {
         "" => String::new(),
         rare => format!("; not judged, because they are within 0.1 points of 0% or 100%: {rare}"),
     };
-    Some((verdict, said + &rare))
+    Some((verdict, sentence + &rare))
 }
 
 /// Whether a share is so close to 0% or 100% that a single operation can exceed its margin.
-fn is_rare(found: &Difference) -> bool {
-    let margin = found.equivalence.map(|found| found.margin);
+fn is_rare(effect: &Difference) -> bool {
+    let margin = effect.equivalence.map(|test| test.margin);
     margin.is_some_and(|margin| margin < RELATIVE_MARGIN * RARE)
 }
 

@@ -1,4 +1,4 @@
-//! What a plot of a sweep shows, as a plan or a command line asks for it. Plans check it before anything runs, and reports draw it.
+//! The options that say what a plot of a sweep shows, from a plan or the command line. They are checked before anything runs.
 
 mod cases;
 mod mapping;
@@ -61,7 +61,7 @@ pub struct PaperWidth {
     pub mm: f64,
 }
 
-/// A mistake in [`PlotOptions`]. The caller names the key as the user wrote it, and `reason` continues that sentence.
+/// A mistake in [`PlotOptions`]. The caller starts a sentence with `key`, spelled as the user wrote it, and `reason` continues it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlotError {
     pub key: &'static str,
@@ -69,19 +69,23 @@ pub struct PlotError {
 }
 
 impl PlotOptions {
-    /// Whether x is the time in a run. An axis of the sweep with that name comes first.
+    /// True if the x axis is the time within a run: `x` is "time", and the sweep has no axis of that name.
     #[must_use]
     pub fn is_over_time(&self, axes: &[crate::Axis]) -> bool {
         self.x.as_deref() == Some(TIME) && axis_named(axes, TIME).is_err()
     }
 
-    /// These options, with those of `base` for whatever they leave open.
+    /// Merges two sets of options: every option that `self` does not set is taken from `base`.
     #[must_use]
     pub fn or(self, base: Self) -> Self {
-        let list = |own: Vec<String>, base| if own.is_empty() { base } else { own };
-        // The labels of the base describe its own figures.
-        let x_label = base.x_label.filter(|_| self.x.is_none());
-        let y_label = Some(base.y_label).filter(|_| self.y.is_empty());
+        let list = |chosen: Vec<String>, base| if chosen.is_empty() { base } else { chosen };
+        // The labels of `base` describe its own x and y, so they are dropped if those are replaced.
+        let x_label = if self.x.is_none() { base.x_label } else { None };
+        let y_label = if self.y.is_empty() {
+            base.y_label
+        } else {
+            Vec::new()
+        };
         Self {
             name: self.name.or(base.name),
             x: self.x.or(base.x),
@@ -93,7 +97,7 @@ impl PlotOptions {
             x_scale: self.x_scale.or(base.x_scale),
             y_scale: self.y_scale.or(base.y_scale),
             x_label: self.x_label.or(x_label),
-            y_label: list(self.y_label, y_label.unwrap_or_default()),
+            y_label: list(self.y_label, y_label),
             title: self.title.or(base.title),
             note: self.note.or(base.note),
             width: self.width.or(base.width),
@@ -103,12 +107,12 @@ impl PlotOptions {
 }
 
 impl SweepFacts {
-    /// Adds the figures of a plot to those that the sweep asks about, and thus computes.
+    /// Adds these figures to those that the sweep asks about, so that it computes them for a plot.
     #[doc(hidden)]
     pub fn ask_about(&mut self, figures: Vec<String>) {
         for figure in figures {
             let asked = self.asked().into_iter();
-            let mut asked: Vec<_> = asked.map(|it| it.name.to_owned()).collect();
+            let mut asked: Vec<_> = asked.map(|known| known.name.to_owned()).collect();
             if !asked.contains(&figure) {
                 asked.push(figure);
                 self.report = asked;
@@ -120,7 +124,7 @@ impl SweepFacts {
 impl Distribution {
     pub const ALL: [Self; 3] = [Self::TStaleness, Self::ReadLatency, Self::WriteLatency];
 
-    /// Its name in plans, on the command line and in `plots/`.
+    /// The distribution's name in plans, on the command line and in `plots/`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -130,7 +134,7 @@ impl Distribution {
         }
     }
 
-    /// Its name in `histograms.hlog`.
+    /// The name of the distribution's histogram in `histograms.hlog`.
     #[must_use]
     pub fn histogram(self) -> &'static str {
         match self {
@@ -152,7 +156,9 @@ impl FromStr for Distribution {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let found = Self::ALL.into_iter().find(|it| it.name() == text);
+        let found = Self::ALL
+            .into_iter()
+            .find(|distribution| distribution.name() == text);
         found.ok_or_else(|| format!("choose one of: {}", Self::ALL.map(Self::name).join(", ")))
     }
 }
@@ -193,6 +199,7 @@ impl FromStr for PaperWidth {
     }
 }
 
+/// Implements `TryFrom<String>` through `FromStr`, for serde.
 macro_rules! from_text {
     ($($name:ident),*) => {$(
         impl TryFrom<String> for $name {
@@ -207,6 +214,7 @@ macro_rules! from_text {
 
 from_text!(Distribution, AxisScale, PaperWidth);
 
+/// Deserializes a single string or a list of strings into a list.
 fn one_or_more<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged)]
@@ -220,6 +228,7 @@ fn one_or_more<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>
     })
 }
 
+/// The value of `x` that plots figures over the time of the runs.
 pub const TIME: &str = "time";
 /// Units of length, in millimetres.
 const LENGTHS: [(&str, f64); 4] = [("mm", 1.0), ("cm", 10.0), ("in", 25.4), ("pt", 25.4 / 72.0)];

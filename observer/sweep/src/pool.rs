@@ -1,6 +1,7 @@
-//! A figure over any selection of seeds, with its 95% interval.
+//! Computes a figure over any selection of seeds, with its 95% interval.
 //!
-//! The interval of a percentile holds the times at which the interval of the distribution function includes that percentile.
+//! The interval of a percentile consists of the times at which the confidence interval of the distribution function includes that
+//! percentile.
 //!
 //! Reference: R. S. Woodruff, “Confidence intervals for medians and other position measures”, Journal of the American Statistical
 //! Association 47 (1952); C. A. Francisco, W. A. Fuller, “Quantile estimation with a complex survey design”, Annals of Statistics 19
@@ -13,49 +14,98 @@ use tidemark_stats::jackknife::{Replicates, student};
 use tidemark_stats::score::{Domain, UNSEEN_EVENTS};
 use tidemark_stats::spread::{MS, NEVER, ONE};
 
-/// What the seeds contribute to a figure.
+/// Each seed's contribution to a figure, from which the figure can be computed over any subset of the seeds.
 pub(super) enum SeedContributions {
     /// The mean of each seed's runs.
     Means {
         means: Vec<f64>,
-        /// For each seed, how many events would add 1 to its mean; 0 if the figure counts no events.
+        /// For each seed, the number of events that would add 1 to its mean, such as the number of reads for a share of reads. 0 if the
+        /// figure counts no events.
         exposures: Vec<f64>,
+        /// The range of values that the figure can have, which shapes its interval.
         domain: Domain,
-        /// Whether it is a percentile that a few runs cannot bound.
+        /// True if the figure is an averaged percentile that a rare run could raise by a lot.
         is_erratic: bool,
     },
     /// The largest value of each seed's runs.
     Maxima(Vec<f64>),
-    /// The seeds' distributions.
+    /// The distribution of each seed, for a percentile.
     Distributions {
         quantile: f64,
-        /// The size of the figure's unit in the histograms.
+        /// How many units of the histograms make one unit of the figure.
         unit: f64,
+        /// The distributions of all seeds, merged.
         all: CumulativeBuckets,
         by_seed: Vec<CumulativeBuckets>,
     },
 }
 
-/// A figure over some seeds.
+/// The value of a figure over some seeds, with two intervals for its two sources of uncertainty.
 pub(super) struct Statistic {
     pub(super) value: f64,
-    /// The interval that follows from the differences between seeds; `None` if there is only one.
+    /// The interval that follows from the variation between seeds. `None` with only one seed.
     pub(super) sampling: Option<(f64, f64)>,
-    /// The interval that follows from events that the seeds may have missed.
+    /// The interval that allows for rare events that none of the seeds happened to show.
     pub(super) unseen: (f64, f64),
-    /// How far each seed pulls the figure up, in any unit.
+    /// How far each seed pulls the figure up or down. Only the proportions matter: they give the correlation between two cells.
     pub(super) influence: Vec<f64>,
 }
 
 impl Statistic {
+    /// Computes the intervals and the influences of a percentile from the distributions of the `selected` seeds.
+    ///
+    /// `all` has every time that occurs in them, and `unit` is the number of histogram units in one unit of the figure.
+    fn bound_percentile(
+        &mut self,
+        quantile: f64,
+        unit: f64,
+        all: &CumulativeBuckets,
+        selected: &[&CumulativeBuckets],
+    ) {
+        let value = self.value;
+        let share = |time| share_up_to(selected, time);
+        let count: u64 = selected.iter().map(|steps| steps.len()).sum();
+        let estimate_index = all.first_place(0..all.places(), |time| share(time).all >= quantile);
+
+        // Woodruff's method: find the first times at which the upper and the lower end of the share's interval reach the quantile.
+        let invert = |interval: &dyn Fn(Replicates) -> (f64, f64)| {
+            let reaches = |time| interval(share(time)).1 >= quantile;
+            let exceeds = |time| interval(share(time)).0 >= quantile;
+            let high = all.end(all.first_place(estimate_index..all.places(), exceeds));
+            let low = all.end(all.first_place(0..estimate_index, reaches));
+            // If even time 0 reaches the quantile, the percentile may be below every value that was seen.
+            let low = match low {
+                Some(low) if !reaches(0) => low,
+                _ => 0,
+            };
+            let high = high.map_or(f64::INFINITY, |time| in_unit(time, unit));
+            (in_unit(low, unit).min(value), high.max(value))
+        };
+        self.sampling = Some(invert(&|share| match margin(&share) {
+            Some(margin) => Domain::Share.interval(share.all, margin),
+            // One seed has all the values.
+            None => (0.0, 1.0),
+        }));
+        let allowance = UNSEEN_EVENTS / count as f64;
+        self.unseen = invert(&|share| Domain::Share.allowing(share.all, allowance));
+        let share = share(all.end(estimate_index).unwrap_or(u64::MAX));
+        self.influence = share
+            .without
+            .iter()
+            .map(|without| without - share.all)
+            .collect();
+    }
+
+    /// The 95% interval: the smallest that covers both `sampling` and `unseen`. `None` with only one seed.
     pub(super) fn interval(&self) -> Option<(f64, f64)> {
         let (low, high) = self.sampling?;
-        Some((low.min(self.unseen.0), high.max(self.unseen.1)))
+        let (unseen_low, unseen_high) = self.unseen;
+        Some((low.min(unseen_low), high.max(unseen_high)))
     }
 }
 
 impl SeedContributions {
-    /// Takes the runs of each seed. All seeds have the same number of runs.
+    /// Collects each seed's contribution to a figure. `seeds` has the runs of each seed, equally many for all.
     pub(super) fn new(
         figure: &FigureDefinition<'_>,
         method: PoolingMethod,
@@ -97,7 +147,10 @@ impl SeedContributions {
     pub(super) fn value(&self, seeds: &[usize]) -> f64 {
         match self {
             Self::Means { means, .. } => sum(means, seeds) / seeds.len() as f64,
-            Self::Maxima(maxima) => seeds.iter().map(|it| maxima[*it]).fold(f64::NAN, f64::max),
+            Self::Maxima(maxima) => seeds
+                .iter()
+                .map(|seed| maxima[*seed])
+                .fold(f64::NAN, f64::max),
             Self::Distributions {
                 quantile,
                 unit,
@@ -105,16 +158,16 @@ impl SeedContributions {
                 by_seed,
             } => {
                 let up_to = |time| seeds.iter().map(|seed| by_seed[*seed].up_to(time)).sum();
-                let found = all.quantile(*quantile, up_to);
-                found.map_or(f64::NAN, |time| in_unit(time, *unit))
+                let time = all.quantile(*quantile, up_to);
+                time.map_or(f64::NAN, |time| in_unit(time, *unit))
             }
         }
     }
 
-    /// `None` if these seeds give the figure no value.
+    /// The figure over these seeds, with its intervals. `None` if they give it no finite value.
     pub(super) fn statistic(&self, seeds: &[usize]) -> Option<Statistic> {
         let value = Some(self.value(seeds)).filter(|value| value.is_finite())?;
-        let mut found = Statistic {
+        let mut statistic = Statistic {
             value,
             sampling: None,
             unseen: (value, value),
@@ -127,72 +180,55 @@ impl SeedContributions {
                 domain,
                 is_erratic,
             } => {
-                found.influence = seeds.iter().map(|seed| means[*seed] - value).collect();
+                statistic.influence = seeds.iter().map(|seed| means[*seed] - value).collect();
                 let margin = margin(&self.replicates(seeds));
-                found.sampling = margin.map(|margin| domain.interval(value, margin));
+                statistic.sampling = margin.map(|margin| domain.interval(value, margin));
                 if *is_erratic && seeds.len() < ENOUGH_RUNS {
-                    found.sampling = found.sampling.map(|(low, _)| (low, f64::INFINITY));
+                    statistic.sampling = statistic.sampling.map(|(low, _)| (low, f64::INFINITY));
                 }
                 let exposure = sum(exposures, seeds);
                 if exposure > 0.0 {
-                    found.unseen = domain.allowing(value, UNSEEN_EVENTS / exposure);
+                    statistic.unseen = domain.allowing(value, UNSEEN_EVENTS / exposure);
                 }
             }
             // Further seeds can only raise a maximum.
-            Self::Maxima(_) => found.sampling = (seeds.len() > 1).then_some((value, f64::INFINITY)),
+            Self::Maxima(_) => {
+                statistic.sampling = (seeds.len() > 1).then_some((value, f64::INFINITY))
+            }
             Self::Distributions {
                 quantile,
                 unit,
                 all,
                 by_seed,
             } if seeds.len() > 1 => {
-                let own: Vec<_> = seeds.iter().map(|seed| &by_seed[*seed]).collect();
-                let share = |time| share_up_to(&own, time);
-                let count: u64 = own.iter().map(|steps| steps.len()).sum();
-                let at = all.first_place(0..all.places(), |time| share(time).all >= *quantile);
-                let invert = |interval: &dyn Fn(Replicates) -> (f64, f64)| {
-                    let reaches = |time| interval(share(time)).1 >= *quantile;
-                    let exceeds = |time| interval(share(time)).0 >= *quantile;
-                    let high = all.end(all.first_place(at..all.places(), exceeds));
-                    let low = all.end(all.first_place(0..at, reaches));
-                    // Values below all that were seen may make up the percentile.
-                    let low = low.filter(|_| !reaches(0)).unwrap_or(0);
-                    let high = high.map_or(f64::INFINITY, |time| in_unit(time, *unit));
-                    (in_unit(low, *unit).min(value), high.max(value))
-                };
-                found.sampling = Some(invert(&|share| match margin(&share) {
-                    Some(margin) => Domain::Share.interval(share.all, margin),
-                    // One seed has all the values.
-                    None => (0.0, 1.0),
-                }));
-                let allowance = UNSEEN_EVENTS / count as f64;
-                found.unseen = invert(&|share| Domain::Share.allowing(share.all, allowance));
-                let share = share(all.end(at).unwrap_or(u64::MAX));
-                found.influence = share.without.iter().map(|it| it - share.all).collect();
+                let selected: Vec<_> = seeds.iter().map(|seed| &by_seed[*seed]).collect();
+                statistic.bound_percentile(*quantile, *unit, all, &selected);
             }
             Self::Distributions { .. } => {}
         }
-        Some(found)
+        Some(statistic)
     }
 
-    /// The mean over `seeds`, and without each of them. Other figures have no replicates.
+    /// The jackknife replicates of a mean: its value over `seeds`, and without each of them in turn. For other figures, only the value.
     pub(super) fn replicates(&self, seeds: &[usize]) -> Replicates {
         let mut without = Vec::new();
         if let Self::Means { means, .. } = self {
-            let (sum, others) = (sum(means, seeds), seeds.len() as f64 - 1.0);
+            let sum = sum(means, seeds);
+            let others = seeds.len() as f64 - 1.0;
             without.extend(seeds.iter().map(|seed| (sum - means[*seed]) / others));
         }
         let all = self.value(seeds);
         Replicates { all, without }
     }
 
-    /// Whether two lists of seeds have the same distributions, one by one.
-    pub(super) fn has_equal_distributions(&self, [one, other]: &[Vec<usize>; 2]) -> bool {
+    /// True if two lists of seeds have equal distributions, pair by pair. Always false unless the figure is a percentile.
+    pub(super) fn has_equal_distributions(&self, [first, second]: &[Vec<usize>; 2]) -> bool {
         let Self::Distributions { by_seed, .. } = self else {
             return false;
         };
-        let mut pairs = one.iter().zip(other);
-        one.len() == other.len() && pairs.all(|(one, other)| by_seed[*one] == by_seed[*other])
+        let mut pairs = first.iter().zip(second);
+        first.len() == second.len()
+            && pairs.all(|(first, second)| by_seed[*first] == by_seed[*second])
     }
 }
 
@@ -205,13 +241,17 @@ pub(super) enum PoolingMethod {
 }
 
 impl PoolingMethod {
-    /// A percentile is averaged if a run has it without its histogram, as for the phases of an earlier release's runs.
+    /// Chooses how to pool a figure over these runs.
+    ///
+    /// A percentile is normally taken from the merged histograms. It is averaged instead if a run has its value but no histogram, as for
+    /// the phases of runs from an earlier release.
     pub(super) fn of<'a>(
         figure: &FigureDefinition<'_>,
         mut runs: impl Iterator<Item = &'a RunSummary>,
     ) -> Self {
         let lacks_histogram = |run: &RunSummary| {
-            run.value(figure).0.is_some() && run.distributions(figure).all(|it| it.len() == 0)
+            run.value(figure).0.is_some()
+                && run.distributions(figure).all(|buckets| buckets.len() == 0)
         };
         match figure.over_seeds {
             Aggregation::Quantile(_, 1.0) => Self::Maximum,
@@ -222,47 +262,52 @@ impl PoolingMethod {
     }
 }
 
-/// Whether an averaged percentile may be far larger in a rare run: in some run it is 0, or has few values above it. Latencies are
-/// nearly independent of each other, so those of all runs count together.
+/// True if the figure is a percentile whose average may be far larger with one rare run: in some run it is 0, or has few observations above
+/// it.
+///
+/// Latencies are nearly independent of each other, so for them the observations of all runs count together.
 fn is_erratic(figure: &FigureDefinition<'_>, runs: &[&RunSummary]) -> bool {
     figure.percentile().is_some_and(|percentile| {
         let above = |run: &&RunSummary| run.value(figure).1 as f64 * (1.0 - percentile);
-        match figure.name.starts_with("latency_") {
-            true => runs.iter().map(above).sum::<f64>() < UNSEEN_EVENTS,
-            false => runs
-                .iter()
-                .any(|run| above(run) < UNSEEN_EVENTS || run.value(figure).0 == Some(0.0)),
+        if figure.name.starts_with("latency_") {
+            runs.iter().map(above).sum::<f64>() < UNSEEN_EVENTS
+        } else {
+            runs.iter()
+                .any(|run| above(run) < UNSEEN_EVENTS || run.value(figure).0 == Some(0.0))
         }
     })
 }
 
-/// So many runs include one of a kind that makes up a tenth of all, in 95% of the tries.
+/// The number of runs from which an erratic percentile gets an upper bound. With 95% probability, 30 runs include one of a kind that occurs
+/// in a tenth of all runs.
 pub(super) const ENOUGH_RUNS: usize = 30;
 
-/// The share of all values that are at most this time, with all seeds and without each of them.
+/// The share of observations that are at most `time`: over all seeds, and without each seed in turn.
 fn share_up_to(seeds: &[&CumulativeBuckets], time: u64) -> Replicates {
     let counts = seeds.iter().map(|steps| (steps.up_to(time), steps.len()));
     let counts: Vec<_> = counts.collect();
-    let sums = counts
-        .iter()
-        .fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1));
-    let without = |(part, all): &(u64, u64)| (sums.0 - part) as f64 / (sums.1 - all) as f64;
+    let total_below: u64 = counts.iter().map(|(below, _)| below).sum();
+    let total: u64 = counts.iter().map(|(_, count)| count).sum();
+    let without =
+        |(below, count): &(u64, u64)| (total_below - below) as f64 / (total - count) as f64;
     Replicates {
         all: without(&(0, 0)),
         without: counts.iter().map(without).collect(),
     }
 }
 
-/// The half-width of Student's interval.
+/// The half-width of Student's 95% interval, from the jackknife's standard error. `None` with too few replicates.
 fn margin(replicates: &Replicates) -> Option<f64> {
     let (freedom, error) = replicates.error()?;
     Some(student(freedom) * error)
 }
 
+/// The sum of the values of these seeds.
 fn sum(values: &[f64], seeds: &[usize]) -> f64 {
     seeds.iter().map(|seed| values[*seed]).sum()
 }
 
+/// Converts a histogram value to the figure's unit. A time that stands for "never" becomes infinite.
 fn in_unit(time: u64, unit: f64) -> f64 {
     match time {
         NEVER.. => f64::INFINITY,

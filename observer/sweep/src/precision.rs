@@ -15,15 +15,15 @@ use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::FigureDefinition;
 use tidemark_stats::words::{count, counted};
 
-/// How narrow the intervals of every cell shall be.
+/// The precision that a plan asks for: how narrow the intervals of every cell must become.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Precision {
     pub targets: Vec<Target>,
-    /// The most seeds of a cell.
+    /// The maximum number of seeds for one cell.
     pub max_seeds: usize,
 }
 
-/// How far the ends of a figure's interval may be from its value.
+/// The precision asked for one figure: how far the ends of its interval may be from its value.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Target {
     pub metric: String,
@@ -35,90 +35,131 @@ pub struct Target {
 /// The size of a change in a figure.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Tolerance {
-    /// A share of the value.
+    /// A fraction of the figure's value.
     Relative(f64),
-    /// In the figure's unit.
+    /// An amount in the figure's unit.
     Absolute(f64),
 }
 
 impl Precision {
-    /// The number of seeds that a cell with these runs shall have after the next round. It is done if it has that many.
+    /// The number of seeds that a cell should have after the next round, given its runs so far. If it already has that many, the cell is
+    /// done.
     #[must_use]
     pub fn seeds_for(&self, cell: &BTreeMap<u64, RunSummary>) -> usize {
         let excess = self.targets.iter().filter_map(|target| {
             target.excess(&estimate(&FigureDefinition::named(&target.metric)?, cell))
         });
+
+        // The width of an interval shrinks with the square root of the number of seeds.
         let growth = match excess.fold(0.0, f64::max) {
             ..=1.0 => 1.0,
             f64::INFINITY => 2.0,
-            excess => (excess * excess).clamp(LEAST_GROWTH, MOST_GROWTH),
+            excess => (excess * excess).clamp(MIN_GROWTH, MAX_GROWTH),
         };
         let seeds = (cell.len() as f64 * growth).ceil() as usize;
         seeds.min(self.max_seeds).max(cell.len())
     }
 
-    /// A sentence for each figure, which says whether every cell has the precision, and names those that lack it.
+    /// A sentence for each target, which says whether every cell reached the precision, and names the cells that did not.
     #[must_use]
     pub fn outcome(&self, facts: &SweepFacts, samples: &RunsByCell) -> Vec<String> {
-        let sentences = self.targets.iter().filter_map(|target| {
-            let figure = FigureDefinition::named(&target.metric)?;
-            let name = label(&figure);
-            let cells = facts.cells.iter().zip(samples).filter_map(|(cell, runs)| {
-                let found = estimate(&figure, runs);
-                Some((target.excess(&found)?, found, &cell.label))
-            });
-            let cells: Vec<_> = cells.collect();
-            let mut wide: Vec<_> = cells.iter().filter(|cell| cell.0 > 1.0).collect();
-            wide.sort_by(|one, other| other.0.total_cmp(&one.0));
-            let asked = format!("The precision of ±{} for {name}", target.text);
-            let all = counted(cells.len() as u64, "cells");
-            if wide.is_empty() {
-                return Some(match facts.cells.len() {
-                    _ if cells.is_empty() => format!("{asked} was not reached: no cell has a value."),
-                    every if every == cells.len() => format!("{asked} was reached in every cell."),
-                    _ => format!("{asked} was reached in the {all} with a value."),
-                });
-            }
-            let named = wide.iter().take(MOST_NAMED).map(|(_, found, label)| {
-                let seeds = counted(found.runs, "seeds");
-                format!("“{label}” has {} after {seeds}", words::estimate(found))
-            });
-            let mut named: Vec<_> = named.collect();
-            if wide.len() > MOST_NAMED {
-                let others = wide[MOST_NAMED..].iter().map(|cell| format!("“{}”", cell.2));
-                named.push(format!("also {}", others.collect::<Vec<_>>().join(", ")));
-            }
-            let is_zero = wide.iter().any(|cell| cell.1.value == Some(0.0));
-            let advice = match target.tolerance {
-                Tolerance::Relative(_) if is_zero => " A value of 0 has no relative precision; ask for one in the figure's unit, like 0.1pt.",
-                Tolerance::Relative(_) | Tolerance::Absolute(_) => "",
-            };
-            let (wide, named) = (count(wide.len() as u64), named.join("; "));
-            Some(format!("{asked} was not reached in {wide} of {all}: {named}.{advice}"))
-        });
+        let sentences = self
+            .targets
+            .iter()
+            .filter_map(|target| target.outcome(facts, samples));
         sentences.collect()
     }
 }
 
+/// How precise one figure is in one cell.
+struct CellPrecision<'a> {
+    /// The width of the interval, divided by the tolerance.
+    excess: f64,
+    estimate: Estimate,
+    label: &'a str,
+}
+
+/// Lists cells that lack a precision: the first few with their estimates and seeds, and the rest by name.
+fn describe_cells(cells: &[&CellPrecision<'_>]) -> String {
+    let mut parts = Vec::new();
+    for cell in cells.iter().take(MAX_NAMED) {
+        let seeds = counted(cell.estimate.runs, "seeds");
+        let estimate = words::estimate(&cell.estimate);
+        parts.push(format!("“{}” has {estimate} after {seeds}", cell.label));
+    }
+    if cells.len() > MAX_NAMED {
+        let others = cells[MAX_NAMED..]
+            .iter()
+            .map(|cell| format!("“{}”", cell.label));
+        parts.push(format!("also {}", others.collect::<Vec<_>>().join(", ")));
+    }
+    parts.join("; ")
+}
+
 impl Target {
-    /// How many times too wide the interval is. `None` if the figure has no value, such as t-staleness without stale reads.
-    fn excess(&self, found: &Estimate) -> Option<f64> {
-        let value = found.value?;
-        let ends = found.low.zip(found.high);
+    /// A sentence that says whether every cell reached this precision. `None` if the metric is unknown.
+    fn outcome(&self, facts: &SweepFacts, samples: &RunsByCell) -> Option<String> {
+        let figure = FigureDefinition::named(&self.metric)?;
+        let name = label(&figure);
+        let cells = facts.cells.iter().zip(samples).filter_map(|(cell, runs)| {
+            let estimate = estimate(&figure, runs);
+            Some(CellPrecision {
+                excess: self.excess(&estimate)?,
+                estimate,
+                label: &cell.label,
+            })
+        });
+        let cells: Vec<_> = cells.collect();
+        let mut too_wide: Vec<_> = cells.iter().filter(|cell| cell.excess > 1.0).collect();
+        too_wide.sort_by(|left, right| right.excess.total_cmp(&left.excess));
+
+        let asked = format!("The precision of ±{} for {name}", self.text);
+        let measured = counted(cells.len() as u64, "cells");
+        if cells.is_empty() {
+            return Some(format!("{asked} was not reached: no cell has a value."));
+        }
+        if too_wide.is_empty() {
+            return Some(if cells.len() == facts.cells.len() {
+                format!("{asked} was reached in every cell.")
+            } else {
+                format!("{asked} was reached in the {measured} with a value.")
+            });
+        }
+
+        let has_zero = too_wide.iter().any(|cell| cell.estimate.value == Some(0.0));
+        let advice = if has_zero && matches!(self.tolerance, Tolerance::Relative(_)) {
+            " A value of 0 has no relative precision; ask for one in the figure's unit, like 0.1pt."
+        } else {
+            ""
+        };
+        let missed = count(too_wide.len() as u64);
+        let named = describe_cells(&too_wide);
+        Some(format!(
+            "{asked} was not reached in {missed} of {measured}: {named}.{advice}"
+        ))
+    }
+
+    /// The width of the interval on its wider side, divided by the tolerance: above 1 if it is too wide. `None` if the figure has no value,
+    /// such as t-staleness without stale reads.
+    fn excess(&self, estimate: &Estimate) -> Option<f64> {
+        let value = estimate.value?;
+        let ends = estimate.low.zip(estimate.high);
         let width = ends.map_or(f64::INFINITY, |(low, high)| (value - low).max(high - value));
         Some(match self.tolerance {
             _ if width == 0.0 => 0.0,
             Tolerance::Relative(share) => width / (share * value.abs()),
-            Tolerance::Absolute(most) => width / most,
+            Tolerance::Absolute(amount) => width / amount,
         })
     }
 }
 
 /// The seeds of the first round. With fewer, an interval is often narrow by luck.
 pub const FEWEST_SEEDS: usize = 10;
-const LEAST_GROWTH: f64 = 1.5;
-const MOST_GROWTH: f64 = 4.0;
-const MOST_NAMED: usize = 3;
+/// The bounds on the factor by which one round multiplies a cell's seeds.
+const MIN_GROWTH: f64 = 1.5;
+const MAX_GROWTH: f64 = 4.0;
+/// How many imprecise cells are described in full. The rest are only named.
+const MAX_NAMED: usize = 3;
 
 #[cfg(test)]
 mod tests {
@@ -150,18 +191,21 @@ mod tests {
     #[test]
     fn cells_that_lack_it_are_named() {
         let tenth = precision(Tolerance::Relative(0.1));
-        let said = tenth.outcome(&sweeps::facts(), &[0.2; 4].map(sweeps::steady).to_vec());
+        let outcome = tenth.outcome(&sweeps::facts(), &[0.2; 4].map(sweeps::steady).to_vec());
         assert_eq!(
-            said,
+            outcome,
             ["The precision of ±10% for stale reads was reached in every cell."]
         );
-        let said = tenth
+        let outcome = tenth
             .outcome(
                 &sweeps::facts(),
                 &[0.2, 0.0, 0.2, 0.2].map(sweeps::steady).to_vec(),
             )
             .concat();
         let part = "not reached in 1 of 4 cells: “spread · <crashes>” has 0% [0, ";
-        assert!(said.contains(part) && said.contains("like 0.1pt"), "{said}");
+        assert!(
+            outcome.contains(part) && outcome.contains("like 0.1pt"),
+            "{outcome}"
+        );
     }
 }

@@ -16,14 +16,14 @@ use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::FigureDefinition;
 use tidemark_stats::jackknife::student;
 
-/// What a case pays for being fresher than the first case of its axis.
+/// The extra traffic that a case spends on having fewer stale reads than the first case of its axis.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FreshnessCost {
-    /// The axis.
+    /// The name of the axis whose cases are compared.
     pub axis: String,
-    /// The case.
+    /// The case that is compared with the baseline.
     pub case: String,
-    /// The first case of the axis.
+    /// The baseline: the first case of the axis.
     pub against: String,
     /// Extra messages per operation for each percentage point of stale reads saved.
     pub messages: Estimate,
@@ -31,36 +31,40 @@ pub struct FreshnessCost {
     pub bytes: Estimate,
 }
 
+/// Computes the price of freshness for every case whose stale reads differ significantly from those of its axis's first case.
 pub(super) fn prices(facts: &SweepFacts, samples: &RunsByCell) -> Vec<FreshnessCost> {
     let mut prices = Vec::new();
-    let own = facts
+    let plan_axes = facts
         .axes
         .len()
         .saturating_sub(usize::from(facts.by_backend));
-    for (index, axis) in facts.axes.iter().enumerate().take(own) {
+    for (index, axis) in facts.axes.iter().enumerate().take(plan_axes) {
         for (case, name) in axis.cases.iter().enumerate().skip(1) {
             let pairs = facts.pairs(index, case).into_iter();
             let pairs: Vec<_> = pairs.map(|pair| pair.map(|cell| &samples[cell])).collect();
             let price = |cost| price(cost, &pairs);
-            let both = price("messages_per_operation").zip(price("bytes_per_operation"));
-            prices.extend(both.map(|(messages, bytes)| FreshnessCost {
-                axis: axis.name.clone(),
-                case: name.clone(),
-                against: axis.cases[0].clone(),
-                messages,
-                bytes,
-            }));
+            if let (Some(messages), Some(bytes)) = (
+                price("messages_per_operation"),
+                price("bytes_per_operation"),
+            ) {
+                prices.push(FreshnessCost {
+                    axis: axis.name.clone(),
+                    case: name.clone(),
+                    against: axis.cases[0].clone(),
+                    messages,
+                    bytes,
+                });
+            }
         }
     }
     prices
 }
 
-/// `pairs` has each cell of the case with its baseline.
+/// The extra amount of the figure `cost` per percentage point of stale reads saved, with Fieller's interval. `pairs` has each cell of the
+/// case with its baseline. `None` if the saving is not significant.
 fn price(cost: &str, pairs: &[[&RunsBySeed; 2]]) -> Option<Estimate> {
-    let (cost, stale) = (
-        FigureDefinition::named(cost)?,
-        FigureDefinition::named("stale")?,
-    );
+    let cost = FigureDefinition::named(cost)?;
+    let stale = FigureDefinition::named("stale")?;
     let change = |figure: &FigureDefinition<'_>, seed: &u64| {
         let value = |cell: &RunsBySeed| cell.get(seed)?.value(figure).0;
         let changes = pairs
@@ -75,21 +79,27 @@ fn price(cost: &str, pairs: &[[&RunsBySeed; 2]]) -> Option<Estimate> {
     });
     let (seeds, counts): (Vec<_>, Vec<_>) = seeds.unzip();
     let count = seeds.len() as f64;
-    let means = [0, 1].map(|it| seeds.iter().map(|seed| seed[it]).sum::<f64>() / count);
-    // The product of two means, less what chance adds to it.
-    let product = |one: usize, other: usize| {
+    let means =
+        [COST, GAIN].map(|column| seeds.iter().map(|seed| seed[column]).sum::<f64>() / count);
+    // The product of two means, less t² times their covariance: a coefficient of Fieller's quadratic equation.
+    let product = |a: usize, b: usize| {
         let deviations = seeds
             .iter()
-            .map(|it| (it[one] - means[one]) * (it[other] - means[other]));
+            .map(|seed| (seed[a] - means[a]) * (seed[b] - means[b]));
         let covariance = deviations.sum::<f64>() / (count * (count - 1.0).max(1.0));
-        means[one] * means[other] - student(seeds.len().saturating_sub(1)).powi(2) * covariance
+        means[a] * means[b] - student(seeds.len().saturating_sub(1)).powi(2) * covariance
     };
-    let (gain, both) = (Some(product(1, 1)).filter(|it| *it > 0.0)?, product(0, 1));
-    let half = (both * both - gain * product(0, 0)).max(0.0).sqrt();
-    let end = |half: f64| (seeds.len() > 1).then_some((both + half) / gain);
+    let gain = product(GAIN, GAIN);
+    // If the interval of the gain includes 0, the price has no bounds.
+    if gain <= 0.0 || gain.is_nan() {
+        return None;
+    }
+    let cross = product(COST, GAIN);
+    let half = (cross * cross - gain * product(COST, COST)).max(0.0).sqrt();
+    let end = |half: f64| (seeds.len() > 1).then_some((cross + half) / gain);
     Some(Estimate {
         metric: cost.name.to_owned(),
-        value: Some(means[0] / means[1]),
+        value: Some(means[COST] / means[GAIN]),
         low: end(-half),
         high: end(half),
         seeds: seeds.len() as u64,
@@ -97,6 +107,10 @@ fn price(cost: &str, pairs: &[[&RunsBySeed; 2]]) -> Option<Estimate> {
         count: counts.iter().sum(),
     })
 }
+
+/// The indices of the two changes that each seed contributes: in the cost, and in the percentage points of stale reads saved.
+const COST: usize = 0;
+const GAIN: usize = 1;
 
 #[cfg(test)]
 mod tests {

@@ -106,9 +106,9 @@ pub fn cells(figures: &SweepFigures) -> impl Iterator<Item = CellRow<'_>> {
 /// One row for each estimate of each cell.
 pub fn estimates<'a>(
     facts: &'a SweepFacts,
-    all: &'a [Vec<Estimate>],
+    by_cell: &'a [Vec<Estimate>],
 ) -> impl Iterator<Item = CellRow<'a>> {
-    let cells = facts.cells.iter().zip(all);
+    let cells = facts.cells.iter().zip(by_cell);
     cells.flat_map(|(cell, estimates)| {
         estimates.iter().map(move |estimate| CellRow {
             cell: &cell.label,
@@ -122,10 +122,11 @@ pub fn estimates<'a>(
     })
 }
 
-/// The other figures that the runs of each cell have, for the whole run and during its faults.
+/// For each cell, estimates of the figures that its runs have but the sweep does not compute by default, for the whole run and during
+/// faults.
 #[must_use]
 pub fn other_figures(facts: &SweepFacts, samples: &RunsByCell) -> Vec<Vec<Estimate>> {
-    let computed: BTreeSet<_> = facts.metrics().iter().map(|it| it.name).collect();
+    let computed: BTreeSet<_> = facts.metrics().iter().map(|figure| figure.name).collect();
     let of_cell = |cell: &RunsBySeed| {
         let names: BTreeSet<_> = cell.values().flat_map(RunSummary::names).collect();
         let figures = names
@@ -138,41 +139,41 @@ pub fn other_figures(facts: &SweepFacts, samples: &RunsByCell) -> Vec<Vec<Estima
 
 /// One row for each comparison and metric.
 pub fn differences(figures: &SweepFigures) -> impl Iterator<Item = DifferenceRow<'_>> {
-    figures.differences.iter().map(|found| {
-        let ratio = found.ratio.as_ref();
+    figures.differences.iter().map(|effect| {
+        let ratio = effect.ratio.as_ref();
         DifferenceRow {
-            axis: &found.axis,
-            case: &found.case,
-            against: &found.against,
-            among: found.among.as_deref().unwrap_or_default(),
-            metric: &found.difference.metric,
-            difference: found.difference.value,
-            difference_low: found.difference.low,
-            difference_high: found.difference.high,
+            axis: &effect.axis,
+            case: &effect.case,
+            against: &effect.against,
+            among: effect.among.as_deref().unwrap_or_default(),
+            metric: &effect.difference.metric,
+            difference: effect.difference.value,
+            difference_low: effect.difference.low,
+            difference_high: effect.difference.high,
             ratio: ratio.and_then(|ratio| ratio.value),
             ratio_low: ratio.and_then(|ratio| ratio.low),
             ratio_high: ratio.and_then(|ratio| ratio.high),
-            seeds: found.difference.seeds,
-            equivalent: found.equivalence.map(|found| found.is_equivalent),
-            margin: found.equivalence.map(|found| found.margin),
+            seeds: effect.difference.seeds,
+            equivalent: effect.equivalence.map(|test| test.is_equivalent),
+            margin: effect.equivalence.map(|test| test.margin),
         }
     })
 }
 
 /// One row for each oracle.
 pub fn oracles(checked: &[OracleResult]) -> impl Iterator<Item = OracleRow<'_>> {
-    checked.iter().map(|one| OracleRow {
-        cell: one.oracle.cell.as_deref().unwrap_or_default(),
-        metric: &one.oracle.metric,
-        formula: one.oracle.formula.as_deref().unwrap_or_default(),
-        expected: one.oracle.value,
-        at_least: one.oracle.at_least,
-        at_most: one.oracle.at_most,
-        measured: one.measured.value,
-        low: one.measured.low,
-        high: one.measured.high,
-        verdict: one.verdict,
-        ablated: one.oracle.ablated,
-        goal: one.oracle.goal,
+    checked.iter().map(|result| OracleRow {
+        cell: result.oracle.cell.as_deref().unwrap_or_default(),
+        metric: &result.oracle.metric,
+        formula: result.oracle.formula.as_deref().unwrap_or_default(),
+        expected: result.oracle.value,
+        at_least: result.oracle.at_least,
+        at_most: result.oracle.at_most,
+        measured: result.measured.value,
+        low: result.measured.low,
+        high: result.measured.high,
+        verdict: result.verdict,
+        ablated: result.oracle.ablated,
+        goal: result.oracle.goal,
     })
 }

@@ -17,26 +17,29 @@ use tidemark_metrics::timeline::Timeline;
 use tidemark_stats::interval::wilson;
 use tidemark_stats::spread::NEVER;
 
-/// A run of a sweep, or a prediction.
+/// What a sweep keeps of one run, or of a prediction: its figures and its distributions.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RunSummary {
+    /// The figures by name. Those of a phase are named "figure during phase".
     values: BTreeMap<String, FigureValue>,
-    /// The counts that it has no row for because nothing happened. They are not in `values`, whose names show which phases occurred.
+    /// The names of counts that are 0 because nothing happened, so that the run has no row for them. They are kept apart from `values`,
+    /// whose names show which phases occurred.
     zeros: BTreeSet<String>,
     histograms: BTreeMap<String, CumulativeBuckets>,
     /// The name of each phase, and whether it has a fault.
     phases: Vec<(String, bool)>,
-    /// The names of the spans of time that its plan has.
+    /// The names of the time windows that the run's plan defines.
     windows: Vec<String>,
     pub(super) course: Arc<RunCourse>,
     /// The measured time in seconds; 0 if it is not known.
     length_s: f64,
     /// Whether this is a prediction, whose trials are independent.
     is_predicted: bool,
-    /// A name for its replication strategy, which is the same in runs that have the same counters.
+    /// Identifies the run's replication strategy. Runs with the same name here report the same counters.
     replication: String,
 }
 
+/// One figure of a run: its value, the run's own 95% interval, and the number of observations behind it.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 struct FigureValue {
     value: Option<f64>,
@@ -56,8 +59,14 @@ impl RunSummary {
         rows.extend(during_faults(&rows, &figures.phases));
         let phases = figures.phases.iter();
         Ok(Self {
-            phases: phases.map(|it| (it.name.clone(), it.fault)).collect(),
-            windows: figures.windows.iter().map(|it| it.name.clone()).collect(),
+            phases: phases
+                .map(|phase| (phase.name.clone(), phase.fault))
+                .collect(),
+            windows: figures
+                .windows
+                .iter()
+                .map(|window| window.name.clone())
+                .collect(),
             course: Arc::new(RunCourse::of(figures, scale)),
             length_s: (figures.whole.until_s - figures.whole.from_s) / scale,
             ..Self::of_rows(rows, hlog, scale)?
@@ -69,10 +78,10 @@ impl RunSummary {
     pub fn of_rows(rows: Vec<SummaryRow>, hlog: &str, scale: f64) -> Result<Self, HlogError> {
         let known = rows.into_iter().filter_map(|row| {
             let figure = FigureDefinition::named(&row.metric);
-            let factor = figure.map_or(1.0, |it| factor(it.unit, scale));
+            let factor = figure.map_or(1.0, |figure| factor(figure.unit, scale));
             let name = match row.phase.as_str() {
                 WHOLE => row.metric.clone(),
-                phase if figure.is_some_and(|it| it.has_phases()) => {
+                phase if figure.is_some_and(|figure| figure.has_phases()) => {
                     format!("{}{DURING}{phase}", row.metric)
                 }
                 _ => return None,
@@ -94,7 +103,7 @@ impl RunSummary {
         })
     }
 
-    /// Adds the content of the run's `timeline.json`.
+    /// Attaches the content of the run's `timeline.json`.
     #[doc(hidden)]
     #[must_use]
     pub fn with_timeline(mut self, timeline: Timeline) -> Self {
@@ -102,7 +111,7 @@ impl RunSummary {
         self
     }
 
-    /// Adds a name for the run's replication strategy.
+    /// Sets the name that identifies the run's replication strategy.
     #[doc(hidden)]
     #[must_use]
     pub fn with_replication(self, replication: String) -> Self {
@@ -141,7 +150,7 @@ impl RunSummary {
         }
     }
 
-    /// One figure of the run in one bin of time, as if that were a whole run. `None` if the bin is outside the run.
+    /// A summary with only one figure in one bin of time, as if that bin were a whole run. `None` if the bin is outside the run.
     #[doc(hidden)]
     #[must_use]
     pub fn in_bin(&self, figure: &FigureDefinition<'_>, bin: usize) -> Option<Self> {
@@ -153,32 +162,30 @@ impl RunSummary {
             length_s: (until - from) / scale,
             ..Self::default()
         };
-        let mut found = timeline
+        let mut measured = timeline
             .value(figure, bin)
-            .map(|it| (it.0 * factor(figure.unit, *scale), it.1));
+            .map(|(value, count)| (value * factor(figure.unit, *scale), count));
         if let Aggregation::Quantile(tag, quantile) = figure.over_seeds {
             let times = CumulativeBuckets::summed(
                 timeline
                     .times(tag, bin)
                     .map(|(ns, count)| ((ns as f64 / scale) as u64, count)),
             );
-            found = (times.len() > 0).then(|| (times.at(quantile), times.len()));
+            measured = (times.len() > 0).then(|| (times.at(quantile), times.len()));
             run.histograms.insert(tag.to_owned(), times);
         }
-        run.values.extend(found.map(|(value, count)| {
-            (
-                figure.name.to_owned(),
-                FigureValue {
-                    value: Some(value),
-                    interval: None,
-                    count,
-                },
-            )
-        }));
+        if let Some((value, count)) = measured {
+            let value = FigureValue {
+                value: Some(value),
+                interval: None,
+                count,
+            };
+            run.values.insert(figure.name.to_owned(), value);
+        }
         Some(run)
     }
 
-    /// Takes the distributions of a prediction.
+    /// Creates the summary of a prediction from its histogram log.
     ///
     /// # Errors
     /// `hlog` is not a valid histogram log.
@@ -190,7 +197,7 @@ impl RunSummary {
         })
     }
 
-    /// The value of a figure, and the number of observations behind it.
+    /// The value of a figure (`None` if the run has none), and the number of observations behind it.
     #[must_use]
     pub fn value(&self, figure: &FigureDefinition<'_>) -> (Option<f64>, u64) {
         let times = |name| self.histogram(name).filter(|times| times.len() > 0);
@@ -215,7 +222,8 @@ impl RunSummary {
         }
     }
 
-    /// How many events would add 1 to a figure; 0 if it counts no events.
+    /// The number of events that would add 1 to a figure: the number of reads for a share of reads, or the seconds for a rate. 0 if the
+    /// figure counts no events.
     pub(super) fn exposure(&self, figure: &FigureDefinition<'_>) -> f64 {
         match figure.unit {
             Unit::Milliseconds | Unit::Seconds => 0.0,
@@ -240,11 +248,15 @@ impl RunSummary {
             let window = self
                 .windows
                 .iter()
-                .position(|it| Some(it.as_str()) == figure.phase());
+                .position(|window| Some(window.as_str()) == figure.phase());
             let phases = figure.phase().map(|phase| self.phases_named(phase));
+
+            // If the figure's phases are all that the run has, the histogram of the whole run is the same.
             match phases.filter(|phases| phases.len() < self.phases.len().max(1)) {
                 _ if let Some(window) = window => tags.push(hlog::window_tag(tag, window)),
-                Some(phases) => tags.extend(phases.iter().map(|it| hlog::phase_tag(tag, *it))),
+                Some(phases) => {
+                    tags.extend(phases.iter().map(|phase| hlog::phase_tag(tag, *phase)))
+                }
                 None => tags.push(tag.to_owned()),
             }
         }
@@ -257,6 +269,7 @@ impl RunSummary {
         (known.value, known.count)
     }
 
+    /// Looks up a figure by name. A name that ends in "the fault" falls back to the figure for all faults.
     fn row(&self, name: &str) -> Option<FigureValue> {
         let alias = || Some(format!("{}{FAULTS}", name.strip_suffix(THE_FAULT)?));
         let find = |name: &str| {
@@ -269,9 +282,12 @@ impl RunSummary {
         find(name).or_else(|| find(&alias()?))
     }
 
-    /// The names of its figures that are about the whole run, or about all its faults.
+    /// The names of the run's figures that cover the whole run or all its faults, leaving out those of single phases.
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
-        let is_main = |name: &&str| name.split_once(DURING).is_none_or(|it| it.1 == FAULTS);
+        let is_main = |name: &&str| {
+            name.split_once(DURING)
+                .is_none_or(|(_, phase)| phase == FAULTS)
+        };
         self.values
             .keys()
             .chain(&self.zeros)
@@ -279,29 +295,35 @@ impl RunSummary {
             .filter(is_main)
     }
 
-    /// The names of its phases.
+    /// The names of the run's phases.
     #[doc(hidden)]
     pub fn phases(&self) -> impl Iterator<Item = &str> {
         self.phases.iter().map(|(name, _)| name.as_str())
     }
 
+    /// True if the run had a phase of this name.
     pub(super) fn has_phase(&self, phase: &str) -> bool {
-        let mut phases = self.values.keys().filter_map(|it| it.split_once(DURING));
-        phases.any(|(_, own)| own == phase) || !self.phases_named(phase).is_empty()
+        let mut phases = self
+            .values
+            .keys()
+            .filter_map(|name| name.split_once(DURING));
+        phases.any(|(_, known)| known == phase) || !self.phases_named(phase).is_empty()
     }
 
-    /// The indices of the phases that a name stands for.
+    /// The indices of the phases that `name` refers to: the phase of that name, or all phases with a fault.
     fn phases_named(&self, name: &str) -> Vec<usize> {
-        let all = 0..self.phases.len();
-        match self.phases().position(|own| own == name) {
+        match self.phases().position(|known| known == name) {
             Some(phase) => vec![phase],
             None if [FAULTS, THE_FAULT].contains(&name) => {
-                all.filter(|it| self.phases[*it].1).collect()
+                let phases = self.phases.iter().enumerate();
+                let with_fault = phases.filter(|(_, (_, has_fault))| *has_fault);
+                with_fault.map(|(index, _)| index).collect()
             }
             None => Vec::new(),
         }
     }
 
+    /// The run's own 95% interval of a figure. For a prediction, it is computed from the number of trials.
     pub(super) fn interval(&self, figure: &FigureDefinition<'_>) -> Option<(f64, f64)> {
         if !self.is_predicted {
             return self.row(figure.name)?.interval;
@@ -323,16 +345,18 @@ impl RunSummary {
     }
 }
 
-/// The distributions of a histogram log, in the plan's time.
+/// Reads the distributions of a histogram log, and converts their times back to the plan's by dividing by `scale`.
 fn steps(hlog: &str, scale: f64) -> Result<BTreeMap<String, CumulativeBuckets>, HlogError> {
     let histograms = hlog::read(hlog)?.into_iter();
-    let steps =
-        histograms.map(
-            |(name, times)| match scale == 1.0 || name.starts_with(hlog::K_STALENESS) {
-                true => (name, CumulativeBuckets::of(&times)),
-                false => (name, CumulativeBuckets::of(&shortened(&times, scale))),
-            },
-        );
+
+    // k-staleness counts writes, so it is not stretched.
+    let steps = histograms.map(|(name, times)| {
+        if scale == 1.0 || name.starts_with(hlog::K_STALENESS) {
+            (name, CumulativeBuckets::of(&times))
+        } else {
+            (name, CumulativeBuckets::of(&shortened(&times, scale)))
+        }
+    });
     Ok(steps.collect())
 }
 
@@ -345,20 +369,23 @@ fn factor(unit: Unit, scale: f64) -> f64 {
     }
 }
 
+/// A copy of a histogram with all times divided by `scale`, except those that stand for "never".
 fn shortened(times: &Histogram<u64>, scale: f64) -> Histogram<u64> {
-    let mut all = Histogram::new(3).expect("three digits are within the limits");
+    let mut scaled = Histogram::new(3).expect("three digits are within the limits");
     for step in times.iter_recorded() {
         let time = match step.value_iterated_to() {
             time if time >= NEVER => time,
             time => (time as f64 / scale) as u64,
         };
-        all.record_n(time, step.count_at_value())
+        scaled
+            .record_n(time, step.count_at_value())
             .expect("a histogram that resizes takes every value");
     }
-    all
+    scaled
 }
 
 impl RunSummary {
+    /// Sets the intervals of these figures, for tests.
     #[cfg(test)]
     pub(crate) fn within(mut self, intervals: &[(&str, (f64, f64))]) -> Self {
         for (name, interval) in intervals {
@@ -368,7 +395,7 @@ impl RunSummary {
         self
     }
 
-    /// A run with these values, each from 10,000 observations, and these distributions in milliseconds.
+    /// A made-up run for tests, with these values (each from 10,000 observations) and these distributions in milliseconds.
     #[doc(hidden)]
     pub fn made(values: &[(&str, f64)], times: &[(&str, &[u64])]) -> Self {
         let histogram = |times: &[u64]| {

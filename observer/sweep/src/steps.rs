@@ -4,22 +4,27 @@ use hdrhistogram::Histogram;
 use std::ops::Range;
 use tidemark_stats::spread::MS;
 
-/// The upper end of each bucket in nanoseconds, with the number of observations up to it.
+/// A cumulative distribution: for each non-empty bucket in ascending order, its upper end in nanoseconds and the number of observations up
+/// to that end.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct CumulativeBuckets(Vec<(u64, u64)>);
 
 impl CumulativeBuckets {
+    /// Converts an HDR histogram.
     pub(super) fn of(histogram: &Histogram<u64>) -> Self {
         let steps = histogram.iter_recorded();
         Self::summed(steps.map(|step| (step.value_iterated_to(), step.count_at_value())))
     }
 
-    /// All observations of several distributions.
-    pub(super) fn merged<'a>(all: impl Iterator<Item = &'a Self>) -> Self {
-        let mut counts: Vec<_> = all.flat_map(Self::counts).collect();
+    /// Merges several distributions into one.
+    pub(super) fn merged<'a>(distributions: impl Iterator<Item = &'a Self>) -> Self {
+        let mut counts: Vec<_> = distributions.flat_map(Self::counts).collect();
         counts.sort_unstable();
-        let equal = counts.chunk_by(|one, other| one.0 == other.0);
-        Self::summed(equal.map(|equal| (equal[0].0, equal.iter().map(|it| it.1).sum())))
+        let buckets = counts.chunk_by(|(end, _), (next_end, _)| end == next_end);
+        Self::summed(buckets.map(|bucket| {
+            let (end, _) = bucket[0];
+            (end, bucket.iter().map(|(_, count)| count).sum())
+        }))
     }
 
     /// The number of observations.
@@ -33,7 +38,7 @@ impl CumulativeBuckets {
         self.0[..passed].last().map_or(0, |(_, up_to)| *up_to)
     }
 
-    /// The number of observations up to the end of this time's bucket.
+    /// The number of observations up to the end of the bucket that contains `time`, as an HDR histogram would count them.
     pub(super) fn through(&self, time: u64) -> u64 {
         let ignored = (u64::BITS - time.leading_zeros()).saturating_sub(BUCKET_BITS);
         self.up_to(time | ((1 << ignored) - 1))
@@ -44,12 +49,13 @@ impl CumulativeBuckets {
         self.0.len()
     }
 
-    /// The upper end of the bucket at this place.
+    /// The upper end of the bucket with this index.
     pub(super) fn end(&self, index: usize) -> Option<u64> {
         self.0.get(index).map(|(end, _)| *end)
     }
 
-    /// Bisects these places for the first whose bucket passes a test; their end if none does.
+    /// Binary search in the index range `places` for the first bucket whose upper end passes the test. Returns the end of the range if none
+    /// does.
     pub(super) fn first_place(&self, places: Range<usize>, passes: impl Fn(u64) -> bool) -> usize {
         places.start + self.0[places].partition_point(|(end, _)| !passes(*end))
     }
@@ -61,13 +67,19 @@ impl CumulativeBuckets {
             / MS
     }
 
-    /// A quantile of some of these observations, in nanoseconds. `up_to` counts them. `None` if there are none.
+    /// A quantile, in nanoseconds, of a subset of these observations. `up_to` returns how many of the subset are at most a given time.
+    /// `None` if the subset is empty.
     pub(super) fn quantile(&self, quantile: f64, up_to: impl Fn(u64) -> u64) -> Option<u64> {
-        let all = Some(up_to(u64::MAX)).filter(|all| *all > 0)?;
-        let rank = ((quantile * all as f64).ceil() as u64).clamp(1, all);
-        Some(self.0[self.0.partition_point(|(end, _)| up_to(*end) < rank)].0)
+        let total = up_to(u64::MAX);
+        if total == 0 {
+            return None;
+        }
+        let rank = ((quantile * total as f64).ceil() as u64).clamp(1, total);
+        let (end, _) = self.0[self.0.partition_point(|(end, _)| up_to(*end) < rank)];
+        Some(end)
     }
 
+    /// Builds the distribution from pairs of (upper end, number of observations in that bucket), in ascending order.
     pub(super) fn summed(counts: impl Iterator<Item = (u64, u64)>) -> Self {
         let sums = counts.scan(0, |sum, (end, count)| {
             *sum += count;
@@ -78,6 +90,7 @@ impl CumulativeBuckets {
         Self(steps)
     }
 
+    /// Each bucket as (upper end, number of observations in that bucket alone).
     fn counts(&self) -> impl Iterator<Item = (u64, u64)> {
         let steps = self.0.iter();
         steps.scan(0, |before, (end, up_to)| {
@@ -105,11 +118,14 @@ mod tests {
         ) {
             let histogram = |times: &[(u32, u64)]| {
                 let mut histogram = Histogram::<u64>::new(3).unwrap();
-                times.iter().for_each(|(shift, digits)| histogram.record(digits << shift).unwrap());
+                for (shift, digits) in times {
+                    histogram.record(digits << shift).unwrap();
+                }
                 histogram
             };
             let each: Vec<_> = runs.iter().map(|run| CumulativeBuckets::of(&histogram(run))).collect();
-            let (steps, all) = (CumulativeBuckets::merged(each.iter()), histogram(&runs.concat()));
+            let steps = CumulativeBuckets::merged(each.iter());
+            let all = histogram(&runs.concat());
             prop_assert_eq!(steps.at(quantile), all.value_at_quantile(quantile) as f64 / MS);
             for time in runs.concat().iter().chain([&(shift, digits)]).map(|(shift, digits)| digits << shift) {
                 prop_assert_eq!(steps.through(time), all.count_between(0, time));

@@ -53,14 +53,17 @@ fn effect(
     let changes = |cells: &[usize; 2]| {
         let changes = leading
             .iter()
-            .map(|it| CaseEffect::new(figures, it, axis, *cells));
+            .map(|figure| CaseEffect::new(figures, figure, axis, *cells));
         changes.flatten().collect::<Vec<_>>()
     };
     let (nearest, others) = pairs.split_first()?;
     let here = changes(nearest);
     let main = here.first()?;
-    let mut detected: Vec<_> = here.iter().filter(|it| it.is_worth_a_word(main)).collect();
-    detected.sort_by_key(|it| it.figure != main.figure && it.factor() < SEVERAL);
+    let mut detected: Vec<_> = here
+        .iter()
+        .filter(|effect| effect.is_worth_a_word(main))
+        .collect();
+    detected.sort_by_key(|effect| effect.figure != main.figure && effect.factor() < SEVERAL);
     detected.truncate(MOST_FIGURES);
 
     let name = quoted(&figures.facts.axes[axis], case);
@@ -70,7 +73,9 @@ fn effect(
     };
     let mut clauses = Vec::new();
     if main.difference.low.is_none() && main.difference.value.is_some() {
-        let known = here.iter().filter(|it| it.difference.value.is_some());
+        let known = here
+            .iter()
+            .filter(|effect| effect.difference.value.is_some());
         let values: Vec<_> = known.take(MOST_FIGURES).map(CaseEffect::values).collect();
         return Some(format!(
             "{sentence}gives {}, from too few runs to rule out chance.",
@@ -82,8 +87,8 @@ fn effect(
     }
     let is_rising = detected.first().is_some_and(|first| first.is_rise());
     for is_rise in [is_rising, !is_rising] {
-        let alike = detected.iter().filter(|it| it.is_rise() == is_rise);
-        let ranges: Vec<_> = alike.map(|it| it.range()).collect();
+        let alike = detected.iter().filter(|effect| effect.is_rise() == is_rise);
+        let ranges: Vec<_> = alike.map(|effect| effect.range()).collect();
         clauses
             .extend((!ranges.is_empty()).then(|| format!("{} {}", verb(is_rise), listed(&ranges))));
     }
@@ -91,21 +96,31 @@ fn effect(
 
     // Many cells give chance many tries, so only a clear effect in another cell is stated as a fact.
     let elsewhere: Vec<_> = others.iter().flat_map(changes).collect();
-    let is_clear = |it: &CaseEffect<'_>| it.found.margins() > CLEAR;
-    let is_news = |it: &&CaseEffect<'_>| match it.figure == main.figure {
+    let is_clear = |effect: &CaseEffect<'_>| effect.found.margins() > CLEAR;
+    let is_news = |effect: &&CaseEffect<'_>| match effect.figure == main.figure {
         true => {
-            it.found.is_detected() && (!main.found.is_detected() || it.is_rise() != main.is_rise())
+            effect.found.is_detected()
+                && (!main.found.is_detected() || effect.is_rise() != main.is_rise())
         }
-        false if detected.is_empty() => is_clear(it),
+        false if detected.is_empty() => is_clear(effect),
         // A case may have a price that only another condition shows.
         false => {
-            let is_new = detected.iter().all(|known| known.figure != it.figure);
-            is_new && is_clear(it) && it.factor() >= SEVERAL && detected.len() < MOST_FIGURES
+            let is_new = detected.iter().all(|known| known.figure != effect.figure);
+            is_new
+                && is_clear(effect)
+                && effect.factor() >= SEVERAL
+                && detected.len() < MOST_FIGURES
         }
     };
-    let visible = elsewhere.iter().filter(|it| it.factor() > VISIBLE);
+    let visible = elsewhere.iter().filter(|effect| effect.factor() > VISIBLE);
     let news = visible.filter(is_news).min_by(|one, other| {
-        let rank = |it: &CaseEffect<'_>| (it.figure != main.figure, it.distance, !is_clear(it));
+        let rank = |effect: &CaseEffect<'_>| {
+            (
+                effect.figure != main.figure,
+                effect.distance,
+                !is_clear(effect),
+            )
+        };
         let by_size = other.factor().total_cmp(&one.factor());
         rank(one).cmp(&rank(other)).then(by_size)
     });
@@ -131,8 +146,9 @@ struct CaseEffect<'a> {
     after: &'a Estimate,
     found: &'a Difference,
     difference: &'a Estimate,
-    /// The cases in which the baseline differs from the first cell, in quotes, and their number.
+    /// The cases in which the baseline differs from the sweep's first cell, in quotes.
     condition: String,
+    /// The number of axes on which the baseline differs from the first cell.
     distance: usize,
 }
 
@@ -170,12 +186,12 @@ impl<'a> CaseEffect<'a> {
         self.difference.value > Some(0.0)
     }
 
-    /// How many times larger one figure is than the other. A share of successes counts by its failures, from 1% on.
+    /// The ratio of the larger value to the smaller. A share of successes is compared by its failures, which count as at least 1%.
     fn factor(&self) -> f64 {
         let is_success =
             self.figure.unit == Unit::Share && self.figure.compared == ComparisonStyle::Difference;
         let failures =
-            [self.before, self.after].map(|it| (1.0 - it.value.unwrap_or(1.0)).max(0.01));
+            [self.before, self.after].map(|side| (1.0 - side.value.unwrap_or(1.0)).max(0.01));
         let of_failures = (failures[0] / failures[1]).max(failures[1] / failures[0]);
         match is_success {
             true => of_failures.max(self.found.factor()),
@@ -188,20 +204,20 @@ impl<'a> CaseEffect<'a> {
     }
 
     fn ends(&self) -> [String; 2] {
-        [self.before, self.after].map(|it| value(it) + &few(it))
+        [self.before, self.after].map(|side| value(side) + &few(side))
     }
 
-    /// "stale reads from 1% to 2%"
+    /// Describes the change, as in "stale reads from 1% to 2%".
     fn range(&self) -> String {
         // A percentile that lies between two clusters of values is only known to be in one of them.
-        let is_vague = |it: &Estimate| {
-            self.figure.percentile().is_some() && it.high > it.low.map(|low| VAGUE * low)
+        let is_vague = |side: &Estimate| {
+            self.figure.percentile().is_some() && side.high > side.low.map(|low| VAGUE * low)
         };
-        let said = |it: &Estimate| {
-            if is_vague(it) {
-                estimate(it)
+        let said = |side: &Estimate| {
+            if is_vague(side) {
+                estimate(side)
             } else {
-                value(it) + &few(it)
+                value(side) + &few(side)
             }
         };
         match [self.before, self.after].map(said) {
@@ -212,7 +228,7 @@ impl<'a> CaseEffect<'a> {
         }
     }
 
-    /// "stale reads of 2% instead of 1%"
+    /// Describes both values, as in "stale reads of 2% instead of 1%".
     fn values(&self) -> String {
         match self.ends() {
             [before, after] if before == after => {
@@ -232,7 +248,7 @@ impl<'a> CaseEffect<'a> {
             _ if before == after => format!("leaves {name} at {after}"),
             _ if [self.before, self.after]
                 .iter()
-                .any(|it| it.high == Some(f64::INFINITY)) =>
+                .any(|side| side.high == Some(f64::INFINITY)) =>
             {
                 format!("gives {name} of {after} instead of {before}, from too few values to tell")
             }
@@ -268,7 +284,7 @@ fn verb(is_rise: bool) -> &'static str {
 /// A percentile is quoted with its interval if the ends are this many times apart.
 const VAGUE: f64 = 10.0;
 const MOST_FIGURES: usize = 3;
-/// Smaller changes of any figure but the first are left to the tables.
+/// A change by less than this factor is not mentioned in sentences, unless it is in the first figure.
 const VISIBLE: f64 = 1.05;
 /// A clear difference is this many times as far from 0 as from the end of its interval.
 const CLEAR: f64 = 2.0;
@@ -283,7 +299,7 @@ mod tests {
     fn said(figures: &SweepFigures) -> Vec<String> {
         verdict(figures)
             .iter()
-            .map(|it| it.replace(SPACE, " "))
+            .map(|sentence| sentence.replace(SPACE, " "))
             .collect()
     }
 

@@ -12,7 +12,7 @@ pub fn estimate(estimate: &Estimate) -> String {
     value(estimate) + &spread(estimate)
 }
 
-/// Formats the interval of a figure, to follow its value. An open one is followed by the number of values.
+/// Formats the interval of a figure, to follow its value. An open interval is followed by the number of observations.
 pub fn spread(estimate: &Estimate) -> String {
     let ends = interval(estimate, end(estimate));
     match estimate.high {
@@ -238,7 +238,8 @@ pub fn said(found: &Difference) -> String {
     shown_ratio(found).map_or_else(|| difference(&found.difference), ratio)
 }
 
-/// The ratio, if tables and sentences show it in place of the difference. They never show one that lacks the difference's interval.
+/// The ratio, if tables and sentences show it in place of the difference. A ratio without an interval is not shown if the difference has
+/// one.
 pub(super) fn shown_ratio(found: &Difference) -> Option<&Estimate> {
     let ratio = found.ratio.as_ref()?;
     let is_as_precise = ratio.low.is_some() || found.difference.low.is_none();
@@ -305,10 +306,10 @@ fn compared(name: &str) -> ComparisonStyle {
 fn interval(estimate: &Estimate, end: impl Fn(f64) -> String) -> String {
     let ends = estimate.low.zip(estimate.high);
     let ends = ends.map(|(low, high)| {
-        let [below, above] = [low, high].map(|it| match it {
+        let [below, above] = [low, high].map(|bound| match bound {
             f64::INFINITY => "∞".to_owned(),
             f64::NEG_INFINITY => "−∞".to_owned(),
-            it => end(it),
+            bound => end(bound),
         });
         match is_same(estimate, (low, high)) {
             true => " with every seed".to_owned(),
@@ -327,7 +328,7 @@ fn is_same(estimate: &Estimate, (low, high): (f64, f64)) -> bool {
     is_point && !is_quantile && estimate.seeds > 1 && estimate.seeds >= estimate.runs
 }
 
-/// The number of runs that a figure rests on, if others have no value.
+/// A remark on how many runs a figure rests on, if other runs have no value for it. Otherwise empty.
 pub(super) fn few(estimate: &Estimate) -> String {
     match estimate.value {
         Some(_) if estimate.seeds < estimate.runs => part(estimate.seeds, estimate.runs),
@@ -342,7 +343,11 @@ fn part(runs: u64, all: u64) -> String {
 fn end(estimate: &Estimate) -> fn(f64) -> String {
     match unit(&estimate.metric) {
         // An end that is as good as 0% or 100% is rounded outwards, unless the value is that close too.
-        Unit::Share if estimate.value.is_some_and(|it| it.min(1.0 - it) > 1e-4) => {
+        Unit::Share
+            if estimate
+                .value
+                .is_some_and(|share| share.min(1.0 - share) > 1e-4) =>
+        {
             |end| match end {
                 ..1e-5 => per_cent(0.0),
                 0.999_99.. => per_cent(1.0),

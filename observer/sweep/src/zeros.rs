@@ -8,7 +8,8 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use tidemark_metrics::figure::{DURING, FigureDefinition, own};
 
-/// The runs with those zeros.
+/// Returns the runs with a 0 added for each count that a run lacks only because nothing happened. Copies them only if there is such a
+/// count.
 #[must_use]
 pub fn with_zeros(samples: &RunsByCell) -> Cow<'_, RunsByCell> {
     let runs = || samples.iter().flat_map(|cell| cell.values());
@@ -38,7 +39,7 @@ pub fn with_zeros(samples: &RunsByCell) -> Cow<'_, RunsByCell> {
     filled
 }
 
-/// Whether a run lacks a figure only because nothing happened. A run with this `replication` has the figure.
+/// True if `run` lacks the figure only because nothing happened. `replication` is the strategy of another run that does have the figure.
 fn is_zero(run: &RunSummary, figure: &FigureDefinition<'_>, replication: &str) -> bool {
     let is_counter = figure.name.starts_with(own::COUNTER);
     if !is_counter && !figure.is_sum() || run.known(figure.name).0.is_some() {

@@ -1,4 +1,4 @@
-//! Which of some choices is the best under the first condition: by read latency, by write latency, and by bytes.
+//! Finds the best of several choices under the first condition: by read latency, by write latency, and by bytes.
 
 use super::{BETWEEN_SITES, COST, ChoiceTable, READS, WRITES, listed};
 use crate::words::{label, value};
@@ -14,12 +14,12 @@ pub(super) struct BestChoice<'a> {
 }
 
 impl<'a> ChoiceTable<'a> {
-    /// The figures of read latency and of write latency by which choices are ranked: the first in the table, or else the medians.
+    /// The read latency and the write latency by which choices are ranked: the first of each in the table, or else the medians.
     pub(super) fn latencies(&self) -> Vec<FigureDefinition<'a>> {
         let columns = self.columns();
         let first = |(start, median): (&str, &'static str)| {
-            let found = columns.iter().find(|it| it.name.starts_with(start));
-            found.copied().or_else(|| FigureDefinition::named(median))
+            let column = columns.iter().find(|figure| figure.name.starts_with(start));
+            column.copied().or_else(|| FigureDefinition::named(median))
         };
         let kinds = [
             (READS, "latency_get_ok_p50_ms"),
@@ -28,16 +28,16 @@ impl<'a> ChoiceTable<'a> {
         kinds.into_iter().filter_map(first).collect()
     }
 
-    /// A sentence for the fastest reads, and one for the fastest writes.
+    /// Sentences that name the choices in `among` with the fastest reads and with the fastest writes.
     pub(super) fn fastest(&self, among: &[usize]) -> Vec<String> {
         let sentences = self.latencies().into_iter().filter_map(|figure| {
             let best = self.best(among, figure.name)?;
-            Some(self.said(&best, &format!("has the lowest {}", label(&figure))))
+            Some(self.sentence(&best, &format!("has the lowest {}", label(&figure))))
         });
         sentences.collect()
     }
 
-    /// A sentence for the fewest bytes, and one for the fewest bytes between sites.
+    /// Sentences that name the choices in `among` that send the fewest bytes, in total and between sites.
     pub(super) fn cheapest(&self, among: &[usize]) -> Vec<String> {
         let kinds = [
             (
@@ -49,11 +49,11 @@ impl<'a> ChoiceTable<'a> {
                 "sends the fewest bytes between sites per operation",
             ),
         ];
-        let said = |(metric, words)| Some(self.said(&self.best(among, metric)?, words));
-        kinds.into_iter().filter_map(said).collect()
+        let sentence = |(metric, words)| Some(self.sentence(&self.best(among, metric)?, words));
+        kinds.into_iter().filter_map(sentence).collect()
     }
 
-    /// `None` unless each of the choices has a value: the one without might be the best.
+    /// The choice in `among` with the lowest value of `metric`. `None` if any of them has no value, since that one might be the best.
     pub(super) fn best(&self, among: &[usize], metric: &str) -> Option<BestChoice<'a>> {
         let of = |choice: &usize| {
             Some((
@@ -61,33 +61,35 @@ impl<'a> ChoiceTable<'a> {
                 self.estimate(*choice, &self.conditions[0], metric)?,
             ))
         };
-        let mut all: Vec<_> = among.iter().map(of).collect::<Option<_>>()?;
+        let mut ranked: Vec<_> = among.iter().map(of).collect::<Option<_>>()?;
         let number = |found: &Estimate| found.value.unwrap_or_default();
-        all.sort_by(|one, other| number(one.1).total_cmp(&number(other.1)));
-        let (&(choice, found), others) = all.split_first()?;
+        ranked.sort_by(|(_, left), (_, right)| number(left).total_cmp(&number(right)));
+        let (&(choice, found), others) = ranked.split_first()?;
         // Without intervals, only equal values are rivals, and the report says that it has one seed.
         let high = found.high.unwrap_or(number(found));
         let rivals = others
             .iter()
-            .filter(|(_, it)| it.low.unwrap_or(number(it)) <= high);
+            .filter(|(_, rival)| rival.low.unwrap_or(number(rival)) <= high);
         Some(BestChoice {
             choice,
             found,
-            rivals: rivals.map(|it| it.0).collect(),
+            rivals: rivals.map(|(choice, _)| *choice).collect(),
         })
     }
 
     /// The names of choices in quotes, joined as in a sentence.
     pub(super) fn quoted(&self, choices: &[usize]) -> String {
-        let names = choices.iter().map(|it| format!("“{}”", self.names[*it]));
+        let names = choices
+            .iter()
+            .map(|choice| format!("“{}”", self.names[*choice]));
         listed(&names.collect::<Vec<_>>())
     }
 
-    /// The end of a sentence about the best choice, which says whether its lead may be chance.
+    /// A clause such as "; its lead over “x” may be chance". Empty if the best choice is clearly ahead.
     pub(super) fn doubt(&self, best: &BestChoice<'_>) -> String {
         match best.rivals.len() {
             0 => String::new(),
-            1..=MOST_RIVALS => format!(
+            1..=MAX_RIVALS => format!(
                 "; its lead over {} may be chance",
                 self.quoted(&best.rivals)
             ),
@@ -95,11 +97,13 @@ impl<'a> ChoiceTable<'a> {
         }
     }
 
-    fn said(&self, best: &BestChoice<'_>, words: &str) -> String {
-        let (name, value) = (self.quoted(&[best.choice]), value(best.found));
+    /// A sentence about the best choice: its name, then `words`, its value, and any doubt about its lead.
+    fn sentence(&self, best: &BestChoice<'_>, words: &str) -> String {
+        let name = self.quoted(&[best.choice]);
+        let value = value(best.found);
         format!("{name} {words} ({value}){}.", self.doubt(best))
     }
 }
 
-/// The most rivals that a sentence names.
-const MOST_RIVALS: usize = 2;
+/// How many rivals a sentence names. More are only counted.
+const MAX_RIVALS: usize = 2;

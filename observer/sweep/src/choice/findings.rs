@@ -1,4 +1,4 @@
-//! What choices cost and what they buy, in sentences. They quote single cells, so that they cannot contradict the table.
+//! Sentences on what each choice costs and what it gains. They quote single cells, so that they cannot contradict the table.
 
 use super::ChoiceTable;
 use crate::words::{label, value};
@@ -10,14 +10,14 @@ impl ChoiceTable<'_> {
         let columns = self.columns();
         let first = |is_share: bool| {
             let figures = columns.iter();
-            let mut figures = figures.filter(|it| (it.unit == Unit::Share) == is_share);
+            let mut figures = figures.filter(|figure| (figure.unit == Unit::Share) == is_share);
             figures.find_map(|figure| self.range(figure))
         };
         let latencies = self
             .latencies()
             .into_iter()
-            .filter(|it| columns.contains(it));
-        let mut ranges: Vec<_> = latencies.filter_map(|it| self.range(&it)).collect();
+            .filter(|figure| columns.contains(figure));
+        let mut ranges: Vec<_> = latencies.filter_map(|figure| self.range(&figure)).collect();
         if ranges.is_empty() {
             ranges.extend(first(false));
         }
@@ -32,14 +32,14 @@ impl ChoiceTable<'_> {
         if let Some(first) = sentences.first_mut().filter(|_| !label.is_empty()) {
             *first = format!("Under “{label}”, {first}");
         }
-        sentences.iter().map(|it| capital(it)).collect()
+        sentences.iter().map(|sentence| capital(sentence)).collect()
     }
 
     /// Which choice without stale reads has the fastest reads, and which the fastest writes, each with its other latency. `None`
     /// unless several choices had no stale read, and another had some.
     fn price_of_freshness(&self) -> Option<String> {
         let fresh = self.perfect("stale", 0.0);
-        let is_asked = self.columns().iter().any(|it| it.name == "stale");
+        let is_asked = self.columns().iter().any(|figure| figure.name == "stale");
         let [reads, writes] = self.latencies()[..] else {
             return None;
         };
@@ -58,7 +58,7 @@ impl ChoiceTable<'_> {
                 self.doubt(&best)
             ))
         };
-        let [reader, writer] = [reads, writes].map(|it| self.best(&fresh, it.name));
+        let [reader, writer] = [reads, writes].map(|figure| self.best(&fresh, figure.name));
         let (reader, writer) = (reader?, writer?);
         if reader.choice == writer.choice {
             return Some(format!(
@@ -77,7 +77,7 @@ impl ChoiceTable<'_> {
         ))
     }
 
-    /// For each share that can be perfect, the choices for which it was under every condition, if there are any.
+    /// For each share that has an ideal value, a sentence that names the choices that reached it under every condition, if any did.
     #[must_use]
     pub fn findings(&self) -> Vec<String> {
         let columns = self.columns().into_iter();
@@ -99,8 +99,13 @@ impl ChoiceTable<'_> {
         let all = 0..self.names.len();
         let value = |choice, condition| self.estimate(choice, condition, metric)?.value;
         let conditions = self.conditions.iter();
-        let conditions = conditions.filter(|it| all.clone().any(|of| value(of, it).is_some()));
-        let is_perfect = |of: &usize| conditions.clone().all(|it| value(*of, it) == Some(ideal));
+        let conditions =
+            conditions.filter(|condition| all.clone().any(|of| value(of, condition).is_some()));
+        let is_perfect = |of: &usize| {
+            conditions
+                .clone()
+                .all(|condition| value(*of, condition) == Some(ideal))
+        };
         all.clone().filter(is_perfect).collect()
     }
 
@@ -113,8 +118,8 @@ impl ChoiceTable<'_> {
         known.sort_by(|one, other| one.0.total_cmp(&other.0));
         let (low, high) = (&known.first()?.1, &known.last()?.1);
         let named = |shown: &String| {
-            let tied = known.iter().filter(|it| it.1 == *shown);
-            let tied: Vec<_> = tied.map(|it| it.2).collect();
+            let tied = known.iter().filter(|(_, text, _)| *text == *shown);
+            let tied: Vec<_> = tied.map(|(_, _, choice)| *choice).collect();
             format!("{shown} ({})", self.quoted(&tied))
         };
         let name = label(figure);
@@ -122,7 +127,7 @@ impl ChoiceTable<'_> {
     }
 }
 
-/// The best value of a share, and the words for having it. `None` if the figure is not known to have one.
+/// The ideal value of a share, such as 0 for stale reads, and the words for reaching it. `None` if the figure has no known ideal.
 fn ideal(figure: &FigureDefinition<'_>) -> Option<(f64, String)> {
     let name = figure.name;
     let is_anomaly = figure.is_wrong || name.ends_with("_broken") || ANOMALIES.contains(&name);

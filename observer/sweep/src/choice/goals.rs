@@ -1,7 +1,7 @@
 //! Which choices meet the goals, and which of them is the fastest and the cheapest.
 //!
-//! A choice meets a goal if it does so under every condition that the goal is about. Choices are ranked under the first
-//! condition. Later conditions have faults, in which a choice saves time and bytes by failing.
+//! A choice meets a goal if it does so under every condition that the goal applies to. Choices are ranked under the first condition,
+//! because later conditions have faults, in which a choice saves time and bytes by failing.
 
 use super::{BETWEEN_SITES, COST, ChoiceTable, Condition, axis};
 use crate::words::expected;
@@ -17,7 +17,7 @@ use tidemark_metrics::oracle::{Oracle, OracleResult, Verdict};
 pub struct Requirement<'a> {
     /// The goal in words, with the cases that it is limited to.
     pub words: String,
-    /// For each choice, its worst condition; `None` if the goal is not about this choice.
+    /// For each choice, its result under its worst condition. `None` if the goal does not apply to that choice.
     pub worst: Vec<Option<&'a OracleResult>>,
 }
 
@@ -25,19 +25,25 @@ pub struct Requirement<'a> {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct GoalStatus<'a> {
-    /// The place of the choice.
+    /// The index of the choice.
     pub choice: usize,
+    /// The worst verdict among the choice's goals.
     pub verdict: Verdict,
     /// Bytes per operation under the first condition; `None` if they were not recorded.
     pub cost: Option<&'a Estimate>,
 }
 
 impl<'a> ChoiceTable<'a> {
-    /// Each goal once, in the order of the plan.
+    /// The distinct goals of the sweep, in the order of the plan, each with the worst result of every choice.
     #[must_use]
     pub fn requirements(&self) -> Vec<Requirement<'a>> {
         let mut goals: Vec<Oracle> = Vec::new();
-        for checked in self.figures.oracles.iter().filter(|it| it.oracle.goal) {
+        for checked in self
+            .figures
+            .oracles
+            .iter()
+            .filter(|result| result.oracle.goal)
+        {
             let goal = anywhere(&checked.oracle);
             if !goals.contains(&goal) {
                 goals.push(goal);
@@ -46,7 +52,7 @@ impl<'a> ChoiceTable<'a> {
         goals.iter().map(|goal| self.requirement(goal)).collect()
     }
 
-    /// The choices that have goals, the cheapest first.
+    /// How each choice that has goals does on them, the cheapest choice first.
     #[must_use]
     pub fn standings(&self) -> Vec<GoalStatus<'a>> {
         let requirements = self.requirements();
@@ -54,27 +60,39 @@ impl<'a> ChoiceTable<'a> {
             let worst = requirements.iter().filter_map(|goal| goal.worst[choice]);
             Some(GoalStatus {
                 choice,
-                verdict: worst.map(|it| it.verdict).max_by_key(|it| severity(*it))?,
+                verdict: worst
+                    .map(|result| result.verdict)
+                    .max_by_key(|verdict| severity(*verdict))?,
                 cost: self.estimate(choice, &self.conditions[0], COST),
             })
         });
         let mut standings: Vec<_> = standings.collect();
-        let cost = |it: &GoalStatus<'_>| it.cost.and_then(|it| it.value).unwrap_or(f64::INFINITY);
-        standings.sort_by(|one, other| cost(one).total_cmp(&cost(other)));
+        let cost = |standing: &GoalStatus<'_>| {
+            standing
+                .cost
+                .and_then(|cost| cost.value)
+                .unwrap_or(f64::INFINITY)
+        };
+        standings.sort_by(|left, right| cost(left).total_cmp(&cost(right)));
         standings
     }
 
+    /// Sentences that say which choices meet all goals and, if there are several, which is the fastest and the cheapest.
     pub(super) fn recommendation(&self, standings: &[GoalStatus<'_>]) -> Vec<String> {
         let with = |verdict| {
-            let found = standings.iter().filter(|it| it.verdict == verdict);
-            let mut found: Vec<_> = found.map(|it| it.choice).collect();
-            found.sort_unstable();
-            found
+            let matching = standings
+                .iter()
+                .filter(|standing| standing.verdict == verdict);
+            let mut choices: Vec<_> = matching.map(|standing| standing.choice).collect();
+            choices.sort_unstable();
+            choices
         };
-        let (met, open) = (with(Verdict::Holds), with(Verdict::Unknown));
-        let (meets, meet) = match open.is_empty() {
-            true => ("meets", "meet"),
-            false => ("was shown to meet", "were shown to meet"),
+        let met = with(Verdict::Holds);
+        let undecided = with(Verdict::Unknown);
+        let (meets, meet) = if undecided.is_empty() {
+            ("meets", "meet")
+        } else {
+            ("was shown to meet", "were shown to meet")
         };
         let names = self.quoted(&met);
         let mut sentences = match met.len() {
@@ -90,10 +108,10 @@ impl<'a> ChoiceTable<'a> {
                 [vec![opening], self.fastest(&met), costs].concat()
             }
         };
-        if !open.is_empty() {
+        if !undecided.is_empty() {
             sentences.push(format!(
                 "The runs are inconclusive for {}.",
-                self.quoted(&open)
+                self.quoted(&undecided)
             ));
         }
         sentences
@@ -105,28 +123,40 @@ impl<'a> ChoiceTable<'a> {
         let bytes = [COST, BETWEEN_SITES]
             .into_iter()
             .filter_map(FigureDefinition::named);
-        let all = self.latencies().into_iter().chain(bytes);
-        all.filter(|it| self.figures.has(it.name)).collect()
+        let figures = self.latencies().into_iter().chain(bytes);
+        figures
+            .filter(|figure| self.figures.has(figure.name))
+            .collect()
     }
 
+    /// Collects the worst result of each choice for one goal, which must not name a cell.
     fn requirement(&self, goal: &Oracle) -> Requirement<'a> {
         let figures = self.figures;
-        let all = figures.oracles.iter();
-        let all: Vec<_> = all.filter(|it| anywhere(&it.oracle) == *goal).collect();
+        let results = figures.oracles.iter();
+        let results: Vec<_> = results
+            .filter(|result| anywhere(&result.oracle) == *goal)
+            .collect();
         let under = |choice: usize, condition: &Condition<'_>| {
             let label = &figures.facts.cells[condition.cells[choice]].label;
-            let mut all = all.iter().copied();
-            all.find(|it| it.oracle.cell.as_ref() == Some(label))
+            let mut results = results.iter().copied();
+            results.find(|result| result.oracle.cell.as_ref() == Some(label))
         };
         let choices = 0..self.names.len();
         let worst = choices.clone().map(|choice| {
-            let own = self.conditions.iter().filter_map(|it| under(choice, it));
-            own.max_by(|one, other| {
-                let by_verdict = severity(one.verdict).cmp(&severity(other.verdict));
-                by_verdict.then(excess(one).total_cmp(&excess(other)))
+            let of_choice = self
+                .conditions
+                .iter()
+                .filter_map(|condition| under(choice, condition));
+            of_choice.max_by(|left, right| {
+                let by_verdict = severity(left.verdict).cmp(&severity(right.verdict));
+                by_verdict.then(excess(left).total_cmp(&excess(right)))
             })
         });
-        let is_covered = |it: &&Condition<'_>| choices.clone().any(|of| under(of, it).is_some());
+        let is_covered = |condition: &&Condition<'_>| {
+            choices
+                .clone()
+                .any(|choice| under(choice, condition).is_some())
+        };
         let covered: Vec<_> = self.conditions.iter().filter(is_covered).collect();
         Requirement {
             words: expected(goal) + &self.scope(&covered),
@@ -134,30 +164,37 @@ impl<'a> ChoiceTable<'a> {
         }
     }
 
-    /// Names these conditions by the cases that they share, or one by one. Empty if they are all.
+    /// A phrase such as " when x" that names the conditions in `covered`, by the cases that they share or else one by one. Empty if
+    /// `covered` has all conditions.
     fn scope(&self, covered: &[&Condition<'_>]) -> String {
-        let Some(first) = covered
-            .first()
-            .filter(|_| covered.len() < self.conditions.len())
-        else {
+        if covered.len() >= self.conditions.len() {
+            return String::new();
+        }
+        let Some(first) = covered.first() else {
             return String::new();
         };
         let shared = first.cases.iter().copied();
         let shared: Vec<_> = shared
-            .filter(|case| covered.iter().all(|it| it.cases.contains(case)))
+            .filter(|case| {
+                covered
+                    .iter()
+                    .all(|condition| condition.cases.contains(case))
+            })
             .collect();
-        let has_them = |it: &&Condition<'_>| shared.iter().all(|case| it.cases.contains(case));
+        let has_them =
+            |condition: &&Condition<'_>| shared.iter().all(|case| condition.cases.contains(case));
         if self.conditions.iter().filter(has_them).count() == covered.len() {
             return format!(" when {}", shared.join(" · "));
         }
-        let labels: Vec<_> = covered.iter().map(|it| it.label()).collect();
+        let labels: Vec<_> = covered.iter().map(|condition| condition.label()).collect();
         format!(" when {}", labels.join(" or "))
     }
 }
 
-/// Adapts the goals of a sweep of choices to cells that cannot have their figure.
+/// In a sweep of choices, drops the results of goals that cannot apply to their cell.
 ///
-/// A goal about a phase or a side of a partition does not apply to cells without that fault, if that choice has it elsewhere.
+/// A goal about a phase or a side of a partition does not apply to a cell without that fault, provided that the same choice has the fault
+/// in another cell.
 pub(crate) fn adapt(figures: &mut SweepFigures, samples: &RunsByCell) {
     if axis(&figures.facts).is_none() {
         return;
@@ -179,18 +216,18 @@ pub(crate) fn adapt(figures: &mut SweepFigures, samples: &RunsByCell) {
     let is_idle = |goal: &Oracle| {
         let mut alike = figures.facts.oracles.iter();
         has_fault(goal) == Some(false)
-            && alike.any(|it| {
-                anywhere(it) == anywhere(goal)
-                    && choice(it) == choice(goal)
-                    && has_fault(it) == Some(true)
+            && alike.any(|other| {
+                anywhere(other) == anywhere(goal)
+                    && choice(other) == choice(goal)
+                    && has_fault(other) == Some(true)
             })
     };
     let mut checked = std::mem::take(&mut figures.oracles);
-    checked.retain(|it| !(it.oracle.goal && is_idle(&it.oracle)));
+    checked.retain(|result| !(result.oracle.goal && is_idle(&result.oracle)));
     figures.oracles = checked;
 }
 
-/// Whether any run has the fault that a figure is about; true if it is about none.
+/// True if any of the runs has the fault that `metric` is about, or if the metric is about no fault.
 fn has_fault(metric: &str, runs: &BTreeMap<u64, RunSummary>) -> bool {
     let mut runs = runs.values();
     match metric.split_once(DURING) {
@@ -202,6 +239,7 @@ fn has_fault(metric: &str, runs: &BTreeMap<u64, RunSummary>) -> bool {
     }
 }
 
+/// A copy of the goal without its cell, for comparing the goals of different cells.
 fn anywhere(goal: &Oracle) -> Oracle {
     Oracle {
         cell: None,
@@ -209,6 +247,7 @@ fn anywhere(goal: &Oracle) -> Oracle {
     }
 }
 
+/// Orders verdicts from best to worst.
 fn severity(verdict: Verdict) -> u8 {
     match verdict {
         Verdict::Holds => 0,
@@ -217,11 +256,12 @@ fn severity(verdict: Verdict) -> u8 {
     }
 }
 
-/// How far the figure is beyond its bounds; below 0 if it is within them.
+/// How far the measured value exceeds the goal's bounds. Negative if it is within them.
 fn excess(checked: &OracleResult) -> f64 {
-    let (goal, found) = (&checked.oracle, checked.measured.value);
-    let above = found.zip(goal.at_most).map(|(found, most)| found - most);
-    let below = found.zip(goal.at_least).map(|(found, least)| least - found);
+    let goal = &checked.oracle;
+    let value = checked.measured.value;
+    let above = value.zip(goal.at_most).map(|(value, max)| value - max);
+    let below = value.zip(goal.at_least).map(|(value, min)| min - value);
     above.into_iter().chain(below).fold(f64::MIN, f64::max)
 }
 
@@ -232,7 +272,7 @@ mod tests {
     use super::*;
     use crate::sweeps;
 
-    fn said(goals: &[(&str, Option<f64>, Option<f64>)]) -> String {
+    fn headline(goals: &[(&str, Option<f64>, Option<f64>)]) -> String {
         let goals = goals.iter().map(|(metric, at_least, at_most)| Oracle {
             metric: (*metric).to_owned(),
             at_least: *at_least,
@@ -250,27 +290,27 @@ mod tests {
         let fresh = ("stale", None, Some(0.0));
         let up = ("availability during cut", Some(0.9), None);
         assert_eq!(
-            said(&[fresh]),
+            headline(&[fresh]),
             "“<dear>” and “fresh” meet all goals, and compare as follows under “calm”. “fresh” has the lowest read latency p50 \
              (50 ms). “<dear>” has the lowest write latency p50 (10 ms). “fresh” is the cheapest: it sends the fewest bytes per \
              operation (500). “<dear>” sends the fewest bytes between sites per operation (100)."
         );
-        assert!(said(&[up]).contains("“cheap” is the cheapest"));
-        assert_eq!(said(&[fresh, up]), "Only “<dear>” meets all goals.");
+        assert!(headline(&[up]).contains("“cheap” is the cheapest"));
+        assert_eq!(headline(&[fresh, up]), "Only “<dear>” meets all goals.");
         let small = ("bytes_per_operation", None, Some(600.0));
-        assert_eq!(said(&[fresh, up, small]), "No choice meets all goals.");
+        assert_eq!(headline(&[fresh, up, small]), "No choice meets all goals.");
     }
 
     /// If this fails, a report without goals calls fresh reads slow although a choice makes writes pay instead.
     #[test]
     fn without_goals_write_latency_stands_beside_read_latency() {
-        let said = said(&[]);
+        let headline = headline(&[]);
         for part in [
             "Under “calm”, read latency p50 ranged from 10 ms (“cheap”) to 90 ms (“<dear>”). Write latency p50 ranged from 10 ms (“<dear>”)",
             "“fresh” reads fastest (50 ms, with writes at 50 ms), and",
             "“<dear>” writes fastest (10 ms, with reads at 90 ms).",
         ] {
-            assert!(said.contains(part), "{part:?} is not in {said}");
+            assert!(headline.contains(part), "{part:?} is not in {headline}");
         }
     }
 
@@ -278,13 +318,16 @@ mod tests {
     #[test]
     fn a_lead_within_the_intervals_may_be_chance() {
         let mut figures = sweeps::choices(Vec::new());
-        for found in figures.figures[2].iter_mut().filter(|it| it.metric == COST) {
-            (found.low, found.high) = (Some(0.0), Some(f64::INFINITY));
+        for estimate in figures.figures[2]
+            .iter_mut()
+            .filter(|estimate| estimate.metric == COST)
+        {
+            (estimate.low, estimate.high) = (Some(0.0), Some(f64::INFINITY));
         }
-        let said = ChoiceTable::of(&figures).unwrap().headline().join(" ");
+        let headline = ChoiceTable::of(&figures).unwrap().headline().join(" ");
         assert!(
-            said.contains("(100); its lead over “fresh” may be chance."),
-            "{said}"
+            headline.contains("(100); its lead over “fresh” may be chance."),
+            "{headline}"
         );
     }
 
@@ -292,12 +335,15 @@ mod tests {
     #[test]
     fn a_goal_without_a_value_is_met_only_if_nothing_could_miss_it() {
         let nowhere = ("availability during a storm", Some(0.9), None);
-        assert!(said(&[nowhere]).starts_with("No choice was shown to meet all goals."));
-        let said = said(&[("t_staleness_p99_ms", None, Some(5.0))]);
+        assert!(headline(&[nowhere]).starts_with("No choice was shown to meet all goals."));
+        let headline = headline(&[("t_staleness_p99_ms", None, Some(5.0))]);
         assert!(
-            said.starts_with("“<dear>” and “fresh” were shown to meet"),
-            "{said}"
+            headline.starts_with("“<dear>” and “fresh” were shown to meet"),
+            "{headline}"
         );
-        assert!(said.ends_with("inconclusive for “cheap”."), "{said}");
+        assert!(
+            headline.ends_with("inconclusive for “cheap”."),
+            "{headline}"
+        );
     }
 }

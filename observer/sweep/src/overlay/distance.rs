@@ -19,7 +19,7 @@ use tidemark_stats::rate::AgeBin;
 /// How far one back-end's measurements are from the prediction.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PredictionError {
-    /// The largest difference in P(fresh | age), over bins of at least [so many](reads_a_bin) reads; `None` without reads.
+    /// The largest difference in P(fresh | age), over bins that each have at least [`reads_a_bin`] reads. `None` without reads.
     pub curve: Option<f64>,
     /// The error of t-visibility by arrivals: the root mean square difference in P(t* ≤ t) at 20 predicted quantiles of t*,
     /// from P(fresh | 0) to 99.9%. `None` without arrivals.
@@ -31,7 +31,7 @@ pub struct PredictionError {
     pub writes: Option<ErrorAndNoise>,
 }
 
-/// An error, and its noise floor.
+/// A prediction error, and its noise floor: the error that sampling noise alone would be expected to cause.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the fields are named for what they hold")]
 pub struct ErrorAndNoise {
@@ -39,7 +39,7 @@ pub struct ErrorAndNoise {
     pub by_chance: f64,
 }
 
-/// A predicted quantile of t*, and what was measured there.
+/// One point of the comparison of t-visibility: an age, and the predicted and measured shares of writes that are visible by then.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the fields are named for what they hold")]
 pub struct Quantile {
@@ -52,6 +52,7 @@ pub struct Quantile {
 }
 
 impl PredictionError {
+    /// Compares a run's freshness curve, arrivals, quantiles of t-visibility and latencies with the prediction.
     pub(super) fn new(
         prediction: &Prediction,
         (curve, arrivals): (&[AgeBin], Option<&Arrivals>),
@@ -71,7 +72,8 @@ impl PredictionError {
     }
 }
 
-/// Compares a run with the prediction at the predicted quantiles of t*. The run's times were stretched by `scale`.
+/// Compares a run with the prediction at 20 predicted quantiles of t*, the time until a write is visible. `scale` is the factor by which
+/// the run stretched the plan's times.
 pub(super) fn quantiles(arrivals: &Arrivals, scale: f64, prediction: &Prediction) -> Vec<Quantile> {
     let Some(at_zero) = arrivals.at_zero.share else {
         return Vec::new();
@@ -98,7 +100,7 @@ pub(super) fn quantiles(arrivals: &Arrivals, scale: f64, prediction: &Prediction
     (0..QUANTILES).map(quantile).collect()
 }
 
-/// See [`PredictionError::visible`].
+/// The root mean square difference between the measured and the predicted shares of visible writes, and its noise floor.
 fn visibility(quantiles: &[Quantile], noise: f64) -> Option<ErrorAndNoise> {
     let error = root_of_mean(quantiles.iter().map(|quantile| {
         let off = quantile.measured - quantile.predicted;
@@ -109,7 +111,8 @@ fn visibility(quantiles: &[Quantile], noise: f64) -> Option<ErrorAndNoise> {
     Some(ErrorAndNoise { error, by_chance })
 }
 
-/// See [`PredictionError::reads`].
+/// The root mean square difference between measured and predicted percentiles, relative to the predicted span, and its noise floor. `None`
+/// with too few measurements, or if the span is 0.
 fn latency(measured: &SortedTimes, predicted: &SortedTimes) -> Option<ErrorAndNoise> {
     let span = predicted.quantile(LAST) - predicted.quantile(0.01);
     if !measured.tells(LAST) || span <= 0.0 {
@@ -136,11 +139,12 @@ fn latency(measured: &SortedTimes, predicted: &SortedTimes) -> Option<ErrorAndNo
     })
 }
 
-/// The variance of the difference between the shares of two samples, divided by p (1 − p).
+/// The variance of the difference between the shares p of two samples of these sizes, divided by p (1 − p).
 fn noise(measured: u64, predicted: usize) -> f64 {
     1.0 / measured as f64 + 1.0 / predicted as f64
 }
 
+/// The square root of the mean of these squares. `None` if there are none.
 fn root_of_mean(squares: impl Iterator<Item = f64>) -> Option<f64> {
     let (count, sum) = squares.fold((0_u32, 0.0), |(count, sum), square| {
         (count + 1, sum + square)
@@ -148,7 +152,8 @@ fn root_of_mean(squares: impl Iterator<Item = f64>) -> Option<f64> {
     (count > 0).then(|| (sum / f64::from(count)).sqrt())
 }
 
-/// The share of values up to `value`, interpolated between quantiles in steps of 1 / `steps`. The last ones may be unknown.
+/// The share of a distribution that is at most `value`, by linear interpolation. `quantiles` has its quantiles in steps of 1 / `steps`, and
+/// may lack the last ones.
 fn share_up_to(quantiles: &[f64], steps: u32, value: f64) -> f64 {
     let index = quantiles.partition_point(|quantile| *quantile <= value);
     let Some(before) = index.checked_sub(1) else {
@@ -161,11 +166,11 @@ fn share_up_to(quantiles: &[f64], steps: u32, value: f64) -> f64 {
     (before as f64 + way) / f64::from(steps)
 }
 
-/// The fewest reads in a bin of a compared curve: an eighth of all, but from 1,000 to 5,000.
+/// The minimum number of reads in a bin when curves are compared: an eighth of all reads, but between 1,000 and 5,000.
 #[must_use]
 pub fn reads_a_bin(curve: &[AgeBin]) -> u64 {
-    let all: u64 = curve.iter().map(|bin| bin.fresh.of).sum();
-    (all / 8).clamp(1_000, 5_000)
+    let reads: u64 = curve.iter().map(|bin| bin.fresh.of).sum();
+    (reads / 8).clamp(1_000, 5_000)
 }
 /// How many predicted quantiles of t* are compared, up to `LAST`.
 const QUANTILES: u32 = 20;
@@ -219,8 +224,8 @@ mod tests {
     /// the floor, or be somewhat less for a heavy tail, and few errors may exceed twice the floor.
     #[test]
     fn chance_alone_is_off_by_the_noise_floor() {
-        let mut chance = Xoshiro256PlusPlus::seed_from_u64(7);
-        let mut uniform = || ((chance.next_u64() >> 11) as f64 + 0.5) / (1_u64 << 53) as f64;
+        let mut rng = Xoshiro256PlusPlus::seed_from_u64(7);
+        let mut uniform = || ((rng.next_u64() >> 11) as f64 + 0.5) / (1_u64 << 53) as f64;
         type Draw = fn(f64) -> f64;
         let laws: [(&str, f64, Draw); 3] = [
             ("even", 0.8, |u| u),
@@ -232,7 +237,9 @@ mod tests {
                 let drawn: Vec<_> = (0..count).map(|_| draw(uniform())).collect();
                 sorted(drawn.into_iter())
             };
-            let (mut squares, mut floors, mut beyond) = (0.0, 0.0, 0);
+            let mut squares = 0.0;
+            let mut floors = 0.0;
+            let mut beyond = 0;
             for _ in 0..200 {
                 let off = latency(&sample(5_000), &sample(20_000)).unwrap();
                 squares += off.error * off.error;

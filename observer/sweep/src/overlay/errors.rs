@@ -5,9 +5,9 @@ use tidemark_stats::words::{SPACE, number};
 
 /// Says how far the prediction is from each back-end's measurement, one sentence per back-end. Empty without a prediction.
 pub fn errors(overlays: &[PredictionOverlay]) -> Vec<String> {
-    let said = |what: &str, mean: &Option<MeanError>, say: fn(f64) -> String| {
+    let clause = |what: &str, mean: &Option<MeanError>, format: fn(f64) -> String| {
         let mean = mean.as_ref()?;
-        let [error, by_chance, worst] = [mean.error, mean.by_chance, mean.worst.error].map(say);
+        let [error, by_chance, worst] = [mean.error, mean.by_chance, mean.worst.error].map(format);
         let worst = match mean.cells {
             1 => String::new(),
             _ => format!("; worst cell: {worst}"),
@@ -18,9 +18,9 @@ pub fn errors(overlays: &[PredictionOverlay]) -> Vec<String> {
     };
     let line = |means: &MeanErrors| {
         let parts = [
-            said("t-visibility", &means.visible, points),
-            said("read latency", &means.reads, error),
-            said("write latency", &means.writes, error),
+            clause("t-visibility", &means.visible, points),
+            clause("read latency", &means.reads, error),
+            clause("write latency", &means.writes, error),
         ];
         let parts: Vec<_> = parts.into_iter().flatten().collect();
         let begin = match overlays.len() {
@@ -33,10 +33,12 @@ pub fn errors(overlays: &[PredictionOverlay]) -> Vec<String> {
     means(overlays).iter().filter_map(line).collect()
 }
 
+/// Formats a difference between two shares in percentage points.
 pub fn points(difference: f64) -> String {
     format!("{}{SPACE}points", number(difference * 100.0))
 }
 
+/// Formats a relative error as a percentage.
 pub fn error(error: f64) -> String {
     format!("{}%", number(error * 100.0))
 }

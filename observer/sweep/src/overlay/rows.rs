@@ -28,7 +28,8 @@ pub struct OverlayRow {
     pub write_by_chance: Option<f64>,
 }
 
-/// A row of `quantiles.csv`: a predicted quantile of t* in a cell, and what a back-end measured there, with a 95% interval.
+/// A row of `quantiles.csv`: a predicted quantile of t* (the time until a write is visible) in a cell, and what a back-end measured there,
+/// with a 95% interval.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[expect(missing_docs, reason = "the fields are named for what they hold")]
 pub struct QuantileRow {
@@ -63,6 +64,7 @@ pub fn quantiles(overlays: &[PredictionOverlay]) -> impl Iterator<Item = Quantil
     })
 }
 
+/// Every measured series, with the cell that it belongs to.
 fn measured(
     overlays: &[PredictionOverlay],
 ) -> impl Iterator<Item = (&PredictionOverlay, &OverlaySeries)> {
@@ -71,28 +73,31 @@ fn measured(
 }
 
 impl OverlayRow {
+    /// The row for the measurements `source` of a cell.
     #[doc(hidden)]
     pub fn new(cell: &PredictionOverlay, source: &OverlaySeries) -> Self {
-        let (zero, last) = (source.fresh_at_0, source.visible_p999_ms);
+        let zero = source.fresh_at_0;
+        let last = source.visible_p999_ms;
         let (zero_low, zero_high) = zero.and_then(|figure| figure.interval).unzip();
         let (last_low, last_high) = last.and_then(|figure| figure.interval).unzip();
-        let off = |of: fn(&PredictionError) -> Option<ErrorAndNoise>| {
-            let off = source.distance.as_ref().and_then(of);
-            off.map(|off| (off.error, off.by_chance)).unzip()
+        let error_columns = |of: fn(&PredictionError) -> Option<ErrorAndNoise>| {
+            let error = source.distance.as_ref().and_then(of);
+            error.map(|error| (error.error, error.by_chance)).unzip()
         };
-        let (visible_error, visible_by_chance) = off(|distance| distance.visible);
-        let (read_error, read_by_chance) = off(|distance| distance.reads);
-        let (write_error, write_by_chance) = off(|distance| distance.writes);
+        let (visible_error, visible_by_chance) = error_columns(|distance| distance.visible);
+        let (read_error, read_by_chance) = error_columns(|distance| distance.reads);
+        let (write_error, write_by_chance) = error_columns(|distance| distance.writes);
         let predicted = cell.predicted();
         Self {
             cell: cell.cell.clone(),
             source: source.name.clone(),
             pairs: source.pairs,
-            fresh_at_0_predicted: predicted.and_then(|it| Some(it.fresh_at_0?.value)),
+            fresh_at_0_predicted: predicted.and_then(|series| Some(series.fresh_at_0?.value)),
             fresh_at_0: zero.map(|figure| figure.value),
             fresh_at_0_low: zero_low,
             fresh_at_0_high: zero_high,
-            visible_p999_ms_predicted: predicted.and_then(|it| Some(it.visible_p999_ms?.value)),
+            visible_p999_ms_predicted: predicted
+                .and_then(|series| Some(series.visible_p999_ms?.value)),
             visible_p999_ms: last.map(|figure| figure.value),
             visible_p999_ms_low: last_low,
             visible_p999_ms_high: last_high,

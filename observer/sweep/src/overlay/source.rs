@@ -15,9 +15,9 @@ pub struct OverlaySeries {
     pub name: String,
     /// The number of write–read pairs behind the figures on freshness.
     pub pairs: u64,
-    /// P(fresh | age), youngest first.
+    /// The probability that a read is fresh, by the age of the write, youngest first.
     pub curve: Vec<Point>,
-    /// P(fresh | 0) by arrivals: how likely a read is fresh at the moment when a write completes.
+    /// The probability that a read is fresh at the moment when a write completes, computed from when writes arrived at the replicas.
     pub fresh_at_0: Option<ValueWithInterval>,
     /// t-visibility at 99.9% by arrivals: the age from which 99.9% of reads see a write.
     pub visible_p999_ms: Option<ValueWithInterval>,
@@ -25,9 +25,9 @@ pub struct OverlaySeries {
     pub reads: Latencies,
     /// Latencies of writes.
     pub writes: Latencies,
-    /// What was measured at the predicted quantiles of t*; empty without a prediction.
+    /// What was measured at the predicted quantiles of t*, the time until a write is visible. Empty without a prediction.
     pub quantiles: Vec<Quantile>,
-    /// The distance from the prediction; `None` without one.
+    /// How far these measurements are from the prediction. `None` without a prediction.
     pub distance: Option<PredictionError>,
     /// N, R and W, if this is a prediction.
     pub quorums: Option<Quorums>,
@@ -83,15 +83,14 @@ impl OverlaySeries {
                 high: fresh.high,
             }
         };
-        let last = (visible.quantile(LAST), visible.interval(LAST));
         Self {
             name: PREDICT.to_owned(),
             pairs: visible.count() as u64,
             curve: std::iter::once(0.0).chain(ages).map(point).collect(),
             fresh_at_0: share(&visible.rate_up_to(0.0)),
             visible_p999_ms: Some(ValueWithInterval {
-                value: last.0,
-                interval: Some(last.1),
+                value: visible.quantile(LAST),
+                interval: Some(visible.interval(LAST)),
             }),
             reads: Latencies::of(&prediction.reads),
             writes: Latencies::of(&prediction.writes),
@@ -131,6 +130,8 @@ impl OverlaySeries {
                 interval: interval.map(|(low, high)| (low / scale, high / scale)),
             })
         });
+
+        // Bins with too few reads would only add noise.
         let thick = curve.iter().filter(|bin| !bin.fresh.is_thin());
         let quantiles = match (arrivals, prediction) {
             (Some(arrivals), Some(prediction)) => quantiles(arrivals, scale, prediction),
@@ -179,15 +180,17 @@ impl OverlaySeries {
 }
 
 impl Latencies {
+    /// Reduces latencies to the percentiles for which there are enough operations.
     fn of(times: &SortedTimes) -> Self {
-        let told = PERCENTILES.into_iter().filter(|p| times.tells(*p));
+        let resolved = PERCENTILES.into_iter().filter(|p| times.tells(*p));
         Self {
             count: times.count() as u64,
-            points: told.map(|p| (p, times.quantile(p))).collect(),
+            points: resolved.map(|p| (p, times.quantile(p))).collect(),
         }
     }
 }
 
+/// A rate's share with its interval. `None` without observations.
 fn share(rate: &Rate) -> Option<ValueWithInterval> {
     Some(ValueWithInterval {
         value: rate.share?,
@@ -198,6 +201,7 @@ fn share(rate: &Rate) -> Option<ValueWithInterval> {
 /// The name of the prediction among the sources.
 pub const PREDICT: &str = "predict";
 const CURVE_POINTS: u32 = 200;
+/// The probability at which t-visibility is reported.
 const LAST: f64 = 0.999;
 const PERCENTILES: [f64; 18] = [
     0.01, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95, 0.98, 0.99, 0.995, 0.998, 0.999,

@@ -1,5 +1,7 @@
-//! The latencies of a run's reads and writes, one by one. A histogram with three digits would be too coarse: at 150 ms it is
-//! off by a large part of the millisecond or two by which such operations differ.
+//! The exact latencies of a run's reads and writes, for comparison with a prediction.
+//!
+//! A histogram with three digits would be too coarse: at 150 ms, its rounding is a large part of the millisecond or two by which such
+//! operations differ.
 
 use std::io::Read;
 use tidemark_core::event::{OperationKind, Outcome};
@@ -9,7 +11,7 @@ use tidemark_metrics::figures::Figures;
 use tidemark_predict::SortedTimes;
 use tidemark_stats::spread::MS;
 
-/// Latencies of the load's successful operations in the measured time, from their intended starts, in milliseconds of the plan.
+/// The latencies of a run's successful, measured operations. They count from each operation's intended start, in the plan's milliseconds.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OperationLatencies {
     pub(crate) reads: SortedTimes,
@@ -24,7 +26,8 @@ impl OperationLatencies {
     #[doc(hidden)]
     pub fn of_run(figures: &Figures, table: impl Read, scale: f64) -> Result<Self, HistoryError> {
         let started = figures.run.from_s;
-        let (mut reads, mut writes) = (Vec::new(), Vec::new());
+        let mut reads = Vec::new();
+        let mut writes = Vec::new();
         let mut operations = OperationReader::new(table)?;
         while let Some(operation) = operations.next()? {
             // The run's report says how many rows are unreadable.
@@ -47,7 +50,7 @@ impl OperationLatencies {
         Ok(Self::new(reads, writes))
     }
 
-    /// From the latencies of reads and of writes, in milliseconds.
+    /// Creates the latencies from lists of reads and of writes, in milliseconds.
     #[doc(hidden)]
     pub fn new(
         reads: impl IntoIterator<Item = f32>,

@@ -1,4 +1,5 @@
-//! Reads the labels of cases: the numbers in them, their titles in a plot, and the axis or the cases that a user names.
+//! Parses the labels of a sweep's cases: finds the numbers in them, builds their titles for plots, and looks up the axes and cases that a
+//! user names.
 
 use crate::Axis;
 use tidemark_metrics::figure::Unit;
@@ -10,42 +11,53 @@ pub struct NumericAxis {
     pub values: Vec<f64>,
     /// [`Unit::Share`], [`Unit::Milliseconds`], or [`Unit::Count`] for plain numbers.
     pub unit: Unit,
-    /// What the labels say besides the number.
+    /// The text of the labels without the number, such as "loss =" or "down".
     words: String,
 }
 
 impl NumericAxis {
-    /// `None` if the cases are categories.
+    /// Reads an axis as numbers. `None` if its cases are categories.
     #[must_use]
     pub fn of(axis: &Axis) -> Option<Self> {
-        let all: Vec<_> = axis.cases.iter().map(|label| numbers(label)).collect();
-        let mut found = (0..all.first()?.len()).find_map(|index| {
-            let each: Option<Vec<_>> = all.iter().map(|numbers| numbers.get(index)).collect();
+        let by_case: Vec<_> = axis.cases.iter().map(|label| numbers(label)).collect();
+
+        // A label may hold several numbers. Use the first position at which they form an axis.
+        let mut numeric = (0..by_case.first()?.len()).find_map(|index| {
+            let each: Option<Vec<_>> = by_case.iter().map(|numbers| numbers.get(index)).collect();
             Self::of_each(&each?)
         })?;
-        let is_loss = last_word(axis).ends_with("loss") || found.words.contains("loss");
-        let are_shares = found.values.iter().all(|it| (0.0..=1.0).contains(it));
-        if is_loss && found.unit == Unit::Count && are_shares && !found.are_whole() {
-            found.unit = Unit::Share;
+
+        // Loss rates are written as fractions, but read better as percentages.
+        let is_loss = last_word(axis).ends_with("loss") || numeric.words.contains("loss");
+        let are_shares = numeric
+            .values
+            .iter()
+            .all(|value| (0.0..=1.0).contains(value));
+        if is_loss && numeric.unit == Unit::Count && are_shares && !numeric.are_whole() {
+            numeric.unit = Unit::Share;
         }
-        Some(found)
+        Some(numeric)
     }
 
+    /// Builds an axis from one number of each case. `None` unless the numbers differ, and their units and surrounding words agree.
     fn of_each(numbers: &[&LabelNumber]) -> Option<Self> {
         // 0 needs no unit, and no words: "0", "1 down", "2 down".
-        let is_bare_zero = |it: &&&LabelNumber| it.value == 0.0 && it.unit == Unit::Count;
-        let mut units = numbers.iter().filter(|it| !is_bare_zero(it));
-        let unit = units.next().map_or(Unit::Count, |it| it.unit);
-        let said = numbers
+        let is_bare_zero =
+            |number: &&&LabelNumber| number.value == 0.0 && number.unit == Unit::Count;
+        let mut units = numbers.iter().filter(|number| !is_bare_zero(number));
+        let unit = units.next().map_or(Unit::Count, |number| number.unit);
+        let phrases = numbers
             .iter()
-            .filter(|it| it.value != 0.0 || !it.words.is_empty());
-        let said: Vec<_> = said.map(|it| it.words.as_str()).collect();
-        let words = said.iter().copied().max_by_key(|words| words.len());
+            .filter(|number| number.value != 0.0 || !number.words.is_empty());
+        let phrases: Vec<_> = phrases.map(|number| number.words.as_str()).collect();
+        let words = phrases.iter().copied().max_by_key(|words| words.len());
         let words = words.unwrap_or_default();
-        let values: Vec<_> = numbers.iter().map(|it| it.value).collect();
+        let values: Vec<_> = numbers.iter().map(|number| number.value).collect();
         let is_new = |(index, value): (usize, &f64)| !values[..index].contains(value);
-        let is_axis = units.all(|it| it.unit == unit)
-            && said.iter().all(|own| singular(own).eq(singular(words)))
+        let is_axis = units.all(|number| number.unit == unit)
+            && phrases
+                .iter()
+                .all(|phrase| singular(phrase).eq(singular(words)))
             && values.iter().enumerate().all(is_new);
         is_axis.then(|| Self {
             values,
@@ -73,22 +85,25 @@ impl NumericAxis {
         format!("{}{unit}", (value * EXACT).round() / EXACT)
     }
 
-    /// What the numbers of the axis with this title count.
+    /// A title for these numbers, built from the title of their axis and the words in the labels, such as "fault: loss".
     #[must_use]
     pub fn title(&self, axis: &str) -> String {
-        let (own, words) = (axis.to_lowercase(), self.words.to_lowercase());
+        let axis_words = axis.to_lowercase();
+        let words = self.words.to_lowercase();
         match self.words.strip_suffix('=').map(str::trim) {
-            Some(name) if !own.ends_with(&name.to_lowercase()) => name.to_owned(),
+            Some(name) if !axis_words.ends_with(&name.to_lowercase()) => name.to_owned(),
             Some(_) => axis.to_owned(),
-            None if own.contains(&words) || words.contains('=') => axis.to_owned(),
+            None if axis_words.contains(&words) || words.contains('=') => axis.to_owned(),
             None if words.contains(char::is_numeric) => axis.to_owned(),
-            None if words.contains(&own) => self.words.clone(),
+            None if words.contains(&axis_words) => self.words.clone(),
             None => format!("{axis}: {}", self.words),
         }
     }
 }
 
-/// Finds an axis by its full name, or by the end of its path. The error continues a sentence that has given the name.
+/// Finds the index of an axis by its full name, or by the end of its path.
+///
+/// The error is a clause such as "the sweep has no axes", for a sentence that has already quoted the name.
 pub fn axis_named(axes: &[Axis], name: &str) -> Result<usize, String> {
     if let Some(index) = axes.iter().position(|axis| axis.name == name) {
         return Ok(index);
@@ -96,7 +111,10 @@ pub fn axis_named(axes: &[Axis], name: &str) -> Result<usize, String> {
     let ending = format!(".{}", name.trim().to_lowercase());
     let ends = |index: &usize| format!(".{}", axes[*index].name.to_lowercase()).ends_with(&ending);
     let names = |places: &[usize]| {
-        let names: Vec<_> = places.iter().map(|it| axes[*it].name.as_str()).collect();
+        let names: Vec<_> = places
+            .iter()
+            .map(|index| axes[*index].name.as_str())
+            .collect();
         names.join(", ")
     };
     let all: Vec<_> = (0..axes.len()).collect();
@@ -114,7 +132,8 @@ pub fn axis_named(axes: &[Axis], name: &str) -> Result<usize, String> {
     }
 }
 
-/// Finds the axis and the cases that a text names: the label of a case, or `axis=value,value`. Errors are as for [`axis_named`].
+/// Finds the cases that a text names, and returns the index of their axis and their own indices. The text is the label of a case, or
+/// `axis=value,value`. Errors are as for [`axis_named`].
 pub fn cases_named(axes: &[Axis], text: &str) -> Result<(usize, Vec<usize>), String> {
     let labelled = axes.iter().enumerate().filter_map(|(index, axis)| {
         let case = axis.cases.iter().position(|case| alike(case, text))?;
@@ -133,36 +152,48 @@ pub fn cases_named(axes: &[Axis], text: &str) -> Result<(usize, Vec<usize>), Str
     let Some((name, values)) = text.split_once('=') else {
         let cases = axes.iter().flat_map(|axis| &axis.cases);
         let cases: Vec<_> = cases.map(|case| format!("{case:?}")).collect();
-        return Err(match cases.is_empty() {
-            true => "the sweep has no axes".to_owned(),
-            false => format!("no case has that name; choose from: {}", cases.join(", ")),
+        return Err(if cases.is_empty() {
+            "the sweep has no axes".to_owned()
+        } else {
+            format!("no case has that name; choose from: {}", cases.join(", "))
         });
     };
     let index = axis_named(axes, name.trim())?;
     let axis = &axes[index];
     let known = NumericAxis::of(axis);
+
+    // A value may be a whole label, a label without its setting's name, or an equal number in another unit.
     let find = |value: &str| {
-        let is_it = |case: &String| alike(case, value) || alike(bare(axis, case), value);
-        axis.cases.iter().position(is_it).or_else(|| {
-            let number = numbers(value).pop().filter(|it| it.words.is_empty())?;
+        let matches = |case: &String| alike(case, value) || alike(bare(axis, case), value);
+        axis.cases.iter().position(matches).or_else(|| {
+            let number = numbers(value)
+                .pop()
+                .filter(|number| number.words.is_empty())?;
             let mut values = known.as_ref()?.values.iter();
-            values.position(|own| (own - number.value).abs() * EXACT < 1.0)
+            values.position(|value| (value - number.value).abs() * EXACT < 1.0)
         })
     };
+
+    // A label may itself contain commas, so try the whole text before splitting it.
     let each = || values.split(',').map(find).collect();
     let cases = find(values).map(|case| vec![case]).or_else(each);
     cases.map(|cases| (index, cases)).ok_or_else(|| {
-        let cases = axis.cases.iter().map(|it| format!("{:?}", bare(axis, it)));
-        let (name, cases) = (&axis.name, cases.collect::<Vec<_>>().join(", "));
+        let cases = axis
+            .cases
+            .iter()
+            .map(|case| format!("{:?}", bare(axis, case)));
+        let name = &axis.name;
+        let cases = cases.collect::<Vec<_>>().join(", ");
         format!("{name} has no such case; choose from: {cases}")
     })
 }
 
-/// The title of an axis in a plot: the last word of its path, unless another axis has the same.
+/// The title of an axis in a plot: the last word of its path, or the whole path if another axis ends in the same word.
 #[must_use]
 pub fn axis_title(axes: &[Axis], index: usize) -> String {
-    let (axis, word) = (&axes[index], last_word(&axes[index]));
-    if axes.iter().filter(|it| last_word(it) == word).count() > 1 {
+    let axis = &axes[index];
+    let word = last_word(&axes[index]);
+    if axes.iter().filter(|other| last_word(other) == word).count() > 1 {
         return axis.name.clone();
     }
     match axis.name.strip_prefix("replication.") {
@@ -171,17 +202,18 @@ pub fn axis_title(axes: &[Axis], index: usize) -> String {
     }
 }
 
-/// The title of a case in a plot. A value alone gets the title of its axis: `W = 1`, `loss = 5%`.
+/// The title of a case in a plot. A bare value is prefixed with the title of its axis: `W = 1`, `loss = 5%`.
 #[must_use]
 pub fn case_title(axes: &[Axis], index: usize, case: usize) -> String {
-    let (axis, title) = (&axes[index], axis_title(axes, index));
+    let axis = &axes[index];
+    let title = axis_title(axes, index);
     let label = &axis.cases[case];
-    let is_value = |text: &str| numbers(text).iter().any(|it| it.words.is_empty());
+    let is_value = |text: &str| numbers(text).iter().any(|number| number.words.is_empty());
     let are_values = axis.cases.iter().all(|case| is_value(bare(axis, case)));
-    match NumericAxis::of(axis).filter(|_| are_values) {
-        Some(numbers) => format!("{title} = {}", numbers.text(case)),
-        None if bare(axis, label) != label => format!("{title} = {}", bare(axis, label)),
-        None => label.clone(),
+    match NumericAxis::of(axis) {
+        Some(numbers) if are_values => format!("{title} = {}", numbers.text(case)),
+        _ if bare(axis, label) != label => format!("{title} = {}", bare(axis, label)),
+        _ => label.clone(),
     }
 }
 
@@ -193,9 +225,11 @@ struct LabelNumber {
     words: String,
 }
 
-/// The numbers in a label. Digits that end a name, as in `n1` or `us-east-1`, are none. Neither is a part of `1/4`, `2^8` or `1,5`.
+/// Finds the numbers in a label, with their units. Digits that end a name, as in `n1` or `us-east-1`, do not count. Neither do the parts of
+/// `1/4`, `2^8` or `1,5`.
 fn numbers(label: &str) -> Vec<LabelNumber> {
-    let (mut numbers, mut end) = (Vec::new(), 0);
+    let mut numbers = Vec::new();
+    let mut end = 0;
     while let Some(start) = label[end..].find(is_digit) {
         let before = &label[..end + start];
         let before = before.strip_suffix('.').unwrap_or(before);
@@ -205,14 +239,17 @@ fn numbers(label: &str) -> Vec<LabelNumber> {
             Some(before) => (before, -1.0),
             None => (before.trim_end_matches('+'), 1.0),
         };
-        let is_part = before.ends_with(|it: char| it.is_alphanumeric() || it == '_')
+        let is_part = before.ends_with(|letter: char| letter.is_alphanumeric() || letter == '_')
             || before
                 .trim_end_matches(['/', '^', ',', ':', '.'])
                 .ends_with(is_digit)
             || after
                 .trim_start_matches(['^', ',', ':'])
                 .starts_with(is_digit);
-        let Some(value) = value.filter(|_| !is_part) else {
+        if is_part {
+            continue;
+        }
+        let Some(value) = value else {
             continue;
         };
         let (mut after, unit, factor) = leading_unit(after).unwrap_or((after, Unit::Count, 1.0));
@@ -222,7 +259,8 @@ fn numbers(label: &str) -> Vec<LabelNumber> {
             && let (Some(more), rest) = leading_number(after.trim_start())
             && let Some((rest, Unit::Milliseconds, factor)) = leading_unit(rest)
         {
-            (value, after) = (value + more * factor, rest);
+            value += more * factor;
+            after = rest;
         }
         end = label.len() - after.len();
         let words = before.split_whitespace().chain(after.split_whitespace());
@@ -235,24 +273,26 @@ fn numbers(label: &str) -> Vec<LabelNumber> {
     numbers
 }
 
-/// The number at the start of a text, like `.05`, `1,000` or `1e-3`, and the rest of the text.
+/// Splits a text into the number at its start, such as `.05`, `1,000` or `1e-3`, and the rest.
 fn leading_number(text: &str) -> (Option<f64>, &str) {
-    let run = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
-    let mut end = run(text);
+    let count_digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
+    let mut end = count_digits(text);
+
+    // Extend the number over each decimal point, exponent or thousands separator. A separator must be followed by exactly three digits.
     while let Some(more) = MARKS.iter().find_map(|mark| {
-        let digits = run(text[end..].strip_prefix(mark)?);
+        let digits = count_digits(text[end..].strip_prefix(mark)?);
         let is_group = digits == 3 && end > 0 && !text.starts_with('0');
         (is_group || digits > 0 && !GROUPS.contains(mark)).then_some(mark.len() + digits)
     }) {
         end += more;
     }
     let value = text[..end]
-        .replace(|it| GROUPS.contains(it), "")
+        .replace(|letter| GROUPS.contains(letter), "")
         .parse::<f64>();
-    (value.ok().filter(|it| it.is_finite()), &text[end..])
+    (value.ok().filter(|value| value.is_finite()), &text[end..])
 }
 
-/// The rest of a text that starts with a unit, that unit, and its factor.
+/// Parses a unit at the start of a text. Returns the rest of the text, the unit, and the factor to a share or to milliseconds.
 fn leading_unit(text: &str) -> Option<(&str, Unit, f64)> {
     UNITS.into_iter().find_map(|(name, unit, factor)| {
         let rest = text.trim_start().strip_prefix(name)?;
@@ -264,27 +304,32 @@ fn is_digit(letter: char) -> bool {
     letter.is_ascii_digit()
 }
 
+/// Strips plural endings from each word, so that "1 node down" and "2 nodes down" compare equal.
 fn singular(words: &str) -> impl Iterator<Item = &str> {
     let words = words.split(' ');
     words.map(|word| word.trim_end_matches('s').trim_end_matches('e'))
 }
 
+/// The last part of an axis's dotted name: "w" for `replication.w`.
 fn last_word(axis: &Axis) -> &str {
     axis.name.rsplit('.').next().unwrap_or(&axis.name)
 }
 
-/// A label without the name of its setting.
+/// A label without the name of its setting: "0.01" for "loss = 0.01".
 fn bare<'a>(axis: &Axis, label: &'a str) -> &'a str {
     let rest = label.strip_prefix(last_word(axis));
-    rest.and_then(|it| it.strip_prefix(" = ")).unwrap_or(label)
+    rest.and_then(|rest| rest.strip_prefix(" = "))
+        .unwrap_or(label)
 }
 
+/// True if two texts are equal apart from spaces.
 fn alike(one: &str, other: &str) -> bool {
     one.replace(' ', "") == other.replace(' ', "")
 }
 
-/// What may stand between the digits of a number, and which of these separate thousands.
+/// The characters that may stand between the digits of a number.
 const MARKS: [&str; 10] = [".", "e", "e-", "e+", "E", "E-", "E+", ",", "_", " "];
+/// The characters that separate thousands.
 const GROUPS: &str = ",_ ";
 /// Each unit, with its factor to a share or to milliseconds.
 const UNITS: [(&str, Unit, f64); 9] = [
@@ -298,7 +343,7 @@ const UNITS: [(&str, Unit, f64); 9] = [
     ("min", Unit::Milliseconds, 6e4),
     ("h", Unit::Milliseconds, 3.6e6),
 ];
-/// Values are rounded to the inverse of this, so that 7% is 0.07 and not 0.07000000000000001.
+/// Values are rounded to multiples of 1 / `EXACT`, so that 7% is 0.07 and not 0.07000000000000001.
 const EXACT: f64 = 1e12;
 
 #[cfg(test)]
@@ -338,7 +383,7 @@ mod tests {
             let axes = [axis(name, cases)];
             let numbers = NumericAxis::of(&axes[0]).expect(cases);
             let found: Vec<_> = (0..numbers.values.len())
-                .map(|it| numbers.text(it))
+                .map(|case| numbers.text(case))
                 .collect();
             assert_eq!(found.join("|"), texts);
             assert_eq!(numbers.title(&axis_title(&axes, 0)), title);

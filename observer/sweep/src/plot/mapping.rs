@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use tidemark_metrics::figure::FigureDefinition;
 use tidemark_metrics::timeline;
 
-/// The roles of the axes, each of which is given by its index.
+/// The role of each axis of a sweep in a plot. Axes are given by their indices.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AxisMapping {
     pub geometry: Geometry,
@@ -37,7 +37,8 @@ pub enum Geometry {
 }
 
 impl AxisMapping {
-    /// Follows the options, and chooses roles for the axes that they leave open. Figures must have their names from `summary.csv`.
+    /// Assigns the roles that the options name, and chooses roles for the remaining axes. Figures in the options must be named as in
+    /// `summary.csv`.
     pub fn new(options: &PlotOptions, axes: &[Axis]) -> Result<Self, PlotError> {
         let kept = kept(options, axes)?;
         let mut roles = MappingBuilder {
@@ -45,18 +46,23 @@ impl AxisMapping {
             sizes: kept.iter().map(Vec::len).collect(),
             taken: vec![None; axes.len()],
         };
+
+        // `x` may name an axis of the sweep, a figure, or the time. An axis takes precedence.
         let is_figure =
             |x: &&String| axis_named(axes, x).is_err() && FigureDefinition::named(x).is_some();
         let figure = options.x.as_ref().filter(is_figure);
-        let x = options
-            .x
-            .iter()
-            .filter(|_| figure.is_none() && !options.is_over_time(axes));
+        let names_an_axis = figure.is_none() && !options.is_over_time(axes);
+        let x = if names_an_axis {
+            options.x.as_ref()
+        } else {
+            None
+        };
         let x = roles.take("x", x)?.pop();
         let mut series = roles.take("series", &options.series)?;
         let mut panels = roles.take("panels", &options.panels)?;
         if roles.product(&series) > MOST_SERIES {
-            let (names, count) = (options.series.join(","), roles.product(&series));
+            let names = options.series.join(",");
+            let count = roles.product(&series);
             let reason = format!(
                 "is {names:?}, which makes {count} series, but a plot can tell {MOST_SERIES} apart; use panels, or keep only some cases"
             );
@@ -82,13 +88,16 @@ impl AxisMapping {
                 }
             },
         };
+
+        // The remaining axes become series as far as those stay legible, and otherwise panels.
         let mut rest = roles.take_rest();
         if series.is_empty() {
-            let most = match panels.is_empty() {
-                true => LEGIBLE_SERIES,
-                false => MOST_SERIES,
+            let max_series = if panels.is_empty() {
+                LEGIBLE_SERIES
+            } else {
+                MOST_SERIES
             };
-            series = roles.series_among(&rest, most);
+            series = roles.series_among(&rest, max_series);
             rest.retain(|axis| !series.contains(axis));
         }
         panels.extend(rest);
@@ -102,16 +111,18 @@ impl AxisMapping {
     }
 }
 
-/// The axes while they get their roles.
+/// Tracks which axes of a sweep already have a role in the plot.
 struct MappingBuilder<'a> {
     axes: &'a [Axis],
-    /// The number of cases that each axis keeps.
+    /// The number of cases of each axis that the plot shows.
     sizes: Vec<usize>,
-    /// The key that took each axis.
+    /// For each axis, the option that gave it a role. `None` if it has no role yet.
     taken: Vec<Option<&'static str>>,
 }
 
 impl MappingBuilder<'_> {
+    /// Gives the axes called `names` the role of the option `key`, and returns their indices. Fails if an axis is unknown or already has a
+    /// role.
     fn take<'a>(
         &mut self,
         key: &'static str,
@@ -128,18 +139,19 @@ impl MappingBuilder<'_> {
         names.into_iter().map(take).collect()
     }
 
-    /// The axes without a role that tell cells apart.
+    /// The axes that have no role yet and show more than one case.
     fn free(&self) -> Vec<usize> {
         let is_free = |axis: &usize| self.taken[*axis].is_none() && self.sizes[*axis] > 1;
         (0..self.axes.len()).filter(is_free).collect()
     }
 
+    /// Marks an axis as taken by a role that was chosen automatically, and returns it.
     fn claim(&mut self, axis: Option<usize>) -> Option<usize> {
         self.taken[axis?] = Some("the plot");
         axis
     }
 
-    /// The axis of numbers with the most cases, if it has at least `fewest`.
+    /// Takes the free numeric axis with the most cases, if it has at least `fewest`.
     fn take_numbers(&mut self, fewest: usize) -> Option<usize> {
         let mut free = self.free();
         free.retain(|axis| {
@@ -148,11 +160,13 @@ impl MappingBuilder<'_> {
         self.claim(self.largest(&free))
     }
 
+    /// Takes the free axis with the most cases.
     fn take_largest(&mut self) -> Option<usize> {
         self.claim(self.largest(&self.free()))
     }
 
-    /// The axis whose cases share a row of a dot plot: the back-end, the last of three axes, or the smaller of two.
+    /// Takes the axis whose cases become the series within each row of a dot plot: the back-end, the last of three or more axes, or the
+    /// smaller of two.
     fn take_beside(&mut self) -> Option<usize> {
         let mut free = self.free();
         let count = free.len();
@@ -162,38 +176,43 @@ impl MappingBuilder<'_> {
         self.claim(last.or_else(|| free.into_iter().min_by_key(|axis| self.sizes[*axis])))
     }
 
+    /// Takes all axes that are still free.
     fn take_rest(&mut self) -> Vec<usize> {
         let free = self.free().into_iter();
         free.filter_map(|axis| self.claim(Some(axis))).collect()
     }
 
-    /// As many of these axes as make up to `most` series, the largest first. A single axis may be larger, if none is small enough.
-    fn series_among(&self, axes: &[usize], most: usize) -> Vec<usize> {
+    /// Chooses which of `axes` become series: the largest first, while their combinations number at most `max_series`. If no axis is that
+    /// small, the smallest one is used, provided that it has at most [`MOST_SERIES`] cases.
+    fn series_among(&self, axes: &[usize], max_series: usize) -> Vec<usize> {
         let mut sorted = axes.to_vec();
         sorted.sort_by_key(|axis| Reverse(self.sizes[*axis]));
         let mut series = Vec::new();
         for axis in &sorted {
-            if self.product(&series) * self.sizes[*axis] <= most {
+            if self.product(&series) * self.sizes[*axis] <= max_series {
                 series.push(*axis);
             }
         }
         if series.is_empty() {
-            series.extend(sorted.pop().filter(|it| self.sizes[*it] <= MOST_SERIES));
+            series.extend(sorted.pop().filter(|axis| self.sizes[*axis] <= MOST_SERIES));
         }
         series.sort_unstable();
         series
     }
 
+    /// The axis with the most cases among `axes`, or the first of several such.
     fn largest(&self, axes: &[usize]) -> Option<usize> {
         let axes = axes.iter().copied();
         axes.min_by_key(|axis| Reverse(self.sizes[*axis]))
     }
 
+    /// The number of combinations of the shown cases of these axes.
     fn product(&self, axes: &[usize]) -> usize {
         axes.iter().map(|axis| self.sizes[*axis]).product()
     }
 }
 
+/// For each axis, the indices of the cases to show: those that the option `only` names, or all if it names none of that axis.
 fn kept(options: &PlotOptions, axes: &[Axis]) -> Result<Vec<Vec<usize>>, PlotError> {
     let mut named = vec![Vec::new(); axes.len()];
     for text in &options.only {
@@ -222,10 +241,9 @@ fn check(options: &PlotOptions, geometry: &Geometry) -> Result<(), PlotError> {
             refuse("y_scale", "is \"log\", but a cumulative share is linear")
         }
         Geometry::Time
-            if let Some(name) = options
-                .y
-                .iter()
-                .find(|it| !FigureDefinition::named(it).is_some_and(|it| timeline::has(&it))) =>
+            if let Some(name) = options.y.iter().find(|name| {
+                !FigureDefinition::named(name).is_some_and(|figure| timeline::has(&figure))
+            }) =>
         {
             let names = [&timeline::OF_LOAD[..], &timeline::OF_CLUSTER]
                 .concat()
@@ -255,11 +273,11 @@ fn check(options: &PlotOptions, geometry: &Geometry) -> Result<(), PlotError> {
     }
 }
 
-/// The number of markers that differ without colour.
+/// The maximum number of series in a plot: the number of markers that can be told apart without colour.
 pub const MOST_SERIES: usize = 12;
-/// Further axes become panels.
+/// The maximum number of series that are chosen automatically. Further axes become panels.
 const LEGIBLE_SERIES: usize = 6;
-/// An axis with fewer cases is a series, unless the options say otherwise.
+/// The minimum number of cases for a numeric axis to become the x axis by default.
 const FEWEST_POINTS: usize = 3;
 
 #[cfg(test)]
@@ -295,15 +313,16 @@ mod tests {
         let plain = mapped(|_| ()).unwrap();
         assert!(matches!(plain.geometry, Geometry::Curves(2, _)));
         assert_eq!((plain.series, plain.panels), (vec![0, 1], vec![3]));
-        let chosen = mapped(|it| it.series = texts(&["loss"])).unwrap();
+        let chosen = mapped(|options| options.series = texts(&["loss"])).unwrap();
         assert!(matches!(chosen.geometry, Geometry::Curves(1, _)));
         assert_eq!((chosen.series, chosen.panels), (vec![2], vec![0, 3]));
-        let categories = mapped(|it| it.x = Some("quorum".to_owned())).unwrap();
+        let categories = mapped(|options| options.x = Some("quorum".to_owned())).unwrap();
         assert_eq!(categories.geometry, Geometry::Points(3));
-        let trade_off = mapped(|it| it.x = Some("stale".to_owned())).unwrap();
-        let (x, along) = ("stale".to_owned(), Some(2));
+        let trade_off = mapped(|options| options.x = Some("stale".to_owned())).unwrap();
+        let x = "stale".to_owned();
+        let along = Some(2);
         assert_eq!(trade_off.geometry, Geometry::TradeOff { x, along });
-        let dots = mapped(|it| it.only = texts(&["loss=5%", "n = 3"])).unwrap();
+        let dots = mapped(|options| options.only = texts(&["loss=5%", "n = 3"])).unwrap();
         assert_eq!(
             (dots.geometry, dots.series),
             (Geometry::Dots(vec![3]), vec![0])
@@ -312,22 +331,24 @@ mod tests {
 
     #[test]
     fn an_error_names_the_key_and_the_choices() {
-        let told = |change: fn(&mut PlotOptions)| {
+        let error_text = |change: fn(&mut PlotOptions)| {
             let error = mapped(change).unwrap_err();
             format!("{} {}", error.key, error.reason)
         };
         assert_eq!(
-            told(|it| it.series = texts(&["r"])),
+            error_text(|options| options.series = texts(&["r"])),
             "series is \"r\", but the sweep has no such axis; choose one of: replication.w, replication.n, loss, quorum"
         );
         assert_eq!(
-            told(|it| (it.series, it.panels) = (texts(&["W"]), texts(&["w"]))),
+            error_text(|options| (options.series, options.panels) = (texts(&["W"]), texts(&["w"]))),
             "panels is \"w\", but series already shows that axis"
         );
         assert_eq!(
-            told(|it| it.only = texts(&["w=3"])),
+            error_text(|options| options.only = texts(&["w=3"])),
             "only is \"w=3\", but replication.w has no such case; choose from: \"1\", \"2\""
         );
-        assert!(told(|it| it.series = texts(&["w", "n", "loss"])).contains("24 series"));
+        assert!(
+            error_text(|options| options.series = texts(&["w", "n", "loss"])).contains("24 series")
+        );
     }
 }
