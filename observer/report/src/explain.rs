@@ -56,7 +56,7 @@ where
     .map(|(story, _)| story))
 }
 
-/// Like [`story`], with the reason why each replica lacked a write.
+/// Like [`story`], but also returns the cause for each replica that answered without the missed write.
 ///
 /// # Errors
 /// Any error of `events`.
@@ -70,59 +70,74 @@ pub fn story_with_causes<I, E>(
 where
     I: Iterator<Item = Result<Event, E>>,
 {
-    let (mut inquiry, mut case) = (
-        OperationFinder::new(
-            StalenessJudge::new(view),
-            Evidence::with_layout(time_scale, layout.clone()),
-        ),
-        None,
+    let mut finder = OperationFinder::new(
+        StalenessJudge::new(view),
+        Evidence::with_layout(time_scale, layout.clone()),
     );
-    let (mut first_pass, mut ahead) = (events()?, Lookahead::default());
-    let (mut failures, mut failure) = (FailureEvidence::new(time_scale, layout.clone()), None);
-    let own = |all: Vec<(OperationId, FailureReason)>| {
-        all.into_iter()
+    let mut explained = None;
+    let mut first_pass = events()?;
+    let mut lookahead = Lookahead::default();
+    let mut failures = FailureEvidence::new(time_scale, layout.clone());
+    let mut failure = None;
+    let own_failure = |failures: Vec<(OperationId, FailureReason)>| {
+        failures
+            .into_iter()
             .find_map(|(id, reason)| (id == operation).then_some(reason))
     };
-    while let Some(event) = ahead.try_next(&mut inquiry.judge, &mut first_pass)? {
-        let verdict = inquiry.observe(&event, case.as_mut_slice());
-        failure = failure.or_else(|| own(failures.observe(&event)));
+
+    // The first pass judges the operation. Only then is it known which write it missed, and so which events belong to its story.
+    while let Some(event) = lookahead.try_next(&mut finder.judge, &mut first_pass)? {
+        let verdict = finder.observe(&event, explained.as_mut_slice());
+        failure = failure.or_else(|| own_failure(failures.observe(&event)));
         if let Event::Returned(returned) = &event
             && returned.id == operation
         {
-            case = Some(inquiry.open(returned, verdict));
+            explained = Some(finder.open(returned, verdict));
         }
     }
-    let Some(mut case) = case else {
+    let Some(mut explained) = explained else {
         return Ok(None);
     };
-    case.subject.failure = failure.or_else(|| own(failures.pending()));
-    let mut account = ExplanationBuilder::new(&case.subject);
+    explained.subject.failure = failure.or_else(|| own_failure(failures.pending()));
+
+    // The second pass collects those events.
+    let mut explanation = ExplanationBuilder::new(&explained.subject);
     for event in events()? {
-        account.observe(&event?);
+        explanation.observe(&event?);
     }
-    let causes = case.subject.blames.iter().map(|it| it.1.cause).collect();
-    Ok(Some((case.text(&account.end(), &inquiry), causes)))
+    let causes = explained
+        .subject
+        .attributions
+        .iter()
+        .map(|(_, attribution)| attribution.cause)
+        .collect();
+    Ok(Some((
+        explained.text(&explanation.finish(), &finder),
+        causes,
+    )))
 }
 
 /// An operation that is being explained.
 struct ExplainedOperation {
     subject: FoundOperation,
-    /// How each replica later got the missed write.
-    cures: BTreeMap<NodeId, (Duration, OperationId, RepairMechanism)>,
+    /// For each replica that got the missed write later: when, in which version, and by which repair mechanism.
+    repairs: BTreeMap<NodeId, (Duration, OperationId, RepairMechanism)>,
 }
 
-/// What the second pass over the events found out about a case.
+/// What the second pass over the events found out about an operation.
 struct Explanation {
+    /// The timeline of the operation, one step on each line.
     lines: Vec<String>,
+    /// For each replica that had garbage-collected the missed write: the old version that came back, and the node that sent it.
     revived: BTreeMap<NodeId, (OperationId, NodeId)>,
     /// Each write that the operation returned, and the source of its context.
     siblings: BTreeMap<OperationId, Option<OperationId>>,
 }
 
-/// That second pass.
+/// The second pass over the events, which builds the [`Explanation`] of one operation.
 struct ExplanationBuilder<'a> {
     subject: &'a FoundOperation,
-    course: TimelineBuilder<'a>,
+    timeline: TimelineBuilder<'a>,
     siblings: BTreeMap<OperationId, Option<OperationId>>,
 }
 
@@ -130,34 +145,37 @@ impl<'a> ExplanationBuilder<'a> {
     fn new(subject: &'a FoundOperation) -> Self {
         Self {
             subject,
-            course: TimelineBuilder::new(subject),
+            timeline: TimelineBuilder::new(subject),
             siblings: BTreeMap::new(),
         }
     }
 
+    /// Processes the next event of the run.
     fn observe(&mut self, event: &Event) {
         if let Event::Returned(write) = event
             && self.subject.operation.versions.contains(&write.id)
         {
             self.siblings.insert(write.id, write.context_from);
         }
-        self.course.observe(event);
+        self.timeline.observe(event);
     }
 
-    fn end(self) -> Explanation {
-        let blames = self.subject.blames.iter();
-        let collected = blames.filter(|(_, blame)| blame.cause == Cause::Collected);
-        let revived = collected.filter_map(|(node, _)| Some((*node, self.course.revived(*node)?)));
+    /// Builds the explanation once all events have been observed.
+    fn finish(self) -> Explanation {
+        let attributions = self.subject.attributions.iter();
+        let collected = attributions.filter(|(_, blame)| blame.cause == Cause::Collected);
+        let revived =
+            collected.filter_map(|(node, _)| Some((*node, self.timeline.revived(*node)?)));
         Explanation {
             revived: revived.collect(),
-            lines: self.course.in_order().collect(),
+            lines: self.timeline.in_order().collect(),
             siblings: self.siblings,
         }
     }
 }
 
-/// Explains siblings by the context that each write carried.
-fn concurrent(siblings: &BTreeMap<OperationId, Option<OperationId>>) -> String {
+/// Explains why a read returned several siblings. `siblings` maps each write to the operation that its context came from.
+fn explain_siblings(siblings: &BTreeMap<OperationId, Option<OperationId>>) -> String {
     let count = siblings.len();
     let mut text = format!("\nIt returned {count} siblings, because no write replaces another:\n");
     for (write, context) in siblings {
@@ -174,19 +192,23 @@ fn concurrent(siblings: &BTreeMap<OperationId, Option<OperationId>>) -> String {
     text
 }
 
+/// An operation, with all that the first pass over the events found out about it.
 struct FoundOperation {
     operation: Operation,
     verdict: Option<Verdict>,
+    /// Why the read could not be judged, if it could not.
     unjudged: Option<UnjudgedReason>,
+    /// Why the operation did not succeed, if it did not.
     failure: Option<FailureReason>,
     /// The newest write that the read missed.
     missed: Option<OperationId>,
-    /// A returned write that was not acknowledged, and the first read that returned it. Only where this makes the read stale.
+    /// A write that this read returned although it was never acknowledged, and the first read that returned that write. Set only if that
+    /// earlier read is what proves this one stale.
     witnessed: Option<(OperationId, OperationId)>,
-    /// What deletes that timed out mean for a read that found nothing.
+    /// Whether a delete that timed out can explain why this read found nothing.
     excuse: EmptyReadExplanation,
-    /// Why each replica that answered did not have that write.
-    blames: Vec<(NodeId, Attribution)>,
+    /// For each replica that answered the read: why it lacked the missed write.
+    attributions: Vec<(NodeId, Attribution)>,
     /// The cause under which the report counts the read.
     label: Attribution,
     /// If the read shows an effect before its cause: the chain between them, in words.
@@ -198,11 +220,11 @@ struct OperationFinder {
     judge: StalenessJudge,
     evidence: Evidence,
     chains: DependencyTracker,
-    /// The cause that the last event missed.
+    /// Set if the last event was a read that saw an effect before its cause: the write that is the cause.
     cause: Option<OperationId>,
     /// What nodes stored recently. Some of it may have arrived while a read was under way.
     recent: VecDeque<StoreEvent>,
-    /// By which messages nodes got what they hold.
+    /// The methods of all messages that have made a node store something.
     brought_by: BTreeSet<Method>,
 }
 
@@ -218,13 +240,14 @@ impl OperationFinder {
         }
     }
 
-    /// Whether the store reports no messages, so that causes can only be likely.
-    fn is_outside(&self) -> bool {
-        // What such a store holds is only known from reads.
+    /// True if the store under test reports no messages of its own, so that causes can only be inferred.
+    fn is_black_box(&self) -> bool {
+        // The contents of such a store are known only from the reads of its clients.
         self.evidence.is_outside() || self.brought_by.iter().all(|by| *by == Method::Get)
     }
 
-    /// Takes in an event, and notes what it cures. Returns a verdict if it is an answered read.
+    /// Processes an event, and records in each of `cases` whether the event repaired a replica. Returns a verdict if the event is an
+    /// answered read.
     fn observe<'a>(
         &mut self,
         event: &Event,
@@ -243,9 +266,11 @@ impl OperationFinder {
         };
         if let Event::Stored(stored) = event {
             self.brought_by.insert(stored.method);
-            cases
-                .into_iter()
-                .for_each(|case| case.cure(stored, &self.judge));
+            for case in cases {
+                case.record_repair(stored, &self.judge);
+            }
+
+            // Forget what is too old to have been stored during a read that is still running.
             while self
                 .recent
                 .pop_front_if(|old| old.at + LONGEST_READ < stored.at)
@@ -256,7 +281,9 @@ impl OperationFinder {
         verdict
     }
 
-    /// Explains the cause that this read has just missed. The rest of the story says why replicas lacked the write `explained`.
+    /// If `read` has just seen an effect before its cause, describes the chain of operations between the two.
+    ///
+    /// `explained` is the write whose absence the rest of the story explains; the reasons for that write are not repeated.
     fn chain(&self, read: &Operation, explained: Option<OperationId>) -> Option<String> {
         let cause = self.cause?;
         let Some(chain) = self.chains.chain(read, cause) else {
@@ -265,28 +292,30 @@ impl OperationFinder {
             ));
         };
         let mut text = chain::steps(&chain, read.id, &self.judge);
-        for node in read.answered.iter().filter(|_| explained != Some(cause)) {
-            let blame = self.evidence.blame(read, (cause, chain.known_at), *node);
-            text.push_str(&chain::lacked(*node, cause, &blame));
+        if explained != Some(cause) {
+            for node in &read.answered {
+                let blame = self.evidence.blame(read, (cause, chain.known_at), *node);
+                text.push_str(&chain::lacked(*node, cause, &blame));
+            }
         }
         Some(text)
     }
 
-    /// Opens the case of the operation that has just returned.
+    /// Collects the findings about the operation that has just returned. Must be called before the next event is observed.
     fn open(&mut self, operation: &Operation, verdict: Option<Verdict>) -> ExplainedOperation {
         let missed = self.judge.missed().iter();
         let missed = missed.max_by_key(|(_, finish)| *finish).copied();
         let nodes = operation.answered.iter();
-        let blames =
+        let attributions =
             nodes.filter_map(|node| Some((*node, self.evidence.blame(operation, missed?, *node))));
         let mut returned = operation.versions.iter();
         let witnessed = returned.find_map(|write| Some((*write, self.judge.witness(*write)?)));
+        let witness_matters = missed.is_some() && self.judge.view() == ConflictModel::OneValue;
         let subject = FoundOperation {
-            witnessed: witnessed
-                .filter(|_| missed.is_some() && self.judge.view() == ConflictModel::OneValue),
+            witnessed: if witness_matters { witnessed } else { None },
             excuse: self.judge.last_excuse(),
             unjudged: self.judge.unjudged_reason(),
-            blames: blames.collect(),
+            attributions: attributions.collect(),
             chain: self.chain(operation, missed.map(|(write, _)| write)),
             label: self.evidence.label(operation, self.judge.missed()).0,
             operation: operation.clone(),
@@ -294,59 +323,71 @@ impl OperationFinder {
             verdict,
             missed: missed.map(|(write, _)| write),
         };
-        let cures = BTreeMap::new();
-        let mut case = ExplainedOperation { subject, cures };
-        for stored in self.recent.iter().filter(|it| it.at >= operation.invoked) {
-            case.cure(stored, &self.judge);
+        let repairs = BTreeMap::new();
+        let mut case = ExplainedOperation { subject, repairs };
+
+        // A replica may have been repaired after it answered, but before the read returned.
+        for stored in self
+            .recent
+            .iter()
+            .filter(|stored| stored.at >= operation.invoked)
+        {
+            case.record_repair(stored, &self.judge);
         }
         case
     }
 }
 
 impl ExplainedOperation {
-    fn cure(&mut self, stored: &StoreEvent, judge: &StalenessJudge) {
+    /// Records the repair if `stored` is the first event that gives the missed write to a replica that answered without it.
+    fn record_repair(&mut self, stored: &StoreEvent, judge: &StalenessJudge) {
         let Some(missed) = self.subject.missed else {
             return;
         };
-        let is_ill = (self.subject.blames.iter()).any(|(node, _)| *node == stored.node);
-        if !is_ill || self.cures.contains_key(&stored.node) {
+        let lacked_write = (self.subject.attributions.iter()).any(|(node, _)| *node == stored.node);
+        if !lacked_write || self.repairs.contains_key(&stored.node) {
             return;
         }
         let mut versions = stored.versions.iter();
-        let cured = versions.find(|version| judge.brings(**version, missed));
-        if let Some(version) = cured
-            && let Some(cure) = RepairMechanism::of_arrival(stored, *version == missed)
+        let brought = versions.find(|version| judge.brings(**version, missed));
+        if let Some(version) = brought
+            && let Some(mechanism) = RepairMechanism::of_arrival(stored, *version == missed)
         {
-            self.cures.insert(stored.node, (stored.at, *version, cure));
+            self.repairs
+                .insert(stored.node, (stored.at, *version, mechanism));
         }
     }
 
-    fn text(&self, account: &Explanation, inquiry: &OperationFinder) -> String {
+    /// Formats the whole story: the heading, the timeline, and the reasons.
+    fn text(&self, explanation: &Explanation, finder: &OperationFinder) -> String {
         let mut text = heading::heading(&self.subject);
         text.push('\n');
-        for line in &account.lines {
+        for line in &explanation.lines {
             writeln!(text, "  {line}").expect("memory takes every write");
         }
-        text.push_str(&match inquiry.is_outside() {
-            true => likely(&self.subject),
-            false => reasons(&self.subject, &self.cures, &account.revived),
+        text.push_str(&if finder.is_black_box() {
+            explain_likely_causes(&self.subject)
+        } else {
+            explain_causes(&self.subject, &self.repairs, &explanation.revived)
         });
-        text.extend(self.subject.chain.as_deref());
-        // The versions of a write are those that it replaced or was told of.
-        if account.siblings.len() > 1 && self.subject.operation.kind == OperationKind::Get {
-            text.push_str(&concurrent(&account.siblings));
+        if let Some(chain) = &self.subject.chain {
+            text.push_str(chain);
+        }
+        // Only for a read are several versions siblings. For a write, they are the versions that it replaced or was told of.
+        if explanation.siblings.len() > 1 && self.subject.operation.kind == OperationKind::Get {
+            text.push_str(&explain_siblings(&explanation.siblings));
         }
         text
     }
 }
 
 /// Says why each replica probably did not have the missed write.
-fn likely(subject: &FoundOperation) -> String {
+fn explain_likely_causes(subject: &FoundOperation) -> String {
     let Some(missed) = subject.missed else {
         return String::new();
     };
-    let blames = subject.blames.iter();
-    let lines = blames.map(|(node, Attribution { cause, fault })| {
+    let attributions = subject.attributions.iter();
+    let lines = attributions.map(|(node, Attribution { cause, fault })| {
         let fault = fault
             .as_ref()
             .map_or_else(String::new, |fault| format!(" ({fault})"));
@@ -359,21 +400,21 @@ fn likely(subject: &FoundOperation) -> String {
     lines.collect()
 }
 
-/// Explains why each replica did not have the missed write, and how it got that later, or how a deleted value came back.
-fn reasons(
+/// Explains why each replica lacked the missed write, and then how the replica got it later or how a deleted value came back.
+fn explain_causes(
     subject: &FoundOperation,
-    cures: &BTreeMap<NodeId, (Duration, OperationId, RepairMechanism)>,
+    repairs: &BTreeMap<NodeId, (Duration, OperationId, RepairMechanism)>,
     revived: &BTreeMap<NodeId, (OperationId, NodeId)>,
 ) -> String {
     let mut text = String::new();
     let Some(missed) = subject.missed else {
         return text;
     };
-    for (node, Attribution { cause, fault }) in &subject.blames {
+    for (node, Attribution { cause, fault }) in &subject.attributions {
         let fault = fault
             .as_ref()
             .map_or_else(String::new, |fault| format!(" ({fault})"));
-        let cure = match cures.get(node) {
+        let repair = match repairs.get(node) {
             None if *cause == Cause::Unmatched => "; nor when it got the write".to_owned(),
             None if *cause == Cause::Collected => {
                 revived.get(node).map_or_else(String::new, |(old, from)| {
@@ -381,11 +422,11 @@ fn reasons(
                 })
             }
             None => "; it has not received the write since".to_owned(),
-            Some((at, version, cure)) => format!(
+            Some((at, version, repair)) => format!(
                 "; at {:.6} s it got {} ({})",
                 at.as_secs_f64(),
                 version,
-                cure.words()
+                repair.words()
             ),
         };
         let cause = match cause {
@@ -394,7 +435,7 @@ fn reasons(
         };
         write!(
             text,
-            "\n{node} answered without {missed}: {cause}{fault}{cure}"
+            "\n{node} answered without {missed}: {cause}{fault}{repair}"
         )
         .expect("memory takes every write");
     }
@@ -405,6 +446,7 @@ fn reasons(
     text
 }
 
+/// How stale a read was. `None` if it was fresh or could not be judged.
 fn staleness(verdict: Option<Verdict>) -> Option<Staleness> {
     match verdict {
         Some(Verdict::Judged(judgement)) => judgement.staleness,
@@ -412,13 +454,14 @@ fn staleness(verdict: Option<Verdict>) -> Option<Staleness> {
     }
 }
 
-fn found(read: &Operation) -> String {
+/// Says which versions a read returned and which nodes answered it, as in "returned c1.7, from n2 n3".
+fn describe_read_result(read: &Operation) -> String {
     let nodes: Vec<String> = read.answered.iter().map(ToString::to_string).collect();
     let versions = named(&read.versions);
     format!("returned {versions}, from {}", nodes.join(" "))
 }
 
-/// Names versions after the operations that wrote them.
+/// Lists versions by the IDs of the writes that created them, or returns "nothing" if there are none.
 pub fn named(versions: &[OperationId]) -> String {
     let names: Vec<String> = versions.iter().map(ToString::to_string).collect();
     match &names[..] {
@@ -431,4 +474,5 @@ fn ms(time: Duration) -> String {
     milliseconds(time.as_secs_f64() * 1e3)
 }
 
+/// How long store events are remembered, so that repairs during a read of up to this length are noticed.
 const LONGEST_READ: Duration = Duration::from_secs(10);

@@ -7,7 +7,7 @@ use tidemark_metrics::cause::{Attribution, Cause};
 use tidemark_metrics::chains::{ChainLink, DependencyChain};
 use tidemark_metrics::judge::StalenessJudge;
 
-/// The chain in words, one step on each line.
+/// Describes the dependency chain that leads from a cause to the read that missed it, as a numbered list.
 pub(super) fn steps(chain: &DependencyChain, read: OperationId, judge: &StalenessJudge) -> String {
     let key = |link: &ChainLink| {
         let key = judge.keys().nth(link.key);
@@ -33,7 +33,9 @@ pub(super) fn steps(chain: &DependencyChain, read: OperationId, judge: &Stalenes
         cause.issuer(),
         key(&chain.cause)
     )];
-    steps.extend((learned_by != cause).then(|| reads(&chain.cause)));
+    if learned_by != cause {
+        steps.push(reads(&chain.cause));
+    }
     for effect in &chain.effects {
         let write = effect.write;
         steps.push(format!(
@@ -55,7 +57,7 @@ pub(super) fn steps(chain: &DependencyChain, read: OperationId, judge: &Stalenes
     text
 }
 
-/// Says why a replica lacked the cause.
+/// Says why the replica `node` answered without `write`, the write at the start of a dependency chain.
 pub(super) fn lacked(
     node: NodeId,
     write: OperationId,

@@ -1,12 +1,13 @@
 //! The first lines of an explanation: the operation, its outcome, and the verdict on it.
 
-use super::{FoundOperation, found, ms, staleness};
+use super::{FoundOperation, describe_read_result, ms, staleness};
 use std::fmt::Write as _;
 use tidemark_core::event::{Operation, OperationKind, Outcome};
 use tidemark_history::{Key, Values, VariantName};
 use tidemark_metrics::judge::{EmptyReadExplanation, Staleness, UnjudgedReason, Verdict};
 use tidemark_stats::words::seconds;
 
+/// Formats the first lines of a story: the operation and its outcome, remarks on it, and for a read whether it was stale.
 pub(super) fn heading(subject: &FoundOperation) -> String {
     let Operation {
         id,
@@ -18,14 +19,14 @@ pub(super) fn heading(subject: &FoundOperation) -> String {
     } = &subject.operation;
     let took = ms(returned.saturating_sub(*intended));
     let begins = seconds(subject.operation.invoked.as_secs_f64());
-    let what = match (subject.operation.outcome, kind) {
-        (Outcome::Ok, OperationKind::Get) => found(&subject.operation),
+    let outcome = match (subject.operation.outcome, kind) {
+        (Outcome::Ok, OperationKind::Get) => describe_read_result(&subject.operation),
         (Outcome::Ok, _) => "acknowledged".to_owned(),
         (Outcome::Failed, _) => "failed".to_owned(),
         (Outcome::Unknown, _) => "unknown".to_owned(),
     };
     let mut text = format!(
-        "{id}  {} of {} at {begins}, {took}: {what}\n",
+        "{id}  {} of {} at {begins}, {took}: {outcome}\n",
         VariantName(kind),
         Key(key)
     );
@@ -74,10 +75,10 @@ pub(super) fn heading(subject: &FoundOperation) -> String {
         }
     });
     if let Some(((write, read), missed)) = subject.witnessed.zip(subject.missed) {
-        let why = format!("{read} had returned it before {missed} began");
+        let proof = format!("{read} had returned it before {missed} began");
         writeln!(
             text,
-            "{write} was not acknowledged, but it is older: {why}."
+            "{write} was not acknowledged, but it is older: {proof}."
         )
         .expect("memory takes every write");
     }
@@ -90,7 +91,8 @@ fn remarks(
         operation, failure, ..
     }: &FoundOperation,
 ) -> impl Iterator<Item = String> {
-    let (asked, values) = (operation.asked, Values(operation.values()));
+    let asked = operation.asked;
+    let values = Values(operation.values());
     let plural = if values.0.len() > 1 { "s" } else { "" };
     let remarks = [
         (!values.0.is_empty()).then(|| format!("Value{plural}: {}", values.quoted())),

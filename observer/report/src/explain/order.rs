@@ -7,6 +7,7 @@ use std::time::Duration;
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::message::Method;
 
+/// One line of a story, with what is needed to sort it.
 pub(super) struct TimelineLine {
     pub(super) at: Duration,
     /// `None` for a fault or a change of a machine.
@@ -15,7 +16,7 @@ pub(super) struct TimelineLine {
     pub(super) text: String,
 }
 
-/// What a line tells.
+/// The kind of step that a line of the story describes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Step {
     /// A fault begins or ends, or a machine changes its state.
@@ -27,10 +28,12 @@ pub(super) enum Step {
     Store(NodeId, Method),
     /// A node keeps a hint, or has no room for it.
     Hint(NodeId),
+    /// A step with no known cause among the other lines, such as a refusal.
     Other,
     End,
 }
 
+/// Identifies a message, so that its receipt can be matched with its sending.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Envelope {
     pub(super) from: NodeId,
@@ -41,28 +44,30 @@ pub(super) struct Envelope {
 /// Sorts lines that are given in the order of the history. The story is about `subject`, and perhaps about a write that it missed.
 pub(super) fn in_causal_order(mut lines: Vec<TimelineLine>, subject: OperationId) -> Vec<String> {
     lines.sort_by_key(|line| line.at);
-    let mut told = Vec::with_capacity(lines.len());
-    for instant in lines.chunk_by(|one, other| one.at == other.at) {
+    let mut ordered = Vec::with_capacity(lines.len());
+    for instant in lines.chunk_by(|earlier, later| earlier.at == later.at) {
         let mut indices: Vec<usize> = (0..instant.len()).collect();
         indices.sort_by_cached_key(|index| place(instant, *index, subject));
-        let mut untold: Vec<_> = indices.into_iter().map(|index| &instant[index]).collect();
-        while !untold.is_empty() {
-            tell(0, &mut untold, &mut told);
+        let mut pending: Vec<_> = indices.into_iter().map(|index| &instant[index]).collect();
+        while !pending.is_empty() {
+            emit_after_cause(0, &mut pending, &mut ordered);
         }
     }
-    told.into_iter().map(|line| line.text.clone()).collect()
+    ordered.into_iter().map(|line| line.text.clone()).collect()
 }
 
-/// Where a line belongs within its instant: beside the line with this index, and on which side of it.
+/// The sort key of a line within its instant: the index of the line that it belongs beside, and on which side of that line.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
     index: usize,
     side: Side,
 }
 
+/// Where a line goes relative to another line. The variants are in sorting order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Side {
     First,
+    /// Before even the beginning of the story's subject. Used for the missed write.
     BeforeBegin,
     Before,
     Itself,
@@ -70,6 +75,7 @@ enum Side {
     Last,
 }
 
+/// Computes the sort key of the line at `index` among the lines of one instant. `subject` is the operation that the story is about.
 fn place(instant: &[TimelineLine], index: usize, subject: OperationId) -> Place {
     let line = &instant[index];
     let is_subject = line.operation == Some(subject);
@@ -99,14 +105,16 @@ fn place(instant: &[TimelineLine], index: usize, subject: OperationId) -> Place 
             let read_begins = instant
                 .iter()
                 .position(|other| other.step == Step::Begin && other.operation == Some(subject));
-            match read_begins.filter(|_| !is_subject) {
-                Some(begin) => end.min(beside(
+            match read_begins {
+                Some(begin) if !is_subject => end.min(beside(
                     place(instant, begin, subject).index,
                     Side::BeforeBegin,
                 )),
-                None => end,
+                _ => end,
             }
         }
+
+        // A hint belongs right after the request that brought its write to the node.
         Step::Hint(node) => {
             let request = instant.iter().rposition(|other| {
                 matches!(other.step, Step::Receive(message) if message.to == node && message.method.answers().is_none())
@@ -120,20 +128,26 @@ fn place(instant: &[TimelineLine], index: usize, subject: OperationId) -> Place 
     }
 }
 
-/// Moves a line from `untold` to `told`, after its cause. Real processes report in batches, so the history may have a cause too late.
-fn tell<'a>(index: usize, untold: &mut Vec<&'a TimelineLine>, told: &mut Vec<&'a TimelineLine>) {
-    let line = untold.remove(index);
-    let cause = untold.iter().position(|other| other.causes(line));
+/// Moves the line at `index` from `pending` to `ordered`. If its cause is still pending, the cause is moved first.
+///
+/// Real processes report in batches, so the history may list a cause after its effect.
+fn emit_after_cause<'a>(
+    index: usize,
+    pending: &mut Vec<&'a TimelineLine>,
+    ordered: &mut Vec<&'a TimelineLine>,
+) {
+    let line = pending.remove(index);
+    let cause = pending.iter().position(|other| other.causes(line));
     if let Some(cause) = cause
-        && !told.iter().any(|earlier| earlier.causes(line))
+        && !ordered.iter().any(|earlier| earlier.causes(line))
     {
-        tell(cause, untold, told);
+        emit_after_cause(cause, pending, ordered);
     }
-    told.push(line);
+    ordered.push(line);
 }
 
 impl TimelineLine {
-    /// Whether `effect` cannot happen without a step like this one.
+    /// True if this line is a kind of step that must precede `effect` in the same operation, as a send precedes its receipt.
     fn causes(&self, effect: &Self) -> bool {
         let is_cause = match (self.step, effect.step) {
             (Step::Begin, Step::End) => true,

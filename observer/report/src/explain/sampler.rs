@@ -10,88 +10,94 @@ use tidemark_metrics::cause::{Attribution, Evidence};
 use tidemark_metrics::chains::DependencyTracker;
 use tidemark_metrics::judge::{ConflictModel, Lookahead, StalenessJudge, Verdict};
 
-/// Judges every read, and follows a sample of the stale ones.
+/// Judges every read of a live run, and keeps the stories of a sample of the stale ones.
 pub struct StaleReadSampler {
-    inquiry: OperationFinder,
-    /// The latest events. A story lacks the messages of a write that is older.
+    finder: OperationFinder,
+    /// The latest events. If a missed write is older than these, its messages are missing from the story.
     recent: VecDeque<Event>,
     faults: VecDeque<FaultSpan>,
-    /// Oldest first. A case gets its account once its messages have arrived, and before they are forgotten.
+    /// The sampled stale reads, oldest first. Each gets its explanation once its messages have had time to arrive, and before they drop out
+    /// of `recent`.
     cases: VecDeque<(ExplainedOperation, Option<Explanation>)>,
 }
 
-/// A stale read that has a story.
+/// A stale read in the sample, for which [`StaleReadSampler::story`] has a story.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StaleRead {
     /// The read.
     pub operation: OperationId,
-    /// When it began.
+    /// When the read began.
     pub at: Duration,
-    /// Its key, in readable form.
+    /// The key that was read, in readable form.
     pub key: String,
     /// The node that the client asked.
     pub asked: NodeId,
-    /// How long the first write that it missed had been complete.
+    /// The t-staleness: how long the first missed write had been complete when the read began.
     pub behind: Duration,
-    /// Why it was stale.
+    /// Why the read was stale.
     pub blame: Attribution,
 }
 
 impl StaleReadSampler {
-    /// Creates an empty narrator. The run stretches its times by `time_scale`.
+    /// Creates an empty sampler. `time_scale` is the factor by which the run stretches the plan's times.
     #[must_use]
     pub fn new(view: ConflictModel, time_scale: f64) -> Self {
-        let mut inquiry = OperationFinder::new(
+        let mut finder = OperationFinder::new(
             StalenessJudge::with_horizon(view, HORIZON),
             Evidence::new(time_scale),
         );
-        inquiry.evidence.most_writes = HORIZON;
-        inquiry.chains = DependencyTracker::new(HORIZON);
+        finder.evidence.most_writes = HORIZON;
+        finder.chains = DependencyTracker::new(HORIZON);
         Self {
-            inquiry,
+            finder,
             recent: VecDeque::new(),
             faults: VecDeque::new(),
             cases: VecDeque::new(),
         }
     }
 
-    /// The next event of `ahead` that can be judged.
+    /// Takes the next event that is ready to be judged out of the lookahead buffer, if there is one.
     pub fn ready(&mut self, ahead: &mut Lookahead) -> Option<Event> {
-        ahead.pop(&mut self.inquiry.judge)
+        ahead.pop(&mut self.finder.judge)
     }
 
-    /// Takes in the next event. Returns a verdict if it is an answered read.
+    /// Processes the next event of the run. Returns a verdict if the event is an answered read.
     pub fn observe(&mut self, event: &Event) -> Option<Verdict> {
         let cases = self.cases.iter_mut().map(|(case, _)| case);
-        let verdict = self.inquiry.observe(event, cases);
+        let verdict = self.finder.observe(event, cases);
         match event {
             Event::Fault(span) => {
+                // A fault is reported again when it ends. Keep only the latest report.
                 self.faults.retain(|other| !other.is_same(span));
-                push(&mut self.faults, (**span).clone(), MOST_FAULTS);
+                push_bounded(&mut self.faults, (**span).clone(), MAX_FAULTS);
             }
-            _ => push(&mut self.recent, event.clone(), MOST_EVENTS),
+            _ => push_bounded(&mut self.recent, event.clone(), MAX_EVENTS),
         }
         let Event::Returned(operation) = event else {
             return verdict;
         };
-        let is_after = |case: &ExplainedOperation, time| {
+        let has_elapsed = |case: &ExplainedOperation, time| {
             operation.returned >= case.subject.operation.returned + time
         };
+
+        // Build the explanations that are due, while their events are still in `recent`.
         for index in 0..self.cases.len() {
             if let (case, None) = &self.cases[index]
-                && is_after(case, SETTLED_AFTER)
+                && has_elapsed(case, SETTLED_AFTER)
             {
-                self.cases[index].1 = Some(self.account(case));
+                self.cases[index].1 = Some(self.explanation(case));
             }
         }
+
+        // Sample this read if it is stale, unless another was sampled just before.
         if staleness(verdict).is_some()
             && self
                 .cases
                 .back()
-                .is_none_or(|(last, _)| is_after(last, LEAST_APART))
+                .is_none_or(|(last, _)| has_elapsed(last, MIN_INTERVAL))
         {
-            let case = self.inquiry.open(operation, verdict);
-            push(&mut self.cases, (case, None), MOST_CASES);
+            let case = self.finder.open(operation, verdict);
+            push_bounded(&mut self.cases, (case, None), MAX_CASES);
         }
         verdict
     }
@@ -111,34 +117,38 @@ impl StaleReadSampler {
                 at: subject.operation.invoked,
                 key: Key(&subject.operation.key).to_string(),
                 asked: subject.operation.asked,
-                behind: staleness(subject.verdict).map_or(Duration::ZERO, |it| it.t),
+                behind: staleness(subject.verdict).map_or(Duration::ZERO, |staleness| staleness.t),
                 blame: subject.label.clone(),
             })
     }
 
-    /// The story of one of these reads, as far as it is known.
+    /// The story of a sampled stale read, as far as it is known yet. `None` if the read is not in the sample.
     #[must_use]
     pub fn story(&self, read: OperationId) -> Option<String> {
         let mut cases = self.cases.iter();
-        let (case, account) = cases.find(|(case, _)| case.subject.operation.id == read)?;
-        Some(match account {
-            Some(account) => case.text(account, &self.inquiry),
-            None => case.text(&self.account(case), &self.inquiry),
+        let (case, explanation) = cases.find(|(case, _)| case.subject.operation.id == read)?;
+        Some(match explanation {
+            Some(explanation) => case.text(explanation, &self.finder),
+            None => case.text(&self.explanation(case), &self.finder),
         })
     }
 
-    fn account(&self, case: &ExplainedOperation) -> Explanation {
-        let mut account = ExplanationBuilder::new(&case.subject);
+    /// Builds the explanation of a read from the faults and events that are still remembered.
+    fn explanation(&self, case: &ExplainedOperation) -> Explanation {
+        let mut explanation = ExplanationBuilder::new(&case.subject);
         for span in &self.faults {
-            account.observe(&Event::Fault(Box::new(span.clone())));
+            explanation.observe(&Event::Fault(Box::new(span.clone())));
         }
-        self.recent.iter().for_each(|event| account.observe(event));
-        account.end()
+        for event in &self.recent {
+            explanation.observe(event);
+        }
+        explanation.finish()
     }
 }
 
-fn push<T>(latest: &mut VecDeque<T>, item: T, most: usize) {
-    if latest.len() == most {
+/// Appends an item to a queue of at most `capacity` items, dropping the oldest if the queue is full.
+fn push_bounded<T>(latest: &mut VecDeque<T>, item: T, capacity: usize) {
+    if latest.len() == capacity {
         latest.pop_front();
     }
     latest.push_back(item);
@@ -146,8 +156,10 @@ fn push<T>(latest: &mut VecDeque<T>, item: T, most: usize) {
 
 /// How many operations are remembered for judging reads.
 const HORIZON: usize = 20_000;
-const MOST_EVENTS: usize = 1 << 17;
-const MOST_FAULTS: usize = 256;
-const MOST_CASES: usize = 120;
-const LEAST_APART: Duration = Duration::from_secs(1);
+const MAX_EVENTS: usize = 1 << 17;
+const MAX_FAULTS: usize = 256;
+const MAX_CASES: usize = 120;
+/// The minimum time between two sampled reads.
+const MIN_INTERVAL: Duration = Duration::from_secs(1);
+/// How long after a read its messages are assumed to have arrived.
 const SETTLED_AFTER: Duration = Duration::from_secs(3);

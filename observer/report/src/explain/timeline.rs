@@ -1,8 +1,8 @@
-//! The course of an operation: what happened, in order of time and, within one instant, of cause and effect.
+//! The timeline of an operation: what happened, in order of time and, within one instant, of cause and effect.
 
 use super::order::{Envelope, Step, TimelineLine, in_causal_order};
 use super::trace::{InFlightMessages, LastReceived};
-use super::{FoundOperation, found, ms, named, staleness};
+use super::{FoundOperation, describe_read_result, ms, named, staleness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use tidemark_core::event::{
     Operation, OperationKind, Outcome, StoreEvent,
 };
 use tidemark_core::id::{NodeId, OperationId, Role};
-use tidemark_core::maintenance::MaintenanceKind;
+use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_core::message::Method;
 use tidemark_history::{Key, Values, VariantName};
 
@@ -19,20 +19,21 @@ use tidemark_history::{Key, Values, VariantName};
 pub(super) struct TimelineBuilder<'a> {
     subject: &'a FoundOperation,
     lines: Vec<TimelineLine>,
-    /// Messages that were sent, with their lines. The fate of a message is added to its line later.
+    /// The messages that are in flight, each with the index of its line, to which its fate is appended later.
     messages: InFlightMessages,
-    /// The requests of the operation's client. A response has the number of its request.
+    /// The requests of the operation's client, as (from, to, method, number). A response has the number of its request.
     calls: Vec<(NodeId, NodeId, &'static str, u64)>,
     /// The nodes that the operation's coordinator asked and that have not answered.
-    silent: BTreeSet<NodeId>,
-    /// What each node holds of the key.
-    held: BTreeMap<NodeId, Vec<OperationId>>,
+    unanswered: BTreeSet<NodeId>,
+    /// The versions of the key that each node holds.
+    holdings: BTreeMap<NodeId, Vec<OperationId>>,
     last_received: LastReceived,
     /// The nodes that had the missed write before the operation returned.
     reached: BTreeSet<NodeId>,
     /// For each node that got a version that the operation returned: that version, and the node that sent it.
     senders: BTreeMap<NodeId, (OperationId, NodeId)>,
     faults: Vec<FaultSpan>,
+    /// The nodes that are down at the time of the last event.
     down: BTreeSet<NodeId>,
     /// The latest time that the run has reached.
     until: Duration,
@@ -45,8 +46,8 @@ impl<'a> TimelineBuilder<'a> {
             lines: Vec::new(),
             messages: InFlightMessages::default(),
             calls: Vec::new(),
-            silent: BTreeSet::new(),
-            held: BTreeMap::new(),
+            unanswered: BTreeSet::new(),
+            holdings: BTreeMap::new(),
             last_received: LastReceived::default(),
             reached: BTreeSet::new(),
             senders: BTreeMap::new(),
@@ -56,17 +57,19 @@ impl<'a> TimelineBuilder<'a> {
         }
     }
 
-    /// If a node had lost the missed write and got an old version again: that version, and the node that it came from, which
+    /// If `node` lost the missed write and then got an old version back: returns that version, and the replica that it came from, which
     /// never had the missed write.
     pub(super) fn revived(&self, node: NodeId) -> Option<(OperationId, NodeId)> {
         let (version, mut from) = *self.senders.get(&node)?;
-        // It may have come through others that had lost the write, too.
+        // The version may have passed through other nodes that had lost the write too, so follow the senders back. The loop is bounded in
+        // case they form a cycle.
         for _ in &self.senders {
             if !self.reached.contains(&from) {
                 // A coordinator that is no replica only passed it on.
-                return self.held.contains_key(&from).then_some((version, from));
+                return self.holdings.contains_key(&from).then_some((version, from));
             }
-            from = self.senders.get(&from)?.1;
+            let (_, previous_sender) = self.senders.get(&from)?;
+            from = *previous_sender;
         }
         None
     }
@@ -75,64 +78,58 @@ impl<'a> TimelineBuilder<'a> {
     pub(super) fn in_order(mut self) -> impl Iterator<Item = String> {
         for span in std::mem::take(&mut self.faults) {
             if self.overlaps(&span) {
-                let (name, about) = (&span.name, &span.about);
+                let name = &span.name;
+                let about = &span.about;
                 let begins = format!("the fault “{name}” begins ({}: {about})", span.kind);
-                self.say(span.from, (None, Step::Surroundings), begins);
+                self.add_line(span.from, (None, Step::Surroundings), begins);
                 // A fault in force when the run ended has only a planned end.
                 if span.until <= self.until {
                     let ends = format!("the fault “{name}” ends");
-                    self.say(span.until, (None, Step::Surroundings), ends);
+                    self.add_line(span.until, (None, Step::Surroundings), ends);
                 }
             }
         }
         let Operation { id, returned, .. } = self.subject.operation;
         // Nodes report about once a second, so an answer may not be known yet.
         let is_known = self.until > returned + REPORTED_WITHIN;
-        let silent = self.silent.into_iter().filter(move |_| is_known);
-        let silent = silent.map(move |node| format!("{:>14}  {id}  no answer from {node}", ""));
-        in_causal_order(self.lines, id).into_iter().chain(silent)
+        let unanswered = self.unanswered.into_iter().filter(move |_| is_known);
+        let unanswered =
+            unanswered.map(move |node| format!("{:>14}  {id}  no answer from {node}", ""));
+        in_causal_order(self.lines, id)
+            .into_iter()
+            .chain(unanswered)
     }
 
+    /// True if `operation` is the subject of the story, or the write that the subject missed.
     fn is_about(&self, operation: OperationId) -> bool {
         operation == self.subject.operation.id || Some(operation) == self.subject.missed
     }
 
-    fn concerns(&self, node: NodeId) -> bool {
+    /// True if `node` answered the operation, or was asked and did not serve it.
+    fn is_involved(&self, node: NodeId) -> bool {
         let operation = &self.subject.operation;
         operation.answered.contains(&node) || !operation.is_served() && operation.asked == node
     }
 
-    fn say(
+    /// Adds a line to the timeline. `operation` is the one that the step belongs to, if any.
+    fn add_line(
         &mut self,
         at: Duration,
-        (of, step): (Option<OperationId>, Step),
+        (operation, step): (Option<OperationId>, Step),
         what: impl AsRef<str>,
     ) {
         self.lines.push(TimelineLine {
             at,
-            operation: of,
+            operation,
             step,
             text: format!("{:>12.6} s  {}", at.as_secs_f64(), what.as_ref()),
         });
     }
 
+    /// Processes the next event of the run, and adds a line if the event belongs to the story.
     pub(super) fn observe(&mut self, event: &Event) {
-        let reached = match event {
-            Event::Returned(operation) => operation.returned,
-            Event::Stored(stored) => stored.at,
-            Event::Milestone { at, .. } => *at,
-            _ => self.until,
-        };
-        self.until = self.until.max(reached);
-        if let Event::Machine { node, change, .. } = event {
-            match change.is_death() {
-                true => self.down.insert(*node),
-                false => self.down.remove(node),
-            };
-            if *change == MachineChange::RestartedEmpty {
-                self.held.remove(node);
-            }
-        }
+        self.advance_time(event);
+        self.track_machines(event);
         self.last_received.observe(event);
         match event {
             Event::Invoked(invocation) if self.is_about(invocation.id) => self.begin(invocation),
@@ -157,12 +154,12 @@ impl<'a> TimelineBuilder<'a> {
                     self.calls.push((*from, *to, method.name(), *k));
                 }
                 if is_own && matches!(method, Method::Fetch | Method::Store) {
-                    self.silent.insert(*to);
+                    self.unanswered.insert(*to);
                 }
                 let what = format!("{operation}  {from} → {to}  {method}");
-                self.say(*at, (Some(*operation), step), what);
+                self.add_line(*at, (Some(*operation), step), what);
             }
-            Event::Fate(message_record) => self.pass(message_record),
+            Event::Fate(message_record) => self.append_fate(message_record),
             Event::Received {
                 at,
                 operation,
@@ -176,10 +173,10 @@ impl<'a> TimelineBuilder<'a> {
                     method: *method,
                 });
                 if method.answers().is_some() && *operation == self.subject.operation.id {
-                    self.silent.remove(from);
+                    self.unanswered.remove(from);
                 }
                 let what = format!("{operation}  {to} handles {method} from {from}");
-                self.say(*at, (Some(*operation), step), what);
+                self.add_line(*at, (Some(*operation), step), what);
             }
             Event::Stored(stored) if stored.key == self.subject.operation.key => self.store(stored),
             Event::Refused {
@@ -189,28 +186,10 @@ impl<'a> TimelineBuilder<'a> {
                 reason,
             } if self.is_about(*operation) => {
                 let what = format!("{operation}  {node} refuses: {reason}");
-                self.say(*at, (Some(*operation), Step::Other), what);
+                self.add_line(*at, (Some(*operation), Step::Other), what);
             }
             Event::Upkeep(upkeep) if self.is_about(upkeep.operation) => {
-                let of = upkeep
-                    .peer
-                    .map_or_else(String::new, |of| format!(" for {of}"));
-                let what = match upkeep.kind {
-                    MaintenanceKind::HintKept => "keeps a hint",
-                    MaintenanceKind::HintDelivered => "delivers the hint",
-                    MaintenanceKind::HintPassedOn => "passes on the hint",
-                    MaintenanceKind::HintExpired => "drops the expired hint",
-                    MaintenanceKind::HintDropped => "has no room for a hint",
-                    MaintenanceKind::Collected => "collects the tombstone",
-                    _ => return,
-                };
-                let (node, operation) = (upkeep.node, upkeep.operation);
-                let what = format!("{operation}  {node} {what}{of}");
-                let step = match upkeep.kind {
-                    MaintenanceKind::HintKept | MaintenanceKind::HintDropped => Step::Hint(node),
-                    _ => Step::Other,
-                };
-                self.say(upkeep.at, (Some(operation), step), what);
+                self.add_maintenance_line(upkeep)
             }
             Event::Fault(span) => {
                 // A second report says when the fault has ended.
@@ -221,15 +200,65 @@ impl<'a> TimelineBuilder<'a> {
                 self.faults.push((**span).clone());
             }
             Event::Machine { at, node, change }
-                if self.concerns(*node) && *change != MachineChange::Started =>
+                if self.is_involved(*node) && *change != MachineChange::Started =>
             {
-                let what = format!("{node} {}", changed(*change));
-                self.say(*at, (None, Step::Surroundings), what);
+                let what = format!("{node} {}", describe_change(*change));
+                self.add_line(*at, (None, Step::Surroundings), what);
             }
             _ => {}
         }
     }
 
+    /// Records how far the run has progressed.
+    fn advance_time(&mut self, event: &Event) {
+        let reached = match event {
+            Event::Returned(operation) => operation.returned,
+            Event::Stored(stored) => stored.at,
+            Event::Milestone { at, .. } => *at,
+            _ => self.until,
+        };
+        self.until = self.until.max(reached);
+    }
+
+    /// Records which nodes are down, and which have lost their data.
+    fn track_machines(&mut self, event: &Event) {
+        if let Event::Machine { node, change, .. } = event {
+            if change.is_death() {
+                self.down.insert(*node);
+            } else {
+                self.down.remove(node);
+            }
+            if *change == MachineChange::RestartedEmpty {
+                self.holdings.remove(node);
+            }
+        }
+    }
+
+    /// Adds a line for what happened to a hint or a tombstone. Other background work gets no line.
+    fn add_maintenance_line(&mut self, upkeep: &MaintenanceEvent) {
+        let of = upkeep
+            .peer
+            .map_or_else(String::new, |of| format!(" for {of}"));
+        let what = match upkeep.kind {
+            MaintenanceKind::HintKept => "keeps a hint",
+            MaintenanceKind::HintDelivered => "delivers the hint",
+            MaintenanceKind::HintPassedOn => "passes on the hint",
+            MaintenanceKind::HintExpired => "drops the expired hint",
+            MaintenanceKind::HintDropped => "has no room for a hint",
+            MaintenanceKind::Collected => "collects the tombstone",
+            _ => return,
+        };
+        let node = upkeep.node;
+        let operation = upkeep.operation;
+        let what = format!("{operation}  {node} {what}{of}");
+        let step = match upkeep.kind {
+            MaintenanceKind::HintKept | MaintenanceKind::HintDropped => Step::Hint(node),
+            _ => Step::Other,
+        };
+        self.add_line(upkeep.at, (Some(operation), step), what);
+    }
+
+    /// Adds the line with which a write begins.
     fn begin(&mut self, invocation: &Invocation) {
         let Invocation { id, kind, key, .. } = invocation;
         let key = Key(key);
@@ -240,9 +269,10 @@ impl<'a> TimelineBuilder<'a> {
             Some(from) => format!("with the context of {from}"),
         };
         let what = format!("{id}  {} of {key} begins, {context}", VariantName(kind));
-        self.say(invocation.invoked, (Some(*id), Step::Begin), what);
+        self.add_line(invocation.invoked, (Some(*id), Step::Begin), what);
     }
 
+    /// Adds the line with which an operation ends.
     fn end(&mut self, operation: &Operation) {
         let Operation {
             id,
@@ -252,16 +282,20 @@ impl<'a> TimelineBuilder<'a> {
             status,
             ..
         } = operation;
+
+        // A read has no event of its own for its beginning.
         if *kind == OperationKind::Get {
             let key = Key(key);
             let what = format!("{id}  get of {key} begins, at {asked}");
-            self.say(operation.invoked, (Some(*id), Step::Begin), what);
+            self.add_line(operation.invoked, (Some(*id), Step::Begin), what);
         }
         let by = operation
             .coordinator
             .map_or_else(String::new, |by| format!(" by {by}"));
         let what = match (operation.outcome, kind) {
-            (Outcome::Ok, OperationKind::Get) => format!("is answered{by}: {}", found(operation)),
+            (Outcome::Ok, OperationKind::Get) => {
+                format!("is answered{by}: {}", describe_read_result(operation))
+            }
             (Outcome::Ok, _) => format!("is acknowledged{by}"),
             (Outcome::Failed, _) => format!("fails: {status}"),
             (Outcome::Unknown, _) => format!("ends with an unknown outcome: {status}"),
@@ -271,11 +305,11 @@ impl<'a> TimelineBuilder<'a> {
             values => format!(" ({})", Values(values).quoted()),
         };
         let what = format!("{id}  {} {what}{value}", VariantName(kind));
-        self.say(operation.returned, (Some(*id), Step::End), what);
+        self.add_line(operation.returned, (Some(*id), Step::End), what);
     }
 
-    /// Adds a line for a response to the client that was lost or that a fault touched, and returns its place.
-    fn reply(&mut self, record: &MessageRecord) -> Option<usize> {
+    /// Adds a line for the response to the operation's client, if it was lost or affected by a fault. Returns the index of that line.
+    fn add_reply_line(&mut self, record: &MessageRecord) -> Option<usize> {
         let MessageRecord {
             from,
             to,
@@ -285,23 +319,25 @@ impl<'a> TimelineBuilder<'a> {
         } = record;
         let is_own = record.direction == Direction::Response
             && self.calls.contains(&(*from, *to, method, *k));
-        (is_own && (record.faulty || record.verdict != Fate::Delivered)).then(|| {
-            let id = self.subject.operation.id;
-            self.say(
-                record.at,
-                (Some(id), Step::Other),
-                format!("{id}  {to} → {from}  the reply"),
-            );
-            self.lines.len() - 1
-        })
+        let is_remarkable = record.faulty || record.verdict != Fate::Delivered;
+        if !(is_own && is_remarkable) {
+            return None;
+        }
+        let id = self.subject.operation.id;
+        self.add_line(
+            record.at,
+            (Some(id), Step::Other),
+            format!("{id}  {to} → {from}  the reply"),
+        );
+        Some(self.lines.len() - 1)
     }
 
     /// Adds the fate of a message to its line.
-    fn pass(&mut self, message_record: &MessageRecord) {
+    fn append_fate(&mut self, message_record: &MessageRecord) {
         let Some(index) = self
             .messages
             .pass(message_record)
-            .or_else(|| self.reply(message_record))
+            .or_else(|| self.add_reply_line(message_record))
         else {
             return;
         };
@@ -332,9 +368,9 @@ impl<'a> TimelineBuilder<'a> {
         write!(self.lines[index].text, " {fate}{rules}").expect("memory takes every write");
     }
 
-    /// Tells what a node holds of the key now, if the operation or the missed write changed that, or if a replica that answered got
-    /// the missed write or a version that the operation returned. Of a store that reports nothing, a write's story tells all that was
-    /// found.
+    /// Tracks which versions of the key a node holds, and adds a line in three cases: the operation or the missed write caused the change;
+    /// a replica that answered got the missed write or a version that the operation returned; or the story is about a write to a store that
+    /// reports nothing, and a read found a version.
     fn store(&mut self, stored: &StoreEvent) {
         let StoreEvent {
             at,
@@ -346,24 +382,30 @@ impl<'a> TimelineBuilder<'a> {
         let FoundOperation {
             operation, missed, ..
         } = self.subject;
-        let before = self.held.insert(*node, versions.clone());
+        let before = self.holdings.insert(*node, versions.clone());
         let before = before.unwrap_or_default();
         let from = self.last_received.sender(stored);
-        let brings = missed.is_some_and(|missed| versions.contains(&missed));
+        let brings_missed_write = missed.is_some_and(|missed| versions.contains(&missed));
         let mut returned = versions.iter();
         let returned = returned
             .find(|version| operation.versions.contains(version) && !before.contains(version));
+
+        // Until the operation returns, track where its versions came from, which `revived` needs.
         if *at <= operation.returned {
-            self.reached.extend(brings.then_some(*node));
+            if brings_missed_write {
+                self.reached.insert(*node);
+            }
             let kept = |(version, _): &(OperationId, NodeId)| versions.contains(version);
             let sender = self.senders.remove(node).filter(kept);
             let sender = returned.copied().zip(from).or(sender);
-            self.senders.extend(sender.map(|sender| (*node, sender)));
+            if let Some(sender) = sender {
+                self.senders.insert(*node, sender);
+            }
         }
         let is_found = *method == Method::Get
             && operation.kind != OperationKind::Get
             && *versions != [OperationId::NONE];
-        let is_news = (brings || returned.is_some()) && self.concerns(*node);
+        let is_news = (brings_missed_write || returned.is_some()) && self.is_involved(*node);
         if !is_found && !is_news && !self.is_about(stored.operation) {
             return;
         }
@@ -374,19 +416,20 @@ impl<'a> TimelineBuilder<'a> {
             _ => {
                 let mut replaced = before;
                 replaced.retain(|version| !versions.contains(version));
-                let replaced = match replaced.is_empty() || versions.is_empty() {
-                    true => String::new(),
-                    false => format!(" in place of {}", named(&replaced)),
+                let replaced = if replaced.is_empty() || versions.is_empty() {
+                    String::new()
+                } else {
+                    format!(" in place of {}", named(&replaced))
                 };
                 let from = from.map_or_else(String::new, |from| format!(" from {from}"));
                 format!("{node} holds {now}{replaced}, by {method}{from}")
             }
         };
         let step = Step::Store(*node, *method);
-        self.say(*at, (Some(stored.operation), step), what);
+        self.add_line(*at, (Some(stored.operation), step), what);
     }
 
-    /// Whether a fault was in force during the story.
+    /// True if the fault was in force between (shortly before) the first missed write and the end of the operation.
     fn overlaps(&self, span: &FaultSpan) -> bool {
         let operation = &self.subject.operation;
         let t = staleness(self.subject.verdict).map_or(Duration::ZERO, |stale| stale.t);
@@ -395,7 +438,8 @@ impl<'a> TimelineBuilder<'a> {
     }
 }
 
-fn changed(change: MachineChange) -> &'static str {
+/// A verb phrase for what happened to a machine, to follow the node's name.
+fn describe_change(change: MachineChange) -> &'static str {
     match change {
         MachineChange::Started => "starts",
         MachineChange::Crashed => "crashes",
@@ -416,6 +460,7 @@ fn changed(change: MachineChange) -> &'static str {
     }
 }
 
+/// How long after an operation its answers must have been reported. Only then does the story say that a node gave no answer.
 const REPORTED_WITHIN: Duration = Duration::from_secs(2);
 /// Faults that ended this long before the story began are still mentioned.
 const LEAD: Duration = Duration::from_millis(100);

@@ -1,4 +1,4 @@
-//! Stale reads as scenes that can be drawn: a read, the write that it missed, and the messages of both.
+//! Traces of stale reads, for message diagrams. A trace (or scene) has a read, the write that it missed, and the messages of both.
 
 use bytes::Bytes;
 use std::cmp::Reverse;
@@ -12,18 +12,18 @@ use tidemark_core::message::Method;
 use tidemark_metrics::cause::{Attribution, RepairMechanism};
 use tidemark_metrics::figures::Causes;
 
-/// A stale read, and why it was stale.
+/// A stale read with the write that it missed and the messages of both: all that its message diagram shows.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StaleReadTrace {
-    /// Why it was stale.
+    /// Why the read was stale.
     pub blame: Attribution,
     /// The newest write that the read missed.
     pub write: Operation,
     /// The read.
     pub read: Operation,
-    /// The messages of both, and the repairs that brought what the read returned, in the order in which they were sent.
+    /// The messages of the write and the read, and the repairs that brought the versions that the read returned, in the order of sending.
     pub messages: Vec<TraceMessage>,
-    /// When replicas held the write, up to the end of the read.
+    /// The periods in which replicas held the missed write, up to the end of the read.
     pub held: Vec<StoredPeriod>,
     /// What happened to machines up to the end of the read.
     pub changes: Vec<(Duration, NodeId, MachineChange)>,
@@ -34,31 +34,31 @@ pub struct StaleReadTrace {
 pub struct StoredPeriod {
     /// The replica.
     pub node: NodeId,
-    /// When it stored the write.
+    /// When the replica stored the write.
     pub from: Duration,
-    /// When it held the write no longer, because it stored something else or its machine died; `None` if it still held it at the
-    /// end of the read.
+    /// When the replica lost the write, because it stored something else or its machine died. `None` if it still held the write at the end
+    /// of the read.
     pub until: Option<Duration>,
 }
 
-/// A message of a scene.
+/// A message in the trace of a stale read.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TraceMessage {
-    /// The write or the read; any other, or none, if it is a repair.
+    /// The operation that the message serves: the missed write or the read. For a repair, it is another operation or none.
     pub operation: OperationId,
     /// The sender.
     pub from: NodeId,
     /// The receiver.
     pub to: NodeId,
-    /// What it asks or answers.
+    /// The kind of request or reply.
     pub method: Method,
-    /// When it was sent.
+    /// When the message was sent.
     pub sent: Duration,
-    /// Its number among those of its sender, receiver and method.
+    /// The message's sequence number among those with the same sender, receiver and method.
     pub k: u64,
-    /// When it arrived, which may be after the end of the read; `None` if it was lost, or if the receiver was down.
+    /// When the message arrived, which may be after the end of the read. `None` if it was lost or the receiver was down.
     pub arrived: Option<Duration>,
-    /// When the response to a client left the node.
+    /// For a client's request: when the response left the node.
     pub answered: Option<Duration>,
 }
 
@@ -77,7 +77,7 @@ where
 {
     let mut rows: Vec<_> = causes.rows.iter().collect();
     rows.sort_by_key(|row| Reverse(row.reads));
-    let drafts = rows.into_iter().filter_map(|row| {
+    let builders = rows.into_iter().filter_map(|row| {
         let blame = Attribution {
             cause: row.cause,
             fault: row.fault.clone(),
@@ -88,37 +88,42 @@ where
             row.missed?,
         ))
     });
-    let mut drafts: Vec<TraceBuilder> = drafts.take(MOST).collect();
-    if drafts.is_empty() {
+    let mut builders: Vec<TraceBuilder> = builders.take(MAX_TRACES).collect();
+    if builders.is_empty() {
         return Ok(Vec::new());
     }
     for event in events()? {
         let event = event?;
         let at = event.at();
-        let open = drafts.iter_mut().filter(|draft| !draft.is_complete(at));
-        open.for_each(|draft| draft.observe(&event));
-        if drafts.iter().all(|draft| draft.is_complete(at)) {
+        for builder in &mut builders {
+            if !builder.is_complete(at) {
+                builder.observe(&event);
+            }
+        }
+        if builders.iter().all(|builder| builder.is_complete(at)) {
             break;
         }
     }
-    Ok(drafts
+    Ok(builders
         .into_iter()
         .filter_map(TraceBuilder::finish)
         .collect())
 }
 
+/// Collects the events that belong in the trace of one stale read.
 struct TraceBuilder {
     blame: Attribution,
+    /// The IDs of the missed write and of the read, in that order.
     ids: [OperationId; 2],
     write: Option<Operation>,
     read: Option<Operation>,
     messages: Vec<TraceMessage>,
-    underway: InFlightMessages,
+    in_flight: InFlightMessages,
     /// The key, once a replica holds the write.
     key: Option<Bytes>,
     held: Vec<StoredPeriod>,
     last_received: LastReceived,
-    /// The repair that brought each node the other versions of the key that it holds.
+    /// For each node: the repair message that brought it its current versions of the key, and those versions.
     repairs: BTreeMap<NodeId, (TraceMessage, Vec<OperationId>)>,
     changes: Vec<(Duration, NodeId, MachineChange)>,
 }
@@ -131,7 +136,7 @@ impl TraceBuilder {
             write: None,
             read: None,
             messages: Vec::new(),
-            underway: InFlightMessages::default(),
+            in_flight: InFlightMessages::default(),
             key: None,
             held: Vec::new(),
             last_received: LastReceived::default(),
@@ -140,16 +145,17 @@ impl TraceBuilder {
         }
     }
 
-    /// Whether events after `at` can no longer change the scene.
+    /// True if events after `at` can no longer change the trace.
     fn is_complete(&self, at: Duration) -> bool {
         let read = self.read.as_ref();
-        read.is_some_and(|read| self.underway.0.is_empty() || at > read.returned + PATIENCE)
+        read.is_some_and(|read| self.in_flight.0.is_empty() || at > read.returned + FATE_TIMEOUT)
     }
 
+    /// Processes the next event of the run, and records it if it concerns the write, the read or their key.
     fn observe(&mut self, event: &Event) {
         let [write, read] = self.ids;
         match event {
-            Event::Fate(message_record) => self.pass(message_record),
+            Event::Fate(message_record) => self.record_fate(message_record),
             // After the read, only the fates of its messages are missing.
             _ if self.read.is_some() => {}
             Event::Returned(operation) if operation.id == write => {
@@ -166,7 +172,7 @@ impl TraceBuilder {
                 method,
                 k,
             } if self.ids.contains(operation) => {
-                self.underway
+                self.in_flight
                     .send((*from, *to, *method, *k), self.messages.len());
                 self.messages.push(TraceMessage {
                     operation: *operation,
@@ -183,33 +189,34 @@ impl TraceBuilder {
             Event::Stored(stored) if stored.versions.contains(&write) => {
                 self.key.get_or_insert_with(|| stored.key.clone());
                 self.repairs.remove(&stored.node);
-                self.hold(stored);
+                self.start_period(stored);
             }
             Event::Stored(stored) if self.key.as_ref() == Some(&stored.key) => {
-                self.lose(stored.node, stored.at);
+                self.end_period(stored.node, stored.at);
                 self.repair(stored);
             }
             Event::Machine { at, node, change } => {
                 self.changes.push((*at, *node, *change));
                 if change.is_death() {
-                    self.lose(*node, *at);
+                    self.end_period(*node, *at);
                 }
             }
             _ => {}
         }
     }
 
-    fn pass(&mut self, message_record: &MessageRecord) {
+    /// Records when a message of the trace arrived or, for a response, when the client's request was answered.
+    fn record_fate(&mut self, message_record: &MessageRecord) {
         if message_record.direction == Direction::Response {
-            let is_asked = |letter: &&mut TraceMessage| {
-                (letter.from, letter.to, letter.k)
+            let is_asked = |message: &&mut TraceMessage| {
+                (message.from, message.to, message.k)
                     == (message_record.from, message_record.to, message_record.k)
-                    && letter.method.name() == message_record.method
+                    && message.method.name() == message_record.method
             };
-            if let Some(letter) = self.messages.iter_mut().find(is_asked) {
-                letter.answered = Some(message_record.at);
+            if let Some(message) = self.messages.iter_mut().find(is_asked) {
+                message.answered = Some(message_record.at);
             }
-        } else if let Some(index) = self.underway.pass(message_record) {
+        } else if let Some(index) = self.in_flight.pass(message_record) {
             let took = message_record.achieved.unwrap_or(message_record.intended);
             let arrives = matches!(
                 message_record.verdict,
@@ -219,8 +226,8 @@ impl TraceBuilder {
         }
     }
 
-    /// Notes that a replica holds the write.
-    fn hold(&mut self, stored: &StoreEvent) {
+    /// Records that a replica holds the missed write.
+    fn start_period(&mut self, stored: &StoreEvent) {
         let mut held = self.held.iter_mut().rev();
         match held.find(|held| held.node == stored.node) {
             Some(StoredPeriod { until: None, .. }) => {}
@@ -234,21 +241,27 @@ impl TraceBuilder {
         }
     }
 
-    /// Notes that a replica no longer holds the write.
-    fn lose(&mut self, node: NodeId, at: Duration) {
-        let held = self.held.iter_mut().filter(|held| held.node == node);
-        held.for_each(|held| held.until = held.until.or(Some(at)));
+    /// Records that a replica no longer holds the missed write.
+    fn end_period(&mut self, node: NodeId, at: Duration) {
+        for period in &mut self.held {
+            if period.node == node {
+                period.until = period.until.or(Some(at));
+            }
+        }
     }
 
-    /// Notes how a node got other versions of the key.
+    /// Records the message by which a node got versions of the key other than the missed write, if that message was a repair.
     fn repair(&mut self, stored: &StoreEvent) {
         self.repairs.remove(&stored.node);
         let is_repair = RepairMechanism::of_arrival(stored, true)
             .is_some_and(|cure| cure != RepairMechanism::Write);
-        let from = self.last_received.sender(stored).filter(|_| is_repair);
-        // The messages of the read are there already.
-        if let Some(from) = from.filter(|_| !self.ids.contains(&stored.operation)) {
-            let letter = TraceMessage {
+
+        // The messages of the write and the read are in `messages` already.
+        if is_repair
+            && !self.ids.contains(&stored.operation)
+            && let Some(from) = self.last_received.sender(stored)
+        {
+            let message = TraceMessage {
                 operation: stored.operation,
                 from,
                 to: stored.node,
@@ -258,31 +271,38 @@ impl TraceBuilder {
                 arrived: Some(stored.at),
                 answered: None,
             };
-            let repair = (letter, stored.versions.clone());
+            let repair = (message, stored.versions.clone());
             self.repairs.insert(stored.node, repair);
         }
     }
 
+    /// Builds the trace. `None` if the write or the read never returned.
     fn finish(self) -> Option<StaleReadTrace> {
-        let (write, read) = (self.write?, self.read?);
+        let write = self.write?;
+        let read = self.read?;
         // Leave out messages with an unknown fate.
-        let unknown: BTreeSet<usize> = self.underway.0.into_values().collect();
+        let unknown: BTreeSet<usize> = self.in_flight.0.into_values().collect();
         let messages = self.messages.into_iter().enumerate();
         let messages = messages.filter(|(index, _)| !unknown.contains(index));
+
+        // Show only the repairs that brought a version that the read returned.
         let repairs = self.repairs.into_values();
         let repairs = repairs.filter(|(_, versions)| {
             let mut versions = versions.iter();
             versions.any(|version| read.versions.contains(version))
         });
-        let messages = messages.map(|(_, letter)| letter);
-        let mut messages: Vec<TraceMessage> =
-            messages.chain(repairs.map(|(letter, _)| letter)).collect();
-        for letter in &mut messages {
+        let messages = messages.map(|(_, message)| message);
+        let mut messages: Vec<TraceMessage> = messages
+            .chain(repairs.map(|(message, _)| message))
+            .collect();
+        for message in &mut messages {
             // The network delivers to a machine that is down, too.
-            let to = letter.to;
-            letter.arrived = letter.arrived.filter(|at| !is_down(&self.changes, to, *at));
+            let to = message.to;
+            message.arrived = message
+                .arrived
+                .filter(|at| !is_down(&self.changes, to, *at));
         }
-        messages.sort_by_key(|letter| letter.sent);
+        messages.sort_by_key(|message| message.sent);
         Some(StaleReadTrace {
             blame: self.blame,
             write,
@@ -294,7 +314,7 @@ impl TraceBuilder {
     }
 }
 
-/// Whether a machine was down at this time.
+/// True if the last death or restart of `node` up to the time `at` was a death.
 fn is_down(changes: &[(Duration, NodeId, MachineChange)], node: NodeId, at: Duration) -> bool {
     use MachineChange::{Restarted, RestartedEmpty};
     let mut changes = changes
@@ -323,7 +343,7 @@ impl LastReceived {
         }
     }
 
-    /// The node whose message changed what another holds; `None` if that is not known, or if it was a client.
+    /// The node whose message caused this store event. `None` if the sender is unknown or is a client.
     pub(super) fn sender(&self, stored: &StoreEvent) -> Option<NodeId> {
         let (at, from, method) = *self.0.get(&stored.node)?;
         // A node stores at the very time at which it receives.
@@ -332,7 +352,7 @@ impl LastReceived {
     }
 }
 
-/// Messages whose fate is not known yet, each with its place in a list.
+/// Messages whose fate is not known yet. Each maps to an index in the caller's own list of messages or lines.
 #[derive(Default)]
 pub(super) struct InFlightMessages(BTreeMap<MessageId, usize>);
 
@@ -340,11 +360,12 @@ pub(super) struct InFlightMessages(BTreeMap<MessageId, usize>);
 type MessageId = (NodeId, NodeId, Method, u64);
 
 impl InFlightMessages {
+    /// Starts to track a message, which has this index in the caller's list.
     pub(super) fn send(&mut self, number: MessageId, index: usize) {
         self.0.insert(number, index);
     }
 
-    /// Returns the message's place, once.
+    /// Removes the message that this fate record is about, and returns its index. `None` if the message is not tracked.
     pub(super) fn pass(&mut self, message_record: &MessageRecord) -> Option<usize> {
         // A response to a client has the same number as its request and would be mistaken for it.
         if self.0.is_empty() || message_record.direction == Direction::Response {
@@ -360,11 +381,12 @@ impl InFlightMessages {
     }
 }
 
-/// The most causes that get a scene.
-const MOST: usize = 4;
+/// How many causes get a trace, at most.
+const MAX_TRACES: usize = 4;
 /// How long after the read to wait for the fates of its messages. The network records a fate when the message reaches it.
-const PATIENCE: Duration = Duration::from_secs(1);
+const FATE_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// A hand-made stale read, for tests.
 #[cfg(test)]
 pub(crate) mod made {
     use super::*;
@@ -388,7 +410,7 @@ pub(crate) mod made {
         }
     }
 
-    /// `c1` writes by `n1`, whose message to `n2` is lost and to `n3` arrives; then `c2` reads from `n2`.
+    /// `c1` writes through `n1`, whose message to `n2` is lost while the one to `n3` arrives. Then `c2` reads from `n2`.
     pub(super) fn events() -> Vec<Event> {
         let [write, read] = ids();
         let sent = |at, operation, from, to, method| Event::Sent {
@@ -487,7 +509,7 @@ pub(crate) mod made {
         }
     }
 
-    /// The write and the read.
+    /// The IDs of the write and the read.
     fn ids() -> [OperationId; 2] {
         [1, 2].map(|client| OperationId::new(NodeId::client(client), 7))
     }
@@ -509,7 +531,7 @@ mod tests {
         let [scene] = &scenes[..] else {
             panic!("{scenes:?}");
         };
-        let arrived = scene.messages.iter().map(|letter| letter.arrived);
+        let arrived = scene.messages.iter().map(|message| message.arrived);
         let arrived: Vec<_> = arrived.map(|at| at.map(|at| at.as_millis())).collect();
         assert_eq!(arrived, [Some(2), None, Some(5), Some(51)]);
         let held = scene.held.iter().map(|held| held.node);
@@ -595,11 +617,14 @@ mod tests {
         let scene = only(events);
         assert_eq!(scene.held[0].until, Some(ms(10)));
         let mut messages = scene.messages.iter();
-        let repair = messages.find(|letter| letter.from == n3);
-        let repair = repair.map(|letter| (letter.to, letter.method, letter.arrived));
+        let repair = messages.find(|message| message.from == n3);
+        let repair = repair.map(|message| (message.to, message.method, message.arrived));
         assert_eq!(repair, Some((n2, Method::Repair, Some(ms(20)))));
-        let mut to_n3 = scene.messages.iter().filter(|letter| letter.to == n3);
-        assert!(to_n3.all(|letter| letter.arrived.is_none()), "n3 was down");
+        let mut to_n3 = scene.messages.iter().filter(|message| message.to == n3);
+        assert!(
+            to_n3.all(|message| message.arrived.is_none()),
+            "n3 was down"
+        );
     }
 
     /// If this fails, the report calls messages lost that arrived after the read had been answered.
@@ -621,8 +646,8 @@ mod tests {
         events.insert(events.len() - 1, sent);
         let fetch = |events: Vec<Event>| {
             let mut messages = only(events).messages.into_iter();
-            let fetch = messages.find(|letter| letter.method == Method::Fetch);
-            fetch.map(|letter| letter.arrived)
+            let fetch = messages.find(|message| message.method == Method::Fetch);
+            fetch.map(|message| message.arrived)
         };
         assert_eq!(fetch(events.clone()), None, "its fate is not known");
         let fate = |verdict| {
@@ -646,6 +671,7 @@ mod tests {
         assert_eq!(fetch(with(DeliveryOutcome::Lost)), Some(None));
     }
 
+    /// The only trace that these events give.
     fn only(events: Vec<Event>) -> StaleReadTrace {
         let events = events.into_iter().map(Ok::<_, ()>);
         let mut scenes = scenes(&made::causes(), || Ok(events)).expect("there is no error");
