@@ -9,12 +9,12 @@ use tidemark_history::manifest::Manifest;
 use tidemark_metrics::figures::{CauseRow, Causes, Figures, MaybeMeasured};
 use tidemark_stats::words::{count, milliseconds, percent};
 
-/// Empty if no read was stale.
+/// The section on the causes of stale reads: a table, and a diagram for each common cause. Empty if no read was stale.
 pub(super) fn section(figures: &Figures, scenes: &[StaleReadTrace], manifest: &Manifest) -> Markup {
     html! {
         @if figures.whole.stale.count > 0 {
             @match &figures.causes {
-                MaybeMeasured::Known(causes) => (known(causes)),
+                MaybeMeasured::Known(causes) => (table_of_causes(causes)),
                 MaybeMeasured::Missing(reason) => p.muted { "Not known: " (reason) "." },
             }
             @if !scenes.is_empty() {
@@ -29,7 +29,8 @@ pub(super) fn section(figures: &Figures, scenes: &[StaleReadTrace], manifest: &M
     }
 }
 
-fn known(causes: &Causes) -> Markup {
+/// The table of causes, with a note on how they were found.
+fn table_of_causes(causes: &Causes) -> Markup {
     let cures = (!causes.is_likely).then_some("repaired by");
     let heads = ["cause", "share", "reads", "fault"].into_iter();
     let heads = heads.chain(cures).chain(["examples"]);
@@ -48,6 +49,7 @@ fn known(causes: &Causes) -> Markup {
     }
 }
 
+/// The table cells for one cause of stale reads.
 fn cells(row: &CauseRow, causes: &Causes) -> Vec<String> {
     let share = |reads: u64, of: u64| percent(reads as f64 / of.max(1) as f64);
     let cures = row.cures.iter();
@@ -65,6 +67,7 @@ fn cells(row: &CauseRow, causes: &Causes) -> Vec<String> {
     cells.into_iter().chain(cures).chain([examples]).collect()
 }
 
+/// The message diagram of one stale read, with a caption and the command that explains the read.
 fn story(scene: &StaleReadTrace, manifest: &Manifest) -> Markup {
     let StaleReadTrace {
         blame, read, write, ..

@@ -5,6 +5,7 @@ use tidemark_history::ClockFigures;
 use tidemark_metrics::figures::{Figures, GapFigures, UnjudgedReads};
 use tidemark_stats::words::{count, counted, milliseconds, seconds};
 
+/// Says how many reads could not be judged, and names the first.
 pub(super) fn unjudged_reads(reads: &UnjudgedReads) -> String {
     let verb = if reads.count == 1 { "was" } else { "were" };
     format!(
@@ -17,10 +18,12 @@ pub(super) fn unjudged_reads(reads: &UnjudgedReads) -> String {
 /// Says when the observer was down, which events are missing, and how often nodes were killed.
 pub(super) fn gaps(figures: &Figures) -> impl Iterator<Item = String> {
     let missing: u64 = figures.gaps.iter().map(|gap| gap.missing).sum();
-    let all = match missing {
+    let consequence = match missing {
         0 => "every event from that time was sent again".to_owned(),
         missing => format!("events missing: {}", count(missing)),
     };
+
+    // A gap at a node with no events known to be missing means that the node was killed.
     let is_death = |gap: &&GapFigures| gap.missing == 0 && gap.source != EventGap::OBSERVER;
     let deaths: u64 = figures
         .gaps
@@ -40,10 +43,10 @@ pub(super) fn gaps(figures: &Figures) -> impl Iterator<Item = String> {
     let others = others.map(move |gap| {
         let span = format!("from {} to {}", seconds(gap.from_s), seconds(gap.until_s));
         match (gap.source.as_str(), gap.times) {
-            (EventGap::OBSERVER, 1) => format!("The observer was down {span}; {all}."),
+            (EventGap::OBSERVER, 1) => format!("The observer was down {span}; {consequence}."),
             (EventGap::OBSERVER, times) => {
                 format!(
-                    "The observer was down {} times, {span}; {all}.",
+                    "The observer was down {} times, {span}; {consequence}.",
                     count(times)
                 )
             }
@@ -55,18 +58,20 @@ pub(super) fn gaps(figures: &Figures) -> impl Iterator<Item = String> {
     others.chain(killed)
 }
 
-pub(super) fn clocks(all: &[ClockFigures]) -> Option<String> {
-    if let [one] = all {
-        return Some(clock(one));
+/// Says that timestamps were corrected, because these clocks differ from the observer's. `None` if there are no such clocks.
+pub(super) fn clocks(clocks: &[ClockFigures]) -> Option<String> {
+    if let [only] = clocks {
+        return Some(clock(only));
     }
-    let bound = all.iter().map(|it| it.bound_ms).reduce(f64::max)?;
+    let bound = clocks.iter().map(|clock| clock.bound_ms).reduce(f64::max)?;
     Some(format!(
         "{} clocks differ from the observer's. Their timestamps were corrected, with an error of at most {}.",
-        all.len(),
+        clocks.len(),
         milliseconds(bound)
     ))
 }
 
+/// Says which sources read this clock, and by how much their timestamps were shifted.
 fn clock(other: &ClockFigures) -> String {
     let sources = other.sources.join(", ");
     let reads = if other.sources.len() == 1 {

@@ -9,7 +9,7 @@ use tidemark_stats::words::{counted, none};
 use tidemark_sweep::choice::{ChoiceTable, Condition, GoalStatus};
 use tidemark_sweep::words::{mark, runs, value};
 
-/// The table of all figures, with its notes.
+/// The HTML table of every figure for every choice and condition, with its notes.
 pub(super) fn results(choices: &ChoiceTable<'_>) -> Markup {
     let columns = choices.columns();
     html! {
@@ -50,7 +50,7 @@ pub(super) fn goals(choices: &ChoiceTable<'_>) -> Markup {
     }
 }
 
-/// Both tables as Markdown.
+/// The table of goals and the table of all figures, as Markdown.
 pub(super) fn markdown(choices: &ChoiceTable<'_>) -> String {
     let columns = choices.columns();
     let mut rows = Vec::new();
@@ -63,7 +63,7 @@ pub(super) fn markdown(choices: &ChoiceTable<'_>) -> String {
         for (choice, name) in choices.names.iter().enumerate() {
             let cells = columns
                 .iter()
-                .map(|it| shown(choices, choice, condition, it));
+                .map(|figure| shown(choices, choice, condition, figure));
             rows.push(std::iter::once(literal(name)).chain(cells).collect());
         }
     }
@@ -84,25 +84,27 @@ pub(super) fn markdown(choices: &ChoiceTable<'_>) -> String {
     text
 }
 
-/// A value of the table.
+/// Formats one figure of a choice under a condition, or a dash if it was not measured.
 pub(crate) fn shown(
     choices: &ChoiceTable<'_>,
     choice: usize,
     condition: &Condition<'_>,
     figure: &FigureDefinition<'_>,
 ) -> String {
-    let found = choices.estimate(choice, condition, figure.name);
-    found.map_or_else(none, value)
+    let estimate = choices.estimate(choice, condition, figure.name);
+    estimate.map_or_else(none, value)
 }
 
-/// The worst result of a choice for a goal; empty if the goal is not about this choice.
+/// Formats the worst result of a choice for a goal, with ✓, ✗ or ?. Empty if the goal does not apply to the choice.
 fn judged(worst: Option<&OracleResult>) -> String {
-    worst.map_or_else(String::new, |it| mark(it).to_owned() + &value(&it.measured))
+    worst.map_or_else(String::new, |result| {
+        mark(result).to_owned() + &value(&result.measured)
+    })
 }
 
-/// Says which runs the table rests on.
+/// The note below the table: how many runs its values come from, and what 0% and a dash mean.
 fn basis(choices: &ChoiceTable<'_>) -> String {
-    let metrics: Vec<_> = choices.columns().iter().map(|it| it.name).collect();
+    let metrics: Vec<_> = choices.columns().iter().map(|figure| figure.name).collect();
     format!(
         "Values rest on {}. 0% means that no case was seen, not that none can occur. A dash means that there was nothing to \
          measure, such as no stale read or no partition.",
@@ -110,11 +112,11 @@ fn basis(choices: &ChoiceTable<'_>) -> String {
     )
 }
 
-/// The definitions of the columns.
+/// Defines the columns of the table. Neighbouring columns with the same definition share a sentence.
 fn meanings(choices: &ChoiceTable<'_>) -> Vec<String> {
     let mut columns = choices.columns();
     columns.retain(|figure| !figure.meaning.is_empty());
-    let alike = columns.chunk_by(|one, other| one.meaning == other.meaning);
+    let alike = columns.chunk_by(|left, right| left.meaning == right.meaning);
     let meanings = alike.map(|alike| {
         let names: Vec<_> = alike.iter().map(FigureDefinition::about).collect();
         format!("{}: {}", names.join(", "), alike[0].meaning)
@@ -124,13 +126,19 @@ fn meanings(choices: &ChoiceTable<'_>) -> Vec<String> {
 
 /// Says how many oracles hold. `None` without oracles.
 pub(crate) fn theory(choices: &ChoiceTable<'_>) -> Option<String> {
-    let oracles = choices.figures.oracles.iter().filter(|it| !it.oracle.goal);
-    let all = oracles.clone().count() as u64;
-    let held = oracles.filter(|it| it.verdict == Verdict::Holds).count();
-    (all > 0).then(|| format!("Theory: {held} of {} held.", counted(all, "expectations")))
+    let oracles = choices
+        .figures
+        .oracles
+        .iter()
+        .filter(|result| !result.oracle.goal);
+    let total = oracles.clone().count() as u64;
+    let held = oracles
+        .filter(|result| result.verdict == Verdict::Holds)
+        .count();
+    (total > 0).then(|| format!("Theory: {held} of {} held.", counted(total, "expectations")))
 }
 
-/// A row for each choice with goals, the cheapest first. Those that meet all goals are highlighted.
+/// The table of goals, with a row for each choice, the cheapest first. Choices that meet all goals are highlighted.
 fn standings(choices: &ChoiceTable<'_>) -> Option<Table> {
     let (heads, rows) = goal_rows(choices);
     let rows = rows.into_iter().map(|(standing, cells)| {
@@ -144,15 +152,16 @@ fn standings(choices: &ChoiceTable<'_>) -> Option<Table> {
 pub(crate) fn goal_rows<'a>(
     choices: &ChoiceTable<'a>,
 ) -> (Vec<String>, Vec<(GoalStatus<'a>, Vec<String>)>) {
-    let (goals, prices) = (choices.requirements(), choices.prices());
-    let rows = choices.standings().into_iter().map(|it| {
-        let results = goals.iter().map(|goal| judged(goal.worst[it.choice]));
+    let goals = choices.requirements();
+    let prices = choices.prices();
+    let rows = choices.standings().into_iter().map(|standing| {
+        let results = goals.iter().map(|goal| judged(goal.worst[standing.choice]));
         let prices = prices
             .iter()
-            .map(|figure| shown(choices, it.choice, &choices.conditions[0], figure));
-        (it, results.chain(prices).collect())
+            .map(|figure| shown(choices, standing.choice, &choices.conditions[0], figure));
+        (standing, results.chain(prices).collect())
     });
-    let heads = goals.iter().map(|it| it.words.clone());
+    let heads = goals.iter().map(|goal| goal.words.clone());
     (
         heads
             .chain(prices.iter().map(FigureDefinition::about))

@@ -16,28 +16,33 @@ use tidemark_core::id::{NodeId, Role};
 use tidemark_stats::words::counted;
 use trace::{StepKind, TraceStep, moment, request, result};
 
-/// Empty if all promises were kept.
+/// The story of how a run broke a promise. The default value, which is empty, stands for a run that kept all promises.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Counterexample {
+    /// The version of the JSON format.
     format: u32,
+    /// The promise that was broken.
     pub promise: String,
-    /// How it is broken, in a sentence.
+    /// How the promise was broken, in a sentence.
     pub violation: String,
-    /// Lists of lines, each with its title.
+    /// Titled lists of lines: the operations, the faults, and what the replicas hold at the end.
     parts: Vec<(String, Vec<String>)>,
     steps: Vec<TraceStep>,
-    /// How many steps in that time are left out.
+    /// How many steps in the time that is shown were left out of `steps`.
     omitted: u64,
 }
 
 impl Counterexample {
+    /// Selects the operations, faults and steps that explain a run. The caller fills in `promise` and `violation`.
     #[must_use]
     pub fn of(run: &RunTrace<'_>) -> Self {
         let (witnesses, others): (Vec<_>, Vec<_>) = run
             .shown()
             .into_iter()
-            .partition(|it| run.witnesses.contains(&it.id));
-        let lines = |all: &[&Operation]| Vec::from_iter(all.iter().map(|it| operation_line(it)));
+            .partition(|operation| run.witnesses.contains(&operation.id));
+        let lines = |operations: &[&Operation]| {
+            Vec::from_iter(operations.iter().map(|operation| operation_line(operation)))
+        };
         let holdings = run
             .final_holdings
             .iter()
@@ -69,7 +74,7 @@ impl Counterexample {
             violation: String::new(),
             parts: parts
                 .into_iter()
-                .filter(|it| !it.1.is_empty())
+                .filter(|(_, lines)| !lines.is_empty())
                 .map(|(title, lines)| (title.to_owned(), lines))
                 .collect(),
             steps,
@@ -77,23 +82,23 @@ impl Counterexample {
         }
     }
 
-    /// The operations and the faults.
+    /// Lists the operations, the faults and the final state as text, without the steps.
     #[must_use]
     pub fn summary(&self) -> String {
         let mut text = String::new();
         for (title, lines) in &self.parts {
             text += &format!("{title}\n");
-            text.extend(lines.iter().take(MOST_LINES).map(|it| format!("  {it}\n")));
-            text.extend(
-                lines
-                    .get(MOST_LINES)
-                    .map(|_| format!("  and {} more\n", lines.len() - MOST_LINES)),
-            );
+            for line in lines.iter().take(MAX_LINES) {
+                text += &format!("  {line}\n");
+            }
+            if lines.len() > MAX_LINES {
+                text += &format!("  and {} more\n", lines.len() - MAX_LINES);
+            }
         }
         text
     }
 
-    /// All of it, for a terminal.
+    /// Formats the whole counterexample for a terminal.
     #[must_use]
     pub fn text(&self) -> String {
         format!(
@@ -106,6 +111,7 @@ impl Counterexample {
         )
     }
 
+    /// The steps as a message diagram and as text, in HTML. Empty without steps.
     pub(super) fn markup(&self) -> Markup {
         html! {
             @if !self.steps.is_empty() {
@@ -116,6 +122,7 @@ impl Counterexample {
         }
     }
 
+    /// The note below the steps: how values are named, and how many steps were left out.
     fn legend(&self) -> String {
         let omitted = (self.omitted > 0)
             .then(|| format!(" Left out: {}.", counted(self.omitted, "other steps")));
@@ -137,16 +144,16 @@ impl Counterexample {
         } in &self.steps
         {
             let mut names = Vec::new();
-            for it in receivers {
-                let mark = match it.arrival {
+            for delivery in receivers {
+                let mark = match delivery.arrival {
                     None => " (lost)",
-                    Some(arrival) if it.is_late => {
+                    Some(arrival) if delivery.is_late => {
                         lines.push((
                             arrival,
                             false,
                             format!(
                                 "{} gets what {node} sent at {}: {}",
-                                it.node,
+                                delivery.node,
                                 moment(*at),
                                 cut(words, 50)
                             ),
@@ -155,7 +162,7 @@ impl Counterexample {
                     }
                     Some(_) => "",
                 };
-                names.push(format!("{}{mark}", it.node));
+                names.push(format!("{}{mark}", delivery.node));
             }
             let arrow = if names.is_empty() {
                 String::new()
@@ -164,41 +171,50 @@ impl Counterexample {
             };
             lines.push((*at, true, format!("{node}{arrow} {}", cut(words, 240))));
         }
-        lines.sort_by_key(|it| (it.0, it.1));
+        // At equal times, a late arrival comes before the steps.
+        lines.sort_by_key(|(at, is_step, _)| (*at, *is_step));
         lines
             .iter()
             .map(|(at, _, line)| format!("{:>11}  {line}\n", moment(*at)))
             .collect()
     }
 
+    /// Lays the steps out as a message diagram, with the clients' lanes on the left.
     fn diagram(&self) -> SequenceDiagram {
         let ends = self
             .steps
             .iter()
-            .flat_map(|it| it.receivers.iter().map(|to| to.node).chain([it.node]));
+            .flat_map(|step| step.receivers.iter().map(|to| to.node).chain([step.node]));
         let lanes = BTreeSet::from_iter(ends.map(|id| (id.role() != Role::Client, id)));
-        let lane = |id: NodeId| lanes.iter().take_while(|it| it.1 != id).count();
-        let entries = self.steps.iter().zip(1..).map(|(it, order)| DiagramEntry {
-            at: (it.at, order),
-            lane: lane(it.node),
-            receivers: it
-                .receivers
-                .iter()
-                .map(|to| (lane(to.node), to.arrival))
-                .collect(),
-            class: match it.kind {
-                _ if it.is_witness => "stale",
-                StepKind::Fault => "lost",
-                StepKind::Note => "write",
-                StepKind::Request | StepKind::Message | StepKind::Answer => "read",
-            },
-            words: cut(&it.words, 64),
-        });
+        let lane = |id: NodeId| lanes.iter().take_while(|(_, other)| *other != id).count();
+        let entries = self
+            .steps
+            .iter()
+            .zip(1..)
+            .map(|(step, order)| DiagramEntry {
+                at: (step.at, order),
+                lane: lane(step.node),
+                receivers: step
+                    .receivers
+                    .iter()
+                    .map(|to| (lane(to.node), to.arrival))
+                    .collect(),
+                class: match step.kind {
+                    _ if step.is_witness => "stale",
+                    StepKind::Fault => "lost",
+                    StepKind::Note => "write",
+                    StepKind::Request | StepKind::Message | StepKind::Answer => "read",
+                },
+                words: cut(&step.words, 64),
+            });
         let mut diagram = SequenceDiagram {
             title: "The messages that break the promise".to_owned(),
-            lanes: lanes.iter().map(|it| (it.1.to_string(), &[][..])).collect(),
+            lanes: lanes
+                .iter()
+                .map(|(_, id)| (id.to_string(), &[][..]))
+                .collect(),
             entries: entries.collect(),
-            end: self.steps.last().map(|it| it.at),
+            end: self.steps.last().map(|step| step.at),
             ..SequenceDiagram::default()
         };
         diagram.label_times(moment);
@@ -206,25 +222,29 @@ impl Counterexample {
     }
 }
 
-fn operation_line(it: &Operation) -> String {
-    let attempts = (it.attempts > 1).then(|| format!(", after {} attempts", it.attempts));
+/// Describes an operation in one line: its request, the node that was asked, its times and its result.
+fn operation_line(operation: &Operation) -> String {
+    let attempts =
+        (operation.attempts > 1).then(|| format!(", after {} attempts", operation.attempts));
     format!(
         "{} at {}, {} to {}: {}{}",
-        request(it),
-        it.asked,
-        moment(it.invoked),
-        moment(it.returned),
-        result(it),
+        request(operation),
+        operation.asked,
+        moment(operation.invoked),
+        moment(operation.returned),
+        result(operation),
         attempts.unwrap_or_default()
     )
 }
 
-fn cut(text: &str, most: usize) -> String {
-    let more = text.chars().nth(most).map(|_| '…');
-    text.chars().take(most).chain(more).collect()
+/// Shortens a text to `max_chars` characters, and adds "…" if anything was cut off.
+fn cut(text: &str, max_chars: usize) -> String {
+    let more = text.chars().nth(max_chars).map(|_| '…');
+    text.chars().take(max_chars).chain(more).collect()
 }
 
-const MOST_LINES: usize = 12;
+/// How many lines of each list the summary shows.
+const MAX_LINES: usize = 12;
 
 #[cfg(test)]
 mod tests {
@@ -265,7 +285,7 @@ mod tests {
         ]
         .concat();
         let note = |node, text: &str| (at, node, operation, text.to_owned());
-        let found = Counterexample::of(&RunTrace {
+        let counterexample = Counterexample::of(&RunTrace {
             events: &events,
             notes: &[
                 note(n2, "is no leader"),
@@ -275,7 +295,7 @@ mod tests {
             note_positions: &[0, 1, 3],
             ..RunTrace::default()
         });
-        let lines = found.step_lines();
+        let lines = counterexample.step_lines();
         let steps = lines.lines().filter_map(|line| line.split_once("ms  "));
         assert_eq!(
             steps.map(|(_, step)| step).collect::<Vec<_>>(),

@@ -8,19 +8,19 @@ use tidemark_core::message::Method;
 /// A time, and an order among the rows that have this time.
 pub(crate) type Moment = (Duration, usize);
 
-/// What a diagram shows. Participants are places in `lanes`.
+/// A message diagram. Its entries and bars refer to participants by their index in `lanes`.
 #[derive(Default)]
 pub(crate) struct SequenceDiagram {
-    /// For readers who cannot see it.
+    /// The text alternative, for screen readers.
     pub(crate) title: String,
     /// The name of each participant, and up to two lines about it.
     pub(crate) lanes: Vec<(String, &'static [&'static str])>,
-    /// Whether it has short labels, and shrinks to fit beside another.
+    /// True for a diagram with short labels that shrinks to fit beside another.
     pub(crate) is_compact: bool,
     pub(crate) entries: Vec<DiagramEntry>,
-    /// Thick parts of lanes, each from a moment to another or to the end.
+    /// Thick parts of lanes, as (lane, from, until). Without `until`, a bar reaches the bottom.
     pub(crate) bars: Vec<(usize, Moment, Option<Moment>)>,
-    /// The lines in the margin.
+    /// The lines of text in the left margin, by the row that they label.
     pub(crate) times: BTreeMap<Moment, Vec<String>>,
     /// Whatever comes after this time is drawn at the bottom.
     pub(crate) end: Option<Duration>,
@@ -30,13 +30,15 @@ pub(crate) struct SequenceDiagram {
 pub(crate) struct DiagramEntry {
     pub(crate) at: Moment,
     pub(crate) lane: usize,
-    /// Each with the arrival, unless the message is lost.
+    /// The lane of each receiver, and when the message arrived there (`None` if it was lost).
     pub(crate) receivers: Vec<(usize, Option<Duration>)>,
+    /// The CSS class, which gives the colour.
     pub(crate) class: &'static str,
     pub(crate) words: String,
 }
 
 impl SequenceDiagram {
+    /// Draws the diagram as inline SVG.
     pub(crate) fn svg(&self) -> Markup {
         let lane_width = if self.is_compact {
             58.0
@@ -45,43 +47,36 @@ impl SequenceDiagram {
         };
         let x = |lane: usize| LEFT + lane_width * (lane as f64 + 0.5);
         let top = if self.is_compact { 40.0 } else { 20.0 };
-        let (moments, mut rows, mut bottom) = (self.moments(), BTreeMap::new(), top + ROW);
-        for (at, has_words) in moments
-            .iter()
-            .filter(|it| self.end.is_none_or(|end| it.0.0 <= end))
-        {
-            let lines = self.times.get(at).map_or(1, Vec::len);
-            bottom -= if *has_words || self.is_compact {
-                0.0
-            } else {
-                ROW - 7.0
-            };
-            rows.insert(*at, bottom);
-            bottom += ROW + LINE * (lines - 1) as f64;
-        }
+
+        let moments = self.moments();
+        let (rows, bottom) = self.row_heights(&moments, top);
         let y = |at: Moment| rows.get(&at).copied().unwrap_or(bottom);
-        let (width, height) = (LEFT + lane_width * self.lanes.len() as f64, bottom + 6.0);
-        let line = |it: &DiagramEntry, (to, arrival): (usize, Option<Duration>)| {
+        let width = LEFT + lane_width * self.lanes.len() as f64;
+        let height = bottom + 6.0;
+        let line = |entry: &DiagramEntry, (to, arrival): (usize, Option<Duration>)| {
             arrow(
-                (x(it.lane), y(it.at)),
+                (x(entry.lane), y(entry.at)),
                 x(to),
-                arrival.map(|at| y(it.at.max((at, 0)))),
-                it.class,
+                arrival.map(|at| y(entry.at.max((at, 0)))),
+                entry.class,
             )
         };
-        let label = |it: &DiagramEntry| {
-            let (x, length) = (x(it.lane), LETTER * it.words.chars().count() as f64);
-            let start = match it.receivers.last() {
+        let label = |entry: &DiagramEntry| {
+            // A note is centred on its lane. A message's label starts at the sender and runs towards the receiver.
+            let x = x(entry.lane);
+            let length = LETTER * entry.words.chars().count() as f64;
+            let start = match entry.receivers.last() {
                 None => x - length / 2.0,
-                Some((to, _)) if *to > it.lane => x + 5.0,
+                Some((to, _)) if *to > entry.lane => x + 5.0,
                 Some(_) => x - 5.0 - length,
             };
             let middle = start.min(width - length).max(LEFT) + length / 2.0;
-            html! { text class=(it.class) text-anchor="middle" x=(middle.round()) y=(y(it.at) - 4.0) { (it.words) } }
+            html! { text class=(entry.class) text-anchor="middle" x=(middle.round()) y=(y(entry.at) - 4.0) { (entry.words) } }
         };
-        let size = match self.is_compact {
-            true => format!("min-width:{:.0}px", 0.8 * width),
-            false => format!("width:{:.0}px;max-width:none", 1.05 * width),
+        let size = if self.is_compact {
+            format!("min-width:{:.0}px", 0.8 * width)
+        } else {
+            format!("width:{:.0}px;max-width:none", 1.05 * width)
         };
         html! {
             svg viewBox={ "0 0 " (width) " " (height) } style=(size) role="img" aria-label=(self.title) {
@@ -91,8 +86,8 @@ impl SequenceDiagram {
                     line.lane x1=(x(lane)) x2=(x(lane)) y1=(top) y2=(height) {}
                 }
                 @for (lane, from, until) in &self.bars { line.held x1=(x(*lane)) x2=(x(*lane)) y1=(y(*from)) y2=(until.map_or(height, y)) {} }
-                @for it in &self.entries { @for receiver in &it.receivers { (line(it, *receiver)) } }
-                @for it in &self.entries { (label(it)) }
+                @for entry in &self.entries { @for receiver in &entry.receivers { (line(entry, *receiver)) } }
+                @for entry in &self.entries { (label(entry)) }
                 @for (at, lines) in &self.times {
                     @for (line, words) in lines.iter().enumerate() { text.time x=(LEFT - 8.0) y=(y(*at) + LINE * line as f64) { (words) } }
                 }
@@ -106,32 +101,59 @@ impl SequenceDiagram {
         html! { div.scenes { figure.whole { (self.svg()) } } }
     }
 
-    /// Writes each time in the margin once.
+    /// Labels the rows with their times, formatted by `words`. A row whose label would repeat an earlier one gets none.
     pub(crate) fn label_times(&mut self, words: fn(Duration) -> String) {
-        let (moments, mut told) = (
-            BTreeSet::from_iter(self.entries.iter().map(|it| it.at)),
-            BTreeSet::new(),
-        );
-        let firsts = moments.into_iter().filter(|at| told.insert(words(at.0)));
-        self.times = firsts.map(|at| (at, vec![words(at.0)])).collect();
+        let moments = BTreeSet::from_iter(self.entries.iter().map(|entry| entry.at));
+        let mut labelled = BTreeSet::new();
+        let firsts = moments
+            .into_iter()
+            .filter(|(time, _)| labelled.insert(words(*time)));
+        self.times = firsts
+            .map(|(time, order)| ((time, order), vec![words(time)]))
+            .collect();
     }
 
-    /// Every row, and whether it has words.
+    /// The y position of each moment up to the diagram's end, and the position below the last row. A row without text gets less room.
+    fn row_heights(
+        &self,
+        moments: &BTreeMap<Moment, bool>,
+        top: f64,
+    ) -> (BTreeMap<Moment, f64>, f64) {
+        let mut rows = BTreeMap::new();
+        let mut bottom = top + ROW;
+        for (at, has_words) in moments
+            .iter()
+            .filter(|((time, _), _)| self.end.is_none_or(|end| *time <= end))
+        {
+            let lines = self.times.get(at).map_or(1, Vec::len);
+            bottom -= if *has_words || self.is_compact {
+                0.0
+            } else {
+                ROW - 7.0
+            };
+            rows.insert(*at, bottom);
+            bottom += ROW + LINE * (lines - 1) as f64;
+        }
+        (rows, bottom)
+    }
+
+    /// Every moment that needs a row in the diagram, mapped to true if that row has text.
     fn moments(&self) -> BTreeMap<Moment, bool> {
-        let arrivals = self.entries.iter().flat_map(|it| {
-            it.receivers
+        let arrivals = self.entries.iter().flat_map(|entry| {
+            entry
+                .receivers
                 .iter()
-                .filter_map(|to| Some(it.at.max((to.1?, 0))))
+                .filter_map(|(_, arrival)| Some(entry.at.max(((*arrival)?, 0))))
         });
         let bars = self
             .bars
             .iter()
-            .flat_map(|it| it.2.into_iter().chain([it.1]));
+            .flat_map(|(_, from, until)| until.iter().copied().chain([*from]));
         let mut moments = BTreeMap::from_iter(arrivals.chain(bars).map(|at| (at, false)));
         moments.extend(
             self.entries
                 .iter()
-                .map(|it| &it.at)
+                .map(|entry| &entry.at)
                 .chain(self.times.keys())
                 .map(|at| (*at, true)),
         );
@@ -139,14 +161,16 @@ impl SequenceDiagram {
     }
 }
 
-/// An arrow from a point to the lane at `x2`, where it arrives at the height `y2`. Without that, it ends in a cross just before the lane.
+/// Draws an arrow from (`x1`, `y1`) to (`x2`, `y2`). If `y2` is `None`, the message was lost, and the arrow ends in a cross just before
+/// `x2`.
 fn arrow((x1, y1): (f64, f64), x2: f64, y2: Option<f64>, class: &str) -> Markup {
     let Some(y2) = y2 else {
         let end = x2 - (x2 - x1).signum() * 9.0;
         return html! { path.lost d=(format!("M{x1} {y1}H{end}m-4 -4l8 8m0 -8l-8 8")) {} };
     };
     let length = (x2 - x1).hypot(y2 - y1).max(1.0);
-    let (dx, dy) = ((x2 - x1) / length, (y2 - y1) / length);
+    let dx = (x2 - x1) / length;
+    let dy = (y2 - y1) / length;
     let corner = |side: f64| {
         format!(
             "{:.1} {:.1}",
@@ -157,6 +181,7 @@ fn arrow((x1, y1): (f64, f64), x2: f64, y2: Option<f64>, class: &str) -> Markup 
     html! { path class=(class) d=(format!("M{x1} {y1}L{x2} {y2}M{}L{x2} {y2}L{}", corner(3.5), corner(-3.5))) {} }
 }
 
+/// The short label of a message with this method.
 pub(crate) fn words(method: Method) -> &'static str {
     match method {
         Method::Get => "read",
@@ -175,8 +200,9 @@ pub(crate) fn words(method: Method) -> &'static str {
     }
 }
 
-/// The room for times.
+/// The width of the left margin, which holds the times.
 const LEFT: f64 = 84.0;
+/// The height of a row with text.
 const ROW: f64 = 20.0;
 /// The distance between lines of text.
 const LINE: f64 = 11.0;

@@ -4,36 +4,37 @@ use super::diagram::{DiagramEntry, SequenceDiagram};
 use maud::Markup;
 use std::time::Duration;
 
-/// A message.
+/// A message between two participants, drawn as an arrow.
 pub struct MessageArrow {
     pub from: String,
     pub to: String,
     pub at: Duration,
-    /// `None` if it was lost.
+    /// When the message arrived. `None` if it was lost.
     pub arrives: Option<Duration>,
+    /// The label of the arrow.
     pub words: String,
-    /// Whether it is a client's request or the answer to one.
+    /// True if the message is a client's request or the answer to one.
     pub is_of_client: bool,
 }
 
-/// Something that happened to a participant: when, to which one, and what.
+/// Something that happened to a participant, as (time, participant, description).
 pub type EventMarker = (Duration, String, String);
 
-/// Draws messages between these lanes. Marks on other participants are left out.
+/// Draws a message diagram with a lane for each name in `lanes`. Messages and marks of other participants are left out.
 #[must_use]
 pub fn diagram(lanes: &[&str], messages: &[MessageArrow], marks: &[EventMarker]) -> Markup {
-    let lane = |name: &str| lanes.iter().position(|it| *it == name);
-    let arrows = messages.iter().zip(1..).filter_map(|(it, order)| {
+    let lane = |name: &str| lanes.iter().position(|lane| *lane == name);
+    let arrows = messages.iter().zip(1..).filter_map(|(message, order)| {
         Some(DiagramEntry {
-            at: (it.at, order),
-            lane: lane(&it.from)?,
-            receivers: vec![(lane(&it.to)?, it.arrives)],
-            class: match it.arrives {
+            at: (message.at, order),
+            lane: lane(&message.from)?,
+            receivers: vec![(lane(&message.to)?, message.arrives)],
+            class: match message.arrives {
                 None => "lost",
-                Some(_) if it.is_of_client => "write",
+                Some(_) if message.is_of_client => "write",
                 Some(_) => "read",
             },
-            words: it.words.clone(),
+            words: message.words.clone(),
         })
     });
     let notes = marks.iter().filter_map(|(at, name, words)| {
@@ -47,7 +48,10 @@ pub fn diagram(lanes: &[&str], messages: &[MessageArrow], marks: &[EventMarker])
     });
     let mut diagram = SequenceDiagram {
         title: "The messages that show the failure".to_owned(),
-        lanes: lanes.iter().map(|it| ((*it).to_owned(), &[][..])).collect(),
+        lanes: lanes
+            .iter()
+            .map(|name| ((*name).to_owned(), &[][..]))
+            .collect(),
         entries: arrows.chain(notes).collect(),
         ..SequenceDiagram::default()
     };
@@ -55,7 +59,7 @@ pub fn diagram(lanes: &[&str], messages: &[MessageArrow], marks: &[EventMarker])
     diagram.figure()
 }
 
-/// A moment of a test, exact enough to tell the order of messages.
+/// Formats a time of a test in seconds, with enough digits to tell the order of messages.
 #[must_use]
 pub fn clock(at: Duration) -> String {
     format!("{:.4} s", at.as_secs_f64())

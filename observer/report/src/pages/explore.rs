@@ -5,22 +5,24 @@ use maud::{Markup, PreEscaped, html};
 use serde_json::json;
 use tidemark_metrics::figures::Figures;
 
+/// The "Explore" section: the timeline's data, controls and script. Empty if the timeline is.
 pub(super) fn section(figures: &Figures, timeline: &Timeline) -> Markup {
     if timeline.is_empty() {
         return html! {};
     }
-    let (from, until) = (figures.whole.from_s, figures.whole.until_s);
+    let from = figures.whole.from_s;
+    let until = figures.whole.until_s;
     let faults: Vec<_> = figures.phases.iter().filter(|phase| phase.fault).collect();
     let spans = faults
         .iter()
-        .map(|it| json!({ "name": it.name, "from": it.from_s, "until": it.until_s }));
+        .map(|phase| json!({ "name": phase.name, "from": phase.from_s, "until": phase.until_s }));
     let data = json!({ "timeline": timeline, "faults": spans.collect::<Vec<_>>(), "from": from, "until": until });
     html! {
         // A key or a name must not end the script.
         script type="application/json" { (PreEscaped(data.to_string().replace('<', "\\u003c"))) }
         div.controls {
             button aria-pressed="true" { "Whole run" }
-            @for (place, fault) in faults.iter().enumerate().take(MOST_BUTTONS) {
+            @for (place, fault) in faults.iter().enumerate().take(MAX_BUTTONS) {
                 button value=(place) aria-pressed="false" { (fault.name) }
             }
             label {
@@ -42,4 +44,5 @@ pub(super) fn section(figures: &Figures, timeline: &Timeline) -> Markup {
     }
 }
 
-const MOST_BUTTONS: usize = 12;
+/// How many faults get a button that zooms to them.
+const MAX_BUTTONS: usize = 12;

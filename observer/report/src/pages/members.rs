@@ -1,4 +1,4 @@
-//! The section and the verdict on changes of the members.
+//! The report section and the summary sentences on membership changes.
 
 use crate::table::table;
 use maud::{Markup, html};
@@ -6,6 +6,7 @@ use tidemark_metrics::figures::{Figures, MaybeMeasured, MemberChange};
 use tidemark_stats::rate::Rate;
 use tidemark_stats::words::{count, none, number, percent, seconds, share};
 
+/// A table with a row for each membership change. Empty without changes.
 pub(super) fn section(figures: &Figures) -> Markup {
     let rows = figures.member_changes.iter().map(|change| {
         let over = change.over_ideal().map_or_else(none, number);
@@ -36,18 +37,19 @@ pub(super) fn section(figures: &Figures) -> Markup {
     }
 }
 
+/// Sentences that sum up the membership changes: reads that missed a value, how long the changes took, and how much data moved.
 pub(super) fn verdict(figures: &Figures) -> Vec<String> {
     let changes = &figures.member_changes;
     let longest = changes.iter().map(MemberChange::took_s).fold(0.0, f64::max);
-    let open = changes.iter().filter(|change| !change.is_complete).count();
-    let all = match changes.len() {
+    let incomplete = changes.iter().filter(|change| !change.is_complete).count();
+    let subject = match changes.len() {
         0 => return Vec::new(),
         1 => "One membership change".to_owned(),
         number => format!("{number} membership changes"),
     };
-    let ended = match open {
+    let ended = match incomplete {
         0 => format!("took at most {}", seconds(longest)),
-        open => format!("were requested; {open} did not complete"),
+        incomplete => format!("were requested; {incomplete} did not complete"),
     };
     let share = |change: &MemberChange| change.moved.known()?.share;
     let moved: Option<f64> = changes.iter().map(share).sum();
@@ -64,10 +66,11 @@ pub(super) fn verdict(figures: &Figures) -> Vec<String> {
         let of = count(missed.of);
         format!("{found} of {of} reads found no value although the key had one.")
     });
-    let changes = format!("{all} {ended}{moved}.");
+    let changes = format!("{subject} {ended}{moved}.");
     missed.into_iter().chain([changes]).collect()
 }
 
+/// Formats the share of key copies that moved, or a dash if it was not measured.
 fn moved(copies: &MaybeMeasured<Rate>) -> String {
     copies.known().map_or_else(none, share)
 }

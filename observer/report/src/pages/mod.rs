@@ -53,10 +53,15 @@ pub fn page(
     manifest: &Manifest,
 ) -> String {
     let run = &figures.run;
-    // These chapters compare the times of several nodes.
+    // The times of several nodes may come from different clocks, so chapters that compare them start with the clock error.
     let timed = |chapter: Markup| {
         let bounds = figures.clocks.iter().map(|clock| clock.bound_ms);
-        let bound = bounds.reduce(f64::max).filter(|_| !chapter.0.is_empty());
+        let is_empty = chapter.0.is_empty();
+        let bound = if is_empty {
+            None
+        } else {
+            bounds.reduce(f64::max)
+        };
         html! {
             @if let Some(bound) = bound {
                 p.note {
@@ -76,7 +81,7 @@ pub fn page(
         ("Theory", oracles::oracles(&figures.oracles)),
         (
             "Plots",
-            html! { @for plot in plots.iter().filter(|it| it.csv().is_some()) { (figure(plots, &plot.name, plot.caption())) } },
+            html! { @for plot in plots.iter().filter(|plot| plot.csv().is_some()) { (figure(plots, &plot.name, plot.caption())) } },
         ),
         ("Explore", explore::section(figures, timeline)),
         ("Stale reads", section::staleness(figures, plots)),
@@ -154,7 +159,7 @@ pub fn page_of_lag(
     document("measure · read-only", &body)
 }
 
-/// The lag of each replica of a store that was measured.
+/// The "Replicas" chapter: the lag of each replica of an external store.
 fn replicas(servers: &MeasuredServers) -> Markup {
     html! {
         (servers.table())
@@ -170,7 +175,7 @@ fn replicas(servers: &MeasuredServers) -> Markup {
     }
 }
 
-/// The chapters that are not empty, after a list of links to them. From `first_folded` on, only their titles show at first.
+/// Renders a list of links and then the chapters, skipping empty ones. The chapter titled `first_folded` and all later ones start folded.
 fn contents<'a>(
     chapters: impl IntoIterator<Item = (&'a str, Markup)>,
     first_folded: Option<&str>,
@@ -211,7 +216,7 @@ fn document(title: &str, body: &Markup) -> String {
     document_with(title, &html! {}, body)
 }
 
-/// A page in the style of the report, with more in its head.
+/// Renders an HTML page in the style of the report. `head` is added to the page's `head` element.
 #[must_use]
 pub fn document_with(title: &str, head: &Markup, body: &Markup) -> String {
     let markup = html! {
@@ -231,7 +236,7 @@ pub fn document_with(title: &str, head: &Markup, body: &Markup) -> String {
     markup.into_string()
 }
 
-/// Embeds a plot with a text alternative. Empty if the plot was not drawn.
+/// Embeds the plot called `name`, with `words` as its text alternative. Empty if `plots` has no such plot.
 #[must_use]
 pub fn figure(plots: &[Plot], name: &str, words: &str) -> Markup {
     let drawn = plots.iter().find(|plot| plot.name == name);
@@ -245,11 +250,12 @@ pub fn figure(plots: &[Plot], name: &str, words: &str) -> Markup {
     }
 }
 
-/// HTML does not need the namespace of embedded SVG.
+/// Prepares an SVG file for embedding in HTML, which does not need the namespace.
 fn svg(text: &str) -> PreEscaped<String> {
     PreEscaped(text.replacen(" xmlns=\"http://www.w3.org/2000/svg\"", "", 1))
 }
 
+/// The title of the first chapter of a run's report that starts folded.
 const FIRST_FOLDED: &str = "Visibility of writes";
 
 /// The style sheet of all pages.
@@ -263,6 +269,7 @@ mod tests {
     use tidemark_metrics::figures::MaybeMeasured;
     use tidemark_testing::figures as sample;
 
+    /// The text of a page's body, without tags.
     fn text(page: &str) -> String {
         let body = &page[page.find("<body>").unwrap()..];
         let mut text = String::new();
@@ -329,7 +336,8 @@ mod tests {
 
     #[test]
     fn every_figure_of_the_terminal_stands_in_the_page() {
-        let (figures, manifest) = (sample::figures(), sample::manifest());
+        let figures = sample::figures();
+        let manifest = sample::manifest();
         let page = text(&page(&figures, QUESTION, &[], &manifest));
         let summary =
             crate::testing::text(&figures, "", &manifest, crate::style::ColourMode::Plain);
@@ -348,11 +356,11 @@ mod tests {
     #[test]
     fn it_says_whose_sessions_operations_by_hand_belong_to() {
         let mut figures = sample::figures();
-        let said = "all those sent to the same node count as one session";
+        let sentence = "all those sent to the same node count as one session";
         let page = |figures: &Figures| text(&page(figures, QUESTION, &[], &sample::manifest()));
-        assert!(!page(&figures).contains(said));
+        assert!(!page(&figures).contains(sentence));
         figures.run.by_hand = true;
-        assert!(page(&figures).contains(said));
+        assert!(page(&figures).contains(sentence));
     }
 
     #[test]

@@ -9,22 +9,22 @@ use tidemark_sweep::words;
 pub(super) fn oracles(checked: &[OracleResult]) -> Markup {
     let note = "A predicted value holds if it lies in the 95% interval. A predicted bound holds if the whole interval satisfies it. By chance, one interval in \
                 twenty misses a correct value.";
-    let chosen = checked.iter().filter(|one| !one.oracle.goal);
-    let row = |one: &OracleResult| {
-        let cell = one.oracle.cell.clone().unwrap_or_default();
-        let ablated = one.oracle.ablated.then_some(WITHOUT_CAUSE);
+    let chosen = checked.iter().filter(|result| !result.oracle.goal);
+    let row = |result: &OracleResult| {
+        let cell = result.oracle.cell.clone().unwrap_or_default();
+        let ablated = result.oracle.ablated.then_some(WITHOUT_CAUSE);
         let cells = [
             format!("{cell} {}", ablated.unwrap_or_default())
                 .trim()
                 .to_owned(),
-            words::expected(&one.oracle),
-            words::estimate(&one.measured),
-            words::verdict_of(one),
+            words::expected(&result.oracle),
+            words::estimate(&result.measured),
+            words::verdict_of(result),
         ];
-        (one.verdict != Verdict::Holds, cells)
+        (result.verdict != Verdict::Holds, cells)
     };
     let rows: Vec<_> = chosen.map(row).collect();
-    // A run, or a sweep with one cell, has no names of cells.
+    // Leave out the first column if no oracle names a cell, as in a run or a sweep with one cell.
     let first = usize::from(rows.iter().all(|(_, cells)| cells[0].is_empty()));
     let heads = ["", "expected", "measured", ""].into_iter().skip(first);
     let cells =

@@ -6,13 +6,14 @@ use crate::style::COLUMNS;
 use crate::table::{Table, table, wordy};
 use maud::{Markup, html};
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use tidemark_stats::words::{count, milliseconds, none, number, percent};
 use tidemark_sweep::SweepFigures;
 use tidemark_sweep::overlay::errors::{error, points};
 use tidemark_sweep::overlay::{BrokenAssumption, OverlayRow, PredictionOverlay, groups};
 
-/// Empty without a prediction. The first group's plot is among the results, and is not repeated.
+/// The chapter that compares predictions with measurements. Empty without a prediction.
+///
+/// The first group's plot is shown among the results, so it is not repeated here.
 pub(super) fn prediction(figures: &SweepFigures) -> Markup {
     let overlays = &figures.overlays;
     let plots = render_predicted(figures);
@@ -35,7 +36,7 @@ pub(super) fn prediction(figures: &SweepFigures) -> Markup {
     }
 }
 
-/// Empty unless the back-end varies.
+/// Plots freshness by age for each cell, with a curve for each back-end. Empty unless the back-end varies.
 pub(super) fn curves(figures: &SweepFigures) -> Markup {
     html! {
         @for cell in &figures.overlays {
@@ -54,11 +55,12 @@ pub(super) fn markdown(figures: &SweepFigures) -> String {
     let groups = groups(&figures.overlays);
     for (index, ((group, cells), plot)) in groups.iter().zip(render_predicted(figures)).enumerate()
     {
-        let (name, words) = (name(figures, group), words(figures, group));
+        let name = name(figures, group);
+        let words = words(figures, group);
         let [name, words] = [name, &words].map(tidemark_stats::literal::markdown);
-        let _ = write!(text, "\n## {name}, predicted and measured\n\n");
+        text += &format!("\n##  {name}, predicted and measured\n\n");
         if index > 0 {
-            let _ = write!(text, "![{words}](plots/{}.svg)\n\n", plot.name);
+            text += &format!("![{words}](plots/{}.svg)\n\n", plot.name);
         }
         text += &rows(cells).literal_markdown();
     }
@@ -78,7 +80,7 @@ pub(crate) fn text(figures: &SweepFigures) -> String {
                 _ => String::new(),
             };
             let name = name(figures, group);
-            let _ = write!(text, "\n{name}, predicted / measured{seed}\n");
+            text += &format!("\n{name}, predicted / measured{seed}\n");
             let tables = rows(&cells).parts(COLUMNS).into_iter();
             text.extend(tables.map(|table| table.text()));
         }
@@ -87,17 +89,19 @@ pub(crate) fn text(figures: &SweepFigures) -> String {
     if !broken.is_empty() {
         text += "\nThe model assumes that\n";
         for BrokenAssumption { supposed, by } in broken {
-            let _ = writeln!(text, "  {supposed}, but {by}");
+            text += &format!("  {supposed}, but {by}\n");
         }
     }
     text
 }
 
+/// True if any cell of the sweep has a prediction.
 fn is_predicted(figures: &SweepFigures) -> bool {
     let mut cells = figures.overlays.iter();
     cells.any(|cell| cell.predicted().is_some())
 }
 
+/// The assumptions of the model that any of these cells break, without duplicates.
 fn broken(overlays: &[PredictionOverlay]) -> BTreeSet<&BrokenAssumption> {
     let predicted = overlays.iter().filter_map(PredictionOverlay::predicted);
     predicted.flat_map(|source| &source.broken).collect()
@@ -112,6 +116,7 @@ fn name<'a>(figures: &'a SweepFigures, group: &'a str) -> &'a str {
     }
 }
 
+/// The text alternative of a group's plot.
 fn words(figures: &SweepFigures, group: &str) -> String {
     format!(
         "P(fresh) by age, and latency of reads and writes, of {}: lines are predicted, dots are measured.",
@@ -119,6 +124,7 @@ fn words(figures: &SweepFigures, group: &str) -> String {
     )
 }
 
+/// The table of predicted and measured values, with a row for each cell and back-end.
 fn rows(overlays: &[&PredictionOverlay]) -> Table {
     let measured = overlays.iter().flat_map(|cell| {
         let measured = cell.measured();
@@ -127,23 +133,25 @@ fn rows(overlays: &[&PredictionOverlay]) -> Table {
     table(HEADS, measured)
 }
 
+/// Formats one row of the table that compares predictions with measurements.
 fn cells(cell: &PredictionOverlay, row: &OverlayRow) -> [String; HEADS.len()] {
-    let pair = |predicted: Option<f64>, measured: Option<f64>, say: fn(f64) -> String| {
-        let said = [predicted, measured].map(|value| value.map_or_else(none, say));
-        said.join(" / ")
+    let pair = |predicted: Option<f64>, measured: Option<f64>, format: fn(f64) -> String| {
+        let text = [predicted, measured].map(|value| value.map_or_else(none, format));
+        text.join(" / ")
     };
     let bounds = |low: Option<f64>, high: Option<f64>, factor: f64| {
         let ends = low.zip(high).map(|(low, high)| [low, high]);
-        let said = ends.map(|ends| ends.map(|end| number(end * factor)).join(", "));
-        said.map_or_else(String::new, |ends| format!(" [{ends}]"))
+        let text = ends.map(|ends| ends.map(|end| number(end * factor)).join(", "));
+        text.map_or_else(String::new, |ends| format!(" [{ends}]"))
     };
-    let off = |error: Option<f64>, by_chance: Option<f64>, say: fn(f64) -> String| {
-        let said = error.zip(by_chance).map(|(error, by_chance)| {
-            let by_chance = number(by_chance * 100.0);
-            format!("{} ({by_chance})", say(error))
-        });
-        said.unwrap_or_else(none)
-    };
+    let with_noise_floor =
+        |error: Option<f64>, by_chance: Option<f64>, format: fn(f64) -> String| {
+            let text = error.zip(by_chance).map(|(error, by_chance)| {
+                let by_chance = number(by_chance * 100.0);
+                format!("{} ({by_chance})", format(error))
+            });
+            text.unwrap_or_else(none)
+        };
     [
         format!("{} · {}", cell.case, row.source)
             .trim_start_matches(" · ")
@@ -155,9 +163,9 @@ fn cells(cell: &PredictionOverlay, row: &OverlayRow) -> [String; HEADS.len()] {
             row.visible_p999_ms,
             milliseconds,
         ) + &bounds(row.visible_p999_ms_low, row.visible_p999_ms_high, 1.0),
-        off(row.visible_error, row.visible_by_chance, points),
-        off(row.read_error, row.read_by_chance, error),
-        off(row.write_error, row.write_by_chance, error),
+        with_noise_floor(row.visible_error, row.visible_by_chance, points),
+        with_noise_floor(row.read_error, row.read_by_chance, error),
+        with_noise_floor(row.write_error, row.write_by_chance, error),
         count(row.pairs),
         count(row.reads),
         count(row.writes),
@@ -203,12 +211,13 @@ mod tests {
             !page.contains("<b>") && !page.contains("<cut>"),
             "names break out of the page"
         );
-        let (markdown, text) = (markdown(&figures), text(&figures));
+        let markdown = markdown(&figures);
+        let text = text(&figures);
         assert!(markdown.contains("(plots/two-b.svg)"), "{markdown}");
         // The terminal shows the latencies in a second table.
-        for (told, tables) in [(&markdown, 1), (&text, 2)] {
+        for (output, tables) in [(&markdown, 1), (&text, 2)] {
             for (part, times) in [("R = 1", 2 * tables), ("R = 2", tables), ("points (", 3)] {
-                assert_eq!(told.matches(part).count(), times, "{part}: {told}");
+                assert_eq!(output.matches(part).count(), times, "{part}: {output}");
             }
         }
         assert!(text.contains("two <b>") && markdown.contains(r"two \<b>"));

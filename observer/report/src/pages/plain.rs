@@ -1,4 +1,4 @@
-//! The tables of plain figures in the sections of a report.
+//! Tables for the figures that need no layout of their own in a run's report.
 
 use crate::table::wordy;
 use maud::{Markup, html};
@@ -42,45 +42,17 @@ pub(super) fn table(figures: &Figures, section: ReportSection) -> Markup {
     }
 }
 
-/// The load and the traffic of each phase, and a strategy's own figures.
+/// Tables of the load and the traffic in each phase, and of the figures that a strategy reports itself.
 pub(super) fn rates(figures: &Figures) -> Markup {
-    let of_whole = figures
-        .rates
-        .iter()
-        .filter(|it| it.phase == WHOLE)
-        .filter_map(|it| FigureDefinition::named(&it.metric));
-    let shown = Vec::from_iter(
-        of_whole.filter(|it| it.has_phases() && (it.unit == Unit::Count || !own::is_own(it.name))),
-    );
-    let value = |phase: &str, figure: &FigureDefinition<'_>| {
-        said(
-            figure,
-            figures
-                .rates
-                .iter()
-                .find(|it| it.phase == phase && it.metric == figure.name)
-                .and_then(|it| it.value),
-        )
-    };
-    let heads = [String::new()]
-        .into_iter()
-        .chain(shown.iter().map(FigureDefinition::about));
+    let shown = rates_with_phases(figures);
+    let heads = std::iter::once(String::new()).chain(shown.iter().map(FigureDefinition::about));
     let rows = figures.spans().map(|phase| {
-        [phase.name.clone()]
-            .into_iter()
-            .chain(shown.iter().map(|it| value(&phase.name, it)))
+        let values = shown
+            .iter()
+            .map(|figure| rate_in_phase(figures, figure, &phase.name));
+        std::iter::once(phase.name.clone()).chain(values)
     });
-    let timings = figures
-        .values
-        .iter()
-        .filter(|it| own::is_own(&it.name) && !it.name.contains(tidemark_metrics::figure::DURING));
-    let timings = Vec::from_iter(timings.filter_map(|it| {
-        Some(
-            row(&FigureDefinition::named(&it.name)?, it.value.known()?)
-                .into_iter()
-                .take(EXAMPLES),
-        )
-    }));
+    let timings = strategy_rows(figures);
     html! {
         @if !shown.is_empty() {
             (crate::table::table(heads, rows))
@@ -88,6 +60,40 @@ pub(super) fn rates(figures: &Figures) -> Markup {
         }
         @if !timings.is_empty() { (wordy(HEADS.into_iter().take(EXAMPLES), timings)) }
     }
+}
+
+/// The rates that are measured for each phase. Of a strategy's own figures, only the counts are included.
+fn rates_with_phases(figures: &Figures) -> Vec<FigureDefinition<'_>> {
+    let of_whole_run = figures.rates.iter().filter(|rate| rate.phase == WHOLE);
+    let definitions = of_whole_run.filter_map(|rate| FigureDefinition::named(&rate.metric));
+    definitions
+        .filter(|figure| {
+            figure.has_phases() && (figure.unit == Unit::Count || !own::is_own(figure.name))
+        })
+        .collect()
+}
+
+/// Formats the value of a rate in one phase. Empty if it has none.
+fn rate_in_phase(figures: &Figures, figure: &FigureDefinition<'_>, phase: &str) -> String {
+    let mut rates = figures.rates.iter();
+    let rate = rates.find(|rate| rate.phase == phase && rate.metric == figure.name);
+    format_value(figure, rate.and_then(|rate| rate.value))
+}
+
+/// A table row, without examples, for each figure that a strategy reported for the whole run.
+fn strategy_rows(figures: &Figures) -> Vec<Vec<String>> {
+    let mut rows = Vec::new();
+    for named in &figures.values {
+        let is_of_whole_run = !named.name.contains(tidemark_metrics::figure::DURING);
+        if own::is_own(&named.name)
+            && is_of_whole_run
+            && let Some(figure) = FigureDefinition::named(&named.name)
+            && let Some(value) = named.value.known()
+        {
+            rows.push(row(&figure, value).into_iter().take(EXAMPLES).collect());
+        }
+    }
+    rows
 }
 
 /// The table of anomalies, and the command that explains an effect before its cause.
@@ -104,9 +110,10 @@ pub(super) fn anomalies(figures: &Figures, manifest: &Manifest) -> Markup {
     }
 }
 
+/// The table row of one figure: its name, its value, the number of observations, and examples.
 fn row(figure: &FigureDefinition<'_>, value: &Value) -> [String; HEADS.len()] {
     let of = count(value.count());
-    let (told, of, examples) = match value {
+    let (formatted, of, examples) = match value {
         Value::Share {
             rate: share,
             examples,
@@ -114,10 +121,10 @@ fn row(figure: &FigureDefinition<'_>, value: &Value) -> [String; HEADS.len()] {
             let of = format!("{} of {of}", count(share.count));
             (rate(share), of, examples.join(", "))
         }
-        Value::Mean { .. } => (said(figure, value.number()), of, String::new()),
+        Value::Mean { .. } => (format_value(figure, value.number()), of, String::new()),
         Value::Spread(spread) => {
-            let most = said(figure, spread.map(|spread| spread.max));
-            let mean = said(figure, value.number());
+            let most = format_value(figure, spread.map(|spread| spread.max));
+            let mean = format_value(figure, value.number());
             (
                 format!("{mean} on average, {most} at most"),
                 of,
@@ -125,16 +132,17 @@ fn row(figure: &FigureDefinition<'_>, value: &Value) -> [String; HEADS.len()] {
             )
         }
     };
-    [figure.about(), told, of, examples]
+    [figure.about(), formatted, of, examples]
 }
 
-fn said(figure: &FigureDefinition<'_>, value: Option<f64>) -> String {
-    let said: fn(f64) -> String = match figure.unit {
+/// Formats a value in the unit of its figure. Empty if there is no value.
+fn format_value(figure: &FigureDefinition<'_>, value: Option<f64>) -> String {
+    let format: fn(f64) -> String = match figure.unit {
         Unit::Milliseconds => milliseconds,
         Unit::Share => percent,
         _ => number,
     };
-    value.map(said).unwrap_or_default()
+    value.map(format).unwrap_or_default()
 }
 
 const HEADS: [&str; 4] = ["", "value", "observations", "for example"];

@@ -1,4 +1,4 @@
-//! The promises of a run, for programs that check them themselves.
+//! The results of checking a run against the promises of its strategies, for programs that run such checks themselves.
 
 use super::counterexample::{Counterexample, RunTrace};
 use crate::claims;
@@ -9,13 +9,13 @@ use tidemark_verdict::{ClaimSource, Verdict};
 /// The promises that a run was checked against.
 #[derive(Default)]
 pub struct PromiseResults {
-    /// One for each promise that the run could have broken.
+    /// One check for each promise that the run could have broken.
     pub checks: Vec<PromiseCheck>,
-    /// The start of the run; empty if all promises were kept.
+    /// The first events of the run, to show in a counterexample. Empty if all promises were kept.
     pub timeline: Timeline,
 }
 
-/// The checks for a terminal: one line each, and the reason for those that did not pass.
+/// Formats the checks for a terminal: one line each, with the reason for each check that did not pass.
 #[must_use]
 pub fn text(checks: &[PromiseCheck]) -> String {
     let mut verdict = Verdict::default();
@@ -33,7 +33,7 @@ pub struct Timeline {
 }
 
 impl Timeline {
-    /// Whether the diagram has no room for more events.
+    /// True if the timeline has as many events as a diagram can show.
     #[must_use]
     pub fn is_full(&self) -> bool {
         self.operations >= 20 || self.events.len() >= 100_000
@@ -45,6 +45,7 @@ impl Timeline {
         self.events.push(event.clone());
     }
 
+    /// Builds a counterexample that shows all events of this timeline.
     #[must_use]
     pub fn counterexample(&self) -> Counterexample {
         Counterexample::of(&RunTrace {

@@ -8,11 +8,11 @@ use tidemark_metrics::figures::{Atomicity, Figures, GuaranteeFigures, MaybeMeasu
 use tidemark_metrics::metric::ReportSection;
 use tidemark_stats::words::{count, milliseconds, number, rate, spread, spread_ms};
 
-/// Empty if no read could have broken a guarantee.
+/// The table of violated session guarantees. Empty if no read could have violated one.
 pub(super) fn guarantees(figures: &Figures) -> Markup {
-    let could = |guarantee: &&GuaranteeFigures| guarantee.broken.of > 0;
-    let all = figures.guarantees.iter().filter(could);
-    let rows: Vec<_> = all.map(guarantee).collect();
+    let was_testable = |guarantee: &&GuaranteeFigures| guarantee.broken.of > 0;
+    let testable = figures.guarantees.iter().filter(was_testable);
+    let rows: Vec<_> = testable.map(guarantee).collect();
     html! {
         @if !rows.is_empty() {
             (wordy(["guarantee", "violated", "reads", "staleness p50 / p99", "missed writes p50 / max", "sessions", "worst session", "examples"], rows))
@@ -33,6 +33,7 @@ pub(super) fn guarantees(figures: &Figures) -> Markup {
     }
 }
 
+/// The table row of one session guarantee.
 fn guarantee(guarantee: &GuaranteeFigures) -> [String; 8] {
     let worst = guarantee.worst.first();
     let words = guarantee
@@ -56,10 +57,11 @@ fn guarantee(guarantee: &GuaranteeFigures) -> [String; 8] {
         worst.map_or_else(String::new, |worst| {
             format!("{}: {} of {}", worst.session, worst.broken, worst.of)
         }),
-        some(&guarantee.witnesses),
+        list(&guarantee.witnesses),
     ]
 }
 
+/// The section on write stability: whether and when acknowledged writes were returned by all later reads.
 pub(super) fn lifecycle(figures: &Figures) -> Markup {
     let writes = &figures.lifecycle;
     let latencies = [
@@ -79,11 +81,11 @@ pub(super) fn lifecycle(figures: &Figures) -> Markup {
                 " were missing from the last read of their key. Never read: " (count(writes.never_read)) "."
                 @if let Some(lost) = writes.lost_updates.as_ref().filter(|lost| lost.count > 0) {
                     " " (count(lost.count)) " of " (count(lost.of)) " updates were lost to a concurrent update: "
-                    (some(&writes.lost_update_witnesses)) "."
+                    (list(&writes.lost_update_witnesses)) "."
                 }
                 @if writes.duplicates > 0 { " " (count(writes.duplicates)) " reads returned the same write as two siblings." }
             }
-            @if !writes.witnesses.is_empty() { p.muted { "Examples of writes missing from the last read: " (some(&writes.witnesses)) "." } }
+            @if !writes.witnesses.is_empty() { p.muted { "Examples of writes missing from the last read: " (list(&writes.witnesses)) "." } }
             @if !latencies.is_empty() {
                 (table(TIMES, latencies))
                 p.note {
@@ -97,7 +99,7 @@ pub(super) fn lifecycle(figures: &Figures) -> Markup {
     }
 }
 
-/// Empty if every key had siblings, or none was used.
+/// The section on linearizability. Empty if every key had siblings, or no key was used.
 pub(super) fn atomicity(figures: &Figures) -> Markup {
     let scores = figures.atomicity.known();
     let scores = scores.filter(|scores| scores.keys + scores.unexplained > 0);
@@ -134,6 +136,7 @@ pub(super) fn atomicity(figures: &Figures) -> Markup {
     }
 }
 
+/// The table rows for the distributions of Γ, Δ and k, as far as they are known.
 fn atomicity_rows(scores: &Atomicity) -> impl Iterator<Item = [String; 8]> {
     let times = [
         ("Γ of values", &scores.gamma_ms),
@@ -159,6 +162,7 @@ fn atomicity_rows(scores: &Atomicity) -> impl Iterator<Item = [String; 8]> {
     times.chain(k)
 }
 
+/// The section on how often and how long replicas differed from each other.
 pub(super) fn divergence(figures: &Figures) -> Markup {
     let divergence = figures.divergence.known();
     let windows = [
@@ -192,6 +196,6 @@ pub(super) fn divergence(figures: &Figures) -> Markup {
     }
 }
 
-fn some(witnesses: &[String]) -> String {
+fn list(witnesses: &[String]) -> String {
     witnesses.join(", ")
 }

@@ -29,6 +29,7 @@ pub(super) fn verdict(question: &str, opening: &Markup, sentences: &[String]) ->
     }
 }
 
+/// The section on stale reads: a table by phase, and a plot over time.
 pub(super) fn staleness(figures: &Figures, plots: &[Plot]) -> Markup {
     let row = |phase: &PhaseFigures| {
         let cells = [
@@ -65,6 +66,7 @@ pub(super) fn staleness(figures: &Figures, plots: &[Plot]) -> Markup {
     }
 }
 
+/// The section on availability, by phase.
 pub(super) fn service(figures: &Figures, plots: &[Plot]) -> Markup {
     let row = |phase: &PhaseFigures| {
         let cells = [
@@ -93,6 +95,7 @@ pub(super) fn service(figures: &Figures, plots: &[Plot]) -> Markup {
     }
 }
 
+/// The section on how long writes take to become visible to reads (t-visibility).
 pub(super) fn freshness(figures: &Figures, plots: &[Plot]) -> Markup {
     let freshness = &figures.freshness;
     let arrivals = freshness.arrivals.known();
@@ -125,20 +128,21 @@ pub(super) fn freshness(figures: &Figures, plots: &[Plot]) -> Markup {
     }
 }
 
+/// The section on latency, for the whole run and by phase.
 pub(super) fn latency(figures: &Figures, plots: &[Plot]) -> Markup {
-    let of = |whole: bool| {
+    let rows = |of_whole_run: bool| {
         figures
             .latency
             .iter()
-            .filter(move |row| (row.phase == WHOLE) == whole)
+            .filter(move |row| (row.phase == WHOLE) == of_whole_run)
     };
     html! {
         (figure(plots, "latency", "Latency percentiles. On the axis, 90, 99 and 99.9% are equally far apart."))
-        (table(TIMES, of(true).map(|row| latency_row(row, ""))))
-        @if of(false).next().is_some() {
+        (table(TIMES, rows(true).map(|row| latency_row(row, ""))))
+        @if rows(false).next().is_some() {
             details {
                 summary { "by phase" }
-                (table(TIMES, of(false).map(|row| latency_row(row, &format!(" · {}", row.phase)))))
+                (table(TIMES, rows(false).map(|row| latency_row(row, &format!(" · {}", row.phase)))))
             }
         }
         p.note { "Latency counts from when the workload wanted the operation to start, so it includes waiting behind \
@@ -146,18 +150,17 @@ pub(super) fn latency(figures: &Figures, plots: &[Plot]) -> Markup {
     }
 }
 
+/// The section on siblings and clocks.
 pub(super) fn versions(figures: &Figures, plots: &[Plot]) -> Markup {
-    let reads = |more: bool| {
-        figures
-            .siblings
-            .iter()
-            .filter(|c| (c.versions > 1) == more)
-            .map(|c| c.reads)
-            .sum::<u64>()
+    let count_reads = |with_siblings: bool| {
+        let counts = figures.siblings.iter();
+        let counts = counts.filter(|count| (count.versions > 1) == with_siblings);
+        counts.map(|count| count.reads).sum::<u64>()
     };
+    let single_version_reads = count_reads(false);
     html! {
-        @if reads(true) == 0 && reads(false) > 0 {
-            p { "No siblings: each of " (count(reads(false))) " reads returned a single version." }
+        @if count_reads(true) == 0 && single_version_reads > 0 {
+            p { "No siblings: each of " (count(single_version_reads)) " reads returned a single version." }
         }
         (figure(plots, "siblings", "How many versions reads returned."))
         (figure(plots, "clock-distance", "The mean clock distance of reads over time. Faults are shaded."))
@@ -165,6 +168,7 @@ pub(super) fn versions(figures: &Figures, plots: &[Plot]) -> Markup {
     }
 }
 
+/// The section on the end of the run: whether the replicas converged, and whether writes were lost.
 pub(super) fn aftermath(figures: &Figures) -> Markup {
     let convergence = figures.convergence.map(wording::convergence);
     let lost = figures
@@ -197,6 +201,7 @@ pub(super) fn aftermath(figures: &Figures) -> Markup {
     }
 }
 
+/// The section on repair: what each mechanism repaired and cost, and the replication lag.
 pub(super) fn repairs(figures: &Figures) -> Markup {
     let at_idle = figures
         .repairs_at_idle
@@ -226,6 +231,7 @@ pub(super) fn repairs(figures: &Figures) -> Markup {
     }
 }
 
+/// The table row of one repair mechanism: how often it repaired a replica, and its messages and bytes.
 fn path_row(path: &RepairPath) -> [String; 4] {
     let name = path.name.clone();
     [
@@ -236,7 +242,7 @@ fn path_row(path: &RepairPath) -> [String; 4] {
     ]
 }
 
-/// Empty unless a partition splits the nodes into groups.
+/// The section on the availability of each side of a partition. Empty unless a partition splits the nodes into groups.
 pub(super) fn sides(figures: &Figures) -> Markup {
     let rows = figures.sides.iter().map(|side| {
         [
@@ -263,7 +269,7 @@ pub(super) fn sides(figures: &Figures) -> Markup {
     }
 }
 
-/// Empty unless a failure detector is running.
+/// The section on how fast crashes were detected. Empty unless a failure detector is running.
 pub(super) fn detection(figures: &Figures) -> Markup {
     let rows = figures.detection.known().map(|known| {
         let spreads = [
@@ -293,6 +299,7 @@ pub(super) fn detection(figures: &Figures) -> Markup {
     }
 }
 
+/// The table of the run's faults, and what each of them hit.
 pub(super) fn faults(figures: &Figures) -> Markup {
     let rows = figures.faults.iter().map(|fault| {
         // What a machine fault does to messages and operations is not counted.
@@ -319,6 +326,7 @@ pub(super) fn faults(figures: &Figures) -> Markup {
     }
 }
 
+/// The section on one-way message delays: the W, A, R and S legs of quorum operations.
 pub(super) fn legs(figures: &Figures) -> Markup {
     html! {
         @match &figures.legs {
@@ -332,6 +340,7 @@ pub(super) fn legs(figures: &Figures) -> Markup {
     }
 }
 
+/// The section on limitations: what the figures leave out, and how precise they are.
 pub(super) fn limits(figures: &Figures) -> Markup {
     let run = &figures.run;
     html! {
@@ -354,6 +363,7 @@ pub(super) fn limits(figures: &Figures) -> Markup {
     }
 }
 
+/// The command that reproduces the run or sweep, and the version that ran it.
 pub(super) fn again(manifest: &Manifest) -> Markup {
     html! {
         pre { code { (manifest.replay) } }
@@ -374,6 +384,7 @@ fn span(from_s: f64, until_s: f64) -> String {
     format!("{}–{}", number(from_s), seconds(until_s))
 }
 
+/// The table row of one kind of operation and outcome. `phase` is appended to its name.
 fn latency_row(row: &LatencyRow, phase: &str) -> [String; 8] {
     spread_row(
         format!("{} {}{phase}", kind(row.kind), outcome(row.outcome)),
@@ -381,6 +392,7 @@ fn latency_row(row: &LatencyRow, phase: &str) -> [String; 8] {
     )
 }
 
+/// A table row that summarizes a distribution of milliseconds, with the columns of [`TIMES`].
 pub(super) fn spread_row(name: String, ms: &DistributionSummary) -> [String; 8] {
     let [mean, p50, p90, p99, p999, max] =
         [ms.mean, ms.p50, ms.p90, ms.p99, ms.p999, ms.max].map(milliseconds);
@@ -398,10 +410,12 @@ fn outcome(outcome: Outcome) -> &'static str {
     }
 }
 
+/// Formats a count, or a dash if it was not measured.
 fn counted(number: &MaybeMeasured<u64>) -> String {
     number.known().map_or_else(none, |number| count(*number))
 }
 
+/// The text of a figure, or the reason why it is missing.
 fn describe(figure: &MaybeMeasured<String>) -> String {
     match figure {
         MaybeMeasured::Known(text) | MaybeMeasured::Missing(text) => text.clone(),

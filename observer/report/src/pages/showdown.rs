@@ -16,9 +16,9 @@ use tidemark_sweep::words::spread;
 /// What the links of a Markdown report lead to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkTargets {
-    /// The reports of the runs, which must be beside it.
+    /// Links lead to the reports of the runs, which must be stored beside the Markdown file.
     Runs,
-    /// Its own sections, so that it works without any other file.
+    /// Links lead to sections of the report itself, so that it works without any other file.
     Sections,
 }
 
@@ -40,7 +40,7 @@ pub fn showdown_page(
         dl.terms { @for fault in &showdown.faults { div { dt { (fault.label) } dd { (fault.about) } } } }
     };
     let departed = html! {
-        @for (name, items) in listed(showdown, departures) {
+        @for (name, items) in listed_departures(showdown, departures) {
             dl.terms { div { dt { (name) } dd { ul { @for item in items { li { (item) } } } } } }
         }
     };
@@ -63,7 +63,7 @@ pub fn showdown_page(
         ("Matrix", overview),
         (
             "Claims",
-            html! { @for one in &showdown.claims { (claim(one)) } },
+            html! { @for tested in &showdown.claims { (claim(tested)) } },
         ),
         ("Conditions", conditions),
         (DEPARTURES, departed),
@@ -101,7 +101,7 @@ pub fn showdown_markdown(
     let rows = showdown.systems.iter().map(|system| {
         let cells = system.cells.iter().map(move |cell| match (cell, links) {
             (None, _) => format!("*{NOT_POSSIBLE}*"),
-            (Some(cell), LinkTargets::Runs) => brief(cell, first(cell)),
+            (Some(cell), LinkTargets::Runs) => brief(cell, first_report(cell)),
             (Some(cell), LinkTargets::Sections) => brief(cell, &format!("#{}", system.name)),
         });
         let name = format!("**{}**<br>{}", system.name, system.place());
@@ -119,7 +119,9 @@ pub fn showdown_markdown(
         format!("{CELL} {BACKENDS}"),
         list(MEANINGS.into_iter()),
     ];
-    parts.extend((!showdown.claims.is_empty()).then(|| "## Claims".to_owned()));
+    if !showdown.claims.is_empty() {
+        parts.push("## Claims".to_owned());
+    }
     for claim in &showdown.claims {
         parts.push(format!("### {} *{}*", claim.text, claim.word()));
         parts.extend([claim.reason.clone(), claim.table.markdown()]);
@@ -134,8 +136,10 @@ pub fn showdown_markdown(
         showdown.conditions.clone(),
         list(faults.map(|fault| (fault.label, fault.about.as_str()))),
     ]);
-    let mut departed = listed(showdown, departures).peekable();
-    parts.extend(departed.peek().map(|_| format!("## {DEPARTURES}")));
+    let mut departed = listed_departures(showdown, departures).peekable();
+    if departed.peek().is_some() {
+        parts.push(format!("## {DEPARTURES}"));
+    }
     for (name, items) in departed {
         let items = items.iter().map(|item| format!("\n- {item}"));
         parts.push(format!("**{name}**\n{}", items.collect::<String>()));
@@ -186,7 +190,7 @@ fn findings(showdown: &Showdown) -> Vec<String> {
     std::iter::once(clean).chain(claims).chain(notes).collect()
 }
 
-/// A system's name, with the conditions that it was spared.
+/// A system's name, followed by the conditions under which it was not tested, if any.
 fn qualified(showdown: &Showdown, system: &SystemRow) -> String {
     let cells = showdown.faults.iter().zip(&system.cells);
     let spared = cells.filter(|(_, cell)| cell.is_none());
@@ -197,8 +201,8 @@ fn qualified(showdown: &Showdown, system: &SystemRow) -> String {
     }
 }
 
-/// The systems that depart from their originals, in the order of the rows.
-fn listed<'a>(
+/// Each system whose preset differs from the real system that it imitates, with those differences, in the order of the rows.
+fn listed_departures<'a>(
     showdown: &'a Showdown,
     departures: &'a PresetDifferences,
 ) -> impl Iterator<Item = (&'static str, &'a Vec<String>)> {
@@ -238,16 +242,18 @@ fn grid(showdown: &Showdown, class: &str, draw: &dyn Fn(&Cell) -> Markup) -> Mar
     }
 }
 
+/// A cell of the overview matrix in HTML: availability, latencies and anomalies, with all figures in its tooltip.
 fn overview(cell: &Cell) -> Markup {
     let available = &cell.figures[0];
-    let all = FIGURES.iter().zip(&cell.figures);
-    let all = all.map(|((_, short), figure)| {
-        let (value, counts) = (figure.value(), figure.counts());
+    let tooltip = FIGURES.iter().zip(&cell.figures);
+    let tooltip = tooltip.map(|((_, short), figure)| {
+        let value = figure.value();
+        let counts = figure.counts();
         format!("{short} {value}{}, {counts}", interval(figure))
     });
     html! {
         td.(shade(available, "available")) {
-            a href=(first(cell)) title=(all.collect::<Vec<_>>().join("\n")) {
+            a href=(first_report(cell)) title=(tooltip.collect::<Vec<_>>().join("\n")) {
                 b { (available.value()) }
                 small { (latencies(cell)) }
                 @for (short, figure) in anomalies(cell) {
@@ -258,10 +264,11 @@ fn overview(cell: &Cell) -> Markup {
     }
 }
 
+/// A cell of the matrix of one figure: its value, interval and counts. `short` is the figure's short name.
 fn detail(cell: &Cell, figure: &CountedEstimate, short: &str) -> Markup {
     html! {
         td.(shade(figure, short)) {
-            a href=(first(cell)) {
+            a href=(first_report(cell)) {
                 b { (figure.value()) }
                 small { (interval(figure)) }
                 small { (figure.counts()) }
@@ -270,6 +277,7 @@ fn detail(cell: &Cell, figure: &CountedEstimate, short: &str) -> Markup {
     }
 }
 
+/// One claim in HTML: its verdict, the reason, a link to the run that shows it, and its figures.
 fn claim(claim: &Claim) -> Markup {
     html! {
         article.claim {
@@ -305,7 +313,8 @@ fn details(showdown: &Showdown, system: &SystemRow) -> String {
             return row;
         };
         row.extend(cell.figures.iter().map(|figure| {
-            let (value, counts) = (figure.value(), figure.counts());
+            let value = figure.value();
+            let counts = figure.counts();
             format!("{value}{}<br>{counts}", interval(figure))
         }));
         row.push(format!("`{}`", cell.replay));
@@ -316,12 +325,13 @@ fn details(showdown: &Showdown, system: &SystemRow) -> String {
     table(heads, rows).markdown()
 }
 
+/// A Markdown list of terms and their meanings.
 fn list<'a>(options: impl Iterator<Item = (&'a str, &'a str)>) -> String {
     let items = options.map(|(word, meaning)| format!("- **{word}**: {meaning}\n"));
     items.collect()
 }
 
-/// Stale reads, lost writes and siblings, unless there were none.
+/// The shares of stale reads, lost writes and siblings in a cell, with their short names. Shares of 0 are left out.
 fn anomalies(cell: &Cell) -> impl Iterator<Item = (&'static str, &CountedEstimate)> {
     let shares = FIGURES.iter().zip(&cell.figures).skip(1);
     let shares = shares.filter(|(_, figure)| figure.hits.is_some());
@@ -330,23 +340,30 @@ fn anomalies(cell: &Cell) -> impl Iterator<Item = (&'static str, &CountedEstimat
         .map(|((_, short), figure)| (*short, figure))
 }
 
+/// Formats the p99 latencies of a cell as "read / write ms".
 fn latencies(cell: &Cell) -> String {
     let [.., read, write] = &cell.figures;
     let [read, write] = [read, write].map(|p99| p99.estimate.value.map_or_else(none, number));
     format!("{read}{SPACE}/{SPACE}{write}{SPACE}ms")
 }
 
-/// The interval of a figure; empty if all seeds agree.
+/// Formats the interval of a figure. Empty if all seeds agree.
 fn interval(figure: &CountedEstimate) -> String {
-    match figure.estimate.low == figure.estimate.high {
-        true => String::new(),
-        false => spread(&figure.estimate),
+    if figure.estimate.low == figure.estimate.high {
+        String::new()
+    } else {
+        spread(&figure.estimate)
     }
 }
 
 /// The CSS class that shades a share by its distance from the best possible value.
 fn shade(figure: &CountedEstimate, short: &str) -> String {
-    let share = figure.estimate.value.filter(|_| figure.hits.is_some());
+    let is_share = figure.hits.is_some();
+    let share = if is_share {
+        figure.estimate.value
+    } else {
+        None
+    };
     let distance = share.map_or(0.0, |share| match short {
         "available" => 1.0 - share,
         _ => share,
@@ -355,7 +372,8 @@ fn shade(figure: &CountedEstimate, short: &str) -> String {
     format!("shade{}", steps.count())
 }
 
-fn first(cell: &Cell) -> &str {
+/// The path of the report of a cell's first run.
+fn first_report(cell: &Cell) -> &str {
     cell.reports.values().next().map_or("", String::as_str)
 }
 
@@ -364,5 +382,6 @@ const CELL: &str = "A cell shows availability, then the p99 latency of reads / w
 const INTERVALS: &str = "Shares are means over seeds, and percentiles are taken over all seeds together. Brackets hold 95% intervals over \
     seeds; there are none if all seeds agree. Counts are sums over seeds.";
 const DEPARTURES: &str = "Where presets depart from their originals";
+/// A share's shade gets one step darker for each of these distances from the best value that it exceeds.
 const SHADES: [f64; 4] = [0.0, 0.01, 0.05, 0.2];
 const STYLE: &str = include_str!("showdown.css");

@@ -8,14 +8,14 @@ use tidemark_metrics::metric::per_site::VALUES;
 use tidemark_metrics::metric::remote_visible::{NEVER_VISIBLE, SPREAD, is_never};
 use tidemark_stats::words::{count, milliseconds, none, rate, share, spread_ms};
 
-/// Empty unless the run has several sites.
+/// The section with the figures of each site. Empty unless the run has several sites.
 pub(super) fn section(figures: &Figures) -> Markup {
     let sites = names(figures);
     let faults = figures.phases.iter().filter(|phase| phase.fault);
     html! {
         @if !sites.is_empty() {
             (of_phase(figures, &sites, None))
-            @for phase in faults.take(MOST_PHASES) {
+            @for phase in faults.take(MAX_PHASES) {
                 h3 { "During “" (phase.name) "”" }
                 (of_phase(figures, &sites, Some(&phase.name)))
             }
@@ -38,7 +38,7 @@ pub(crate) fn names(figures: &Figures) -> Vec<&str> {
     sites.filter(|site| !site.contains(DURING)).collect()
 }
 
-/// A row for each of these sites, over one phase or the whole run.
+/// A table with a row for each site, over the given phase or, if `phase` is `None`, over the whole run.
 pub(crate) fn of_phase(figures: &Figures, sites: &[&str], phase: Option<&str>) -> Table {
     let phase = phase.map_or_else(String::new, |phase| format!("{DURING}{phase}"));
     let rows = sites.iter().map(|site| {
@@ -47,7 +47,8 @@ pub(crate) fn of_phase(figures: &Figures, sites: &[&str], phase: Option<&str>) -
             Some(Value::Spread(spread)) => spread_ms(spread.as_ref()),
             Some(Value::Share { .. } | Value::Mean { .. }) | None => none(),
         };
-        let (served, stale) = (figures.rate(&served), figures.rate(&stale));
+        let served = figures.rate(&served);
+        let stale = figures.rate(&stale);
         [
             (*site).to_owned(),
             served.map_or_else(none, share),
@@ -65,9 +66,12 @@ pub(crate) fn remote(figures: &Figures) -> Option<String> {
     let Value::Spread(Some(spread)) = figures.value(SPREAD)? else {
         return None;
     };
-    let [p50, p99] = [spread.p50, spread.p99].map(|ms| match is_never(ms) {
-        true => "never".to_owned(),
-        false => milliseconds(ms),
+    let [p50, p99] = [spread.p50, spread.p99].map(|ms| {
+        if is_never(ms) {
+            "never".to_owned()
+        } else {
+            milliseconds(ms)
+        }
     });
     let never = figures.rate(NEVER_VISIBLE).filter(|never| never.count > 0);
     let never = never.map_or_else(String::new, |never| {
@@ -90,5 +94,5 @@ const HEADS: [&str; 6] = [
     "get p50 / p99",
     "put p50 / p99",
 ];
-/// The most phases with a table of their own. `summary.csv` has all of them.
-const MOST_PHASES: usize = 6;
+/// How many phases get a table of their own. `summary.csv` has all phases.
+const MAX_PHASES: usize = 6;

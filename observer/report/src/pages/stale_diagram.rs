@@ -9,6 +9,7 @@ use tidemark_core::event::{MachineChange, Operation, OperationKind};
 use tidemark_core::id::NodeId;
 use tidemark_stats::words::milliseconds;
 
+/// Draws the messages of a stale read and of the write that it missed, as SVG.
 pub(super) fn diagram(scene: &StaleReadTrace) -> Markup {
     let lanes = Lanes::of(scene);
     let arrow = |(from, to), (sent, arrival), (class, words): (_, &str)| DiagramEntry {
@@ -18,31 +19,32 @@ pub(super) fn diagram(scene: &StaleReadTrace) -> Markup {
         class,
         words: words.to_owned(),
     };
-    let messages = scene.messages.iter().map(|letter| {
-        let class = match letter.arrived {
+    let messages = scene.messages.iter().map(|message| {
+        let class = match message.arrived {
             None => "lost",
-            Some(_) if letter.operation == scene.write.id => "write",
-            Some(_) if letter.operation == scene.read.id => "read",
+            Some(_) if message.operation == scene.write.id => "write",
+            Some(_) if message.operation == scene.read.id => "read",
             // A repair that brought what the read returned.
             Some(_) => "stale",
         };
         let ends = (
-            Participant::Known(letter.from),
-            Participant::Known(letter.to),
+            Participant::Known(message.from),
+            Participant::Known(message.to),
         );
-        let times = (letter.sent, letter.arrived);
+        let times = (message.sent, message.arrived);
         (
-            letter.operation,
-            arrow(ends, times, (class, words(letter.method))),
+            message.operation,
+            arrow(ends, times, (class, words(message.method))),
         )
     });
-    let found = match scene.read.versions.is_empty() {
-        true => "nothing",
-        false => "stale",
+    let answer = if scene.read.versions.is_empty() {
+        "nothing"
+    } else {
+        "stale"
     };
     let operations = [
         (&scene.write, writer(scene), ("write", "done")),
-        (&scene.read, reader(scene), ("stale", found)),
+        (&scene.read, reader(scene), ("stale", answer)),
     ];
     // The messages of requests made by hand are not recorded.
     let by_hand = operations
@@ -58,12 +60,19 @@ pub(super) fn diagram(scene: &StaleReadTrace) -> Markup {
         };
         (operation.id, arrow(ends, times, look))
     });
+
+    // The answers to clients are not among the messages, so they are drawn from the times of the operations.
     let answers = operations.iter().map(|(operation, client, look)| {
-        let mut own = scene.messages.iter();
-        let own =
-            own.find_map(|letter| letter.answered.filter(|_| letter.operation == operation.id));
+        let mut messages = scene
+            .messages
+            .iter()
+            .filter(|message| message.operation == operation.id);
+        let answered_at = messages.find_map(|message| message.answered);
         let ends = (Participant::Known(operation.asked), *client);
-        let times = (own.unwrap_or(operation.returned), Some(operation.returned));
+        let times = (
+            answered_at.unwrap_or(operation.returned),
+            Some(operation.returned),
+        );
         (operation.id, arrow(ends, times, *look))
     });
 
@@ -85,7 +94,7 @@ pub(super) fn diagram(scene: &StaleReadTrace) -> Markup {
     let held = scene
         .held
         .iter()
-        .filter(|it| it.from <= scene.read.returned);
+        .filter(|period| period.from <= scene.read.returned);
     let diagram = SequenceDiagram {
         title: format!(
             "Messages of the write {} and the read {}, which missed it",
@@ -94,7 +103,7 @@ pub(super) fn diagram(scene: &StaleReadTrace) -> Markup {
         lanes: lanes
             .0
             .iter()
-            .map(|it| (it.name(), role(scene, *it)))
+            .map(|participant| (participant.name(), role(scene, *participant)))
             .collect(),
         is_compact: true,
         bars: held
@@ -114,17 +123,17 @@ pub(super) fn diagram(scene: &StaleReadTrace) -> Markup {
     diagram.svg()
 }
 
-/// Gives the arrows of one instant their rows. Without latency, a message and its effects have the same time.
+/// Assigns rows to arrows that have the same time. Without latency, a message and its effects all happen in one instant.
 #[derive(Default)]
 struct RowsOfInstants {
-    /// By lane and time: the row below all that has arrived there.
+    /// For each lane and time: the first row below all arrows that have arrived there.
     below_arrivals: BTreeMap<(usize, Duration), usize>,
-    /// By time: the row below all arrows that came before the read.
+    /// For each time: the first row below all arrows that do not belong to the read.
     below_the_write: BTreeMap<Duration, usize>,
 }
 
 impl RowsOfInstants {
-    /// Puts an arrow below those that may have caused it, which must have been placed before.
+    /// Moves an arrow below the arrows that may have caused it. Those must have been placed already.
     fn place(&mut self, arrow: &mut DiagramEntry, is_of_read: bool) {
         let (time, _) = arrow.at;
         let mut row = self
@@ -148,7 +157,7 @@ impl RowsOfInstants {
     }
 }
 
-/// The row in which the first arrow of this time reaches a lane.
+/// The row in which the first arrow that arrives at `time` reaches `lane`.
 fn first_arrival(arrows: &[DiagramEntry], lane: usize, time: Duration) -> Moment {
     let arriving = arrows
         .iter()
@@ -157,7 +166,7 @@ fn first_arrival(arrows: &[DiagramEntry], lane: usize, time: Duration) -> Moment
     rows.min().unwrap_or((time, 0))
 }
 
-/// Who sends or receives a message of the scene.
+/// A sender or receiver in the diagram.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Participant {
     Known(NodeId),
@@ -180,24 +189,27 @@ impl Participant {
     }
 }
 
+/// The client of the missed write.
 fn writer(scene: &StaleReadTrace) -> Participant {
     client(&scene.write).unwrap_or(Participant::Writer)
 }
 
+/// The client of the stale read.
 fn reader(scene: &StaleReadTrace) -> Participant {
     client(&scene.read).unwrap_or(Participant::Reader)
 }
 
-/// `None` if the request was made by hand.
+/// The client that issued an operation. `None` for a manual request, whose ID names the node that was asked instead.
 fn client(operation: &Operation) -> Option<Participant> {
     let issuer = operation.id.issuer();
     (issuer != operation.asked).then_some(Participant::Known(issuer))
 }
 
-/// The participants from left to right: the writer and its coordinator first, those of the read last.
+/// The participants from left to right: the writer and its coordinator first, and the participants of the read last.
 struct Lanes(Vec<Participant>);
 
 impl Lanes {
+    /// Gives each participant of the trace one lane.
     fn of(scene: &StaleReadTrace) -> Self {
         let known = Participant::Known;
         let mut lanes = vec![writer(scene), known(scene.write.asked)];
@@ -206,7 +218,9 @@ impl Lanes {
             .chain([known(scene.read.asked), reader(scene)])
             .collect();
         let ends = scene.messages.iter();
-        let ends: BTreeSet<_> = ends.flat_map(|letter| [letter.from, letter.to]).collect();
+        let ends: BTreeSet<_> = ends
+            .flat_map(|message| [message.from, message.to])
+            .collect();
         let ends = ends.into_iter().map(known);
         lanes.extend(ends.filter(|participant| !last.contains(participant)));
         lanes.extend(last);
@@ -219,12 +233,13 @@ impl Lanes {
         self.of_participant(Participant::Known(node))
     }
 
+    /// The index of a participant's lane, if it has one.
     fn of_participant(&self, participant: Participant) -> Option<usize> {
         self.0.iter().position(|other| *other == participant)
     }
 }
 
-/// What a participant does, in up to two lines.
+/// The label below a participant's name, such as "replica", in up to two lines.
 fn role(scene: &StaleReadTrace, participant: Participant) -> &'static [&'static str] {
     let coordinates = |operation: &Operation| {
         let coordinator = operation.coordinator.unwrap_or(operation.asked);
@@ -244,7 +259,7 @@ fn role(scene: &StaleReadTrace, participant: Participant) -> &'static [&'static 
     }
 }
 
-/// Changes of the participants' machines during the scene, and what was wrong with them when it began.
+/// The machine faults to mark in the diagram: those during the trace, and those still in force when the write began.
 fn changes(scene: &StaleReadTrace, lanes: &Lanes) -> Vec<(Duration, NodeId, &'static str)> {
     let begin = scene.write.invoked;
     let mut before = BTreeMap::new();
@@ -273,7 +288,7 @@ fn changes(scene: &StaleReadTrace, lanes: &Lanes) -> Vec<(Duration, NodeId, &'st
     shown
 }
 
-/// The words beside the begin and end of both operations. Operations can begin and end at the same time.
+/// The margin labels for the start and the end of the write and the read. Labels that have the same time share an entry.
 fn times(scene: &StaleReadTrace) -> BTreeMap<Duration, Vec<String>> {
     let StaleReadTrace { write, read, .. } = scene;
     let moments = [
@@ -284,17 +299,20 @@ fn times(scene: &StaleReadTrace) -> BTreeMap<Duration, Vec<String>> {
     ];
     let ms = |time: Duration| milliseconds(time.as_secs_f64() * 1e3);
     let mut times = BTreeMap::<_, Vec<String>>::new();
-    let mut last = (Duration::ZERO, String::new());
+    let mut previous_at = Duration::ZERO;
+    let mut previous_label = String::new();
     for (at, words) in moments {
         let lines = times.entry(at).or_default();
         if lines.is_empty() {
             let time = ms(at.saturating_sub(write.invoked));
-            // Rounded, two times can look equal.
-            lines.push(match time == last.1 {
-                true => format!("+{}", ms(at.saturating_sub(last.0))),
-                false => time.clone(),
+            // Two rounded times can look equal. Then show the difference instead.
+            lines.push(if time == previous_label {
+                format!("+{}", ms(at.saturating_sub(previous_at)))
+            } else {
+                time.clone()
             });
-            last = (at, time);
+            previous_at = at;
+            previous_label = time;
         }
         lines.push(words.to_owned());
     }
@@ -364,9 +382,11 @@ mod tests {
         let mut scene = scene();
         let begin = scene.write.invoked;
         let id = OperationId::new(scene.read.asked, 7);
-        let own = scene.messages.iter_mut();
-        let own = own.filter(|letter| letter.operation == scene.read.id);
-        own.for_each(|letter| letter.operation = id);
+        for message in &mut scene.messages {
+            if message.operation == scene.read.id {
+                message.operation = id;
+            }
+        }
         scene.read.id = id;
         scene.read.invoked = begin + Duration::from_micros(1_058_100);
         scene.read.returned = begin + Duration::from_micros(1_058_400);
@@ -418,7 +438,7 @@ mod tests {
         );
     }
 
-    /// What `get` finds in the elements of a class.
+    /// Draws the diagram, and applies `get` to each SVG element of the given class.
     fn all(
         scene: &StaleReadTrace,
         class: &str,

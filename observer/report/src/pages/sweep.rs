@@ -25,9 +25,14 @@ pub fn sweep_page(
 ) -> String {
     let choices = ChoiceTable::of(figures);
     let shown = |plot: &Plot| figure(plots, &plot.name, plot.caption());
+
+    // The first plot is shown at the top of the page, and the others in their chapters.
     let later = |chapter| {
-        let own = plots.iter().skip(1).filter(|it| it.chapter() == chapter);
-        html! { @for plot in own { (shown(plot)) } }
+        let of_chapter = plots
+            .iter()
+            .skip(1)
+            .filter(|plot| plot.chapter() == chapter);
+        html! { @for plot in of_chapter { (shown(plot)) } }
     };
     let (leading, others) = columns(figures);
     let results = html! {
@@ -46,6 +51,8 @@ pub fn sweep_page(
             p.note { (meanings(&others)) " " (ALL_FIGURES) }
         }
     };
+
+    // A sweep of choices leads with its own table, so its claims and its theory come later.
     let chapters = [
         (
             "Choices",
@@ -121,32 +128,17 @@ pub fn sweep_markdown(
     let facts = &figures.facts;
     let mut text = format!("# {}\n\n", markdown(&facts.plan));
     text += &format!("{}\n", markdown(&opening(figures, manifest, preface)));
-    text.extend(
-        preface
-            .conditions
-            .iter()
-            .map(|it| format!("\n{}\n", markdown(it))),
-    );
+    for condition in &preface.conditions {
+        text += &format!("\n{}\n", markdown(condition));
+    }
     if !facts.question.is_empty() {
         text += &format!("\n**{}**\n", markdown(facts.question.trim()));
     }
-    let mut is_item = false;
-    let incidents = preface.verdict.incident_sentences().into_iter();
-    for sentence in incidents.chain(headline(figures)).chain(details(figures)) {
-        text += &match is_item {
-            true => format!("- {}\n", markdown(&sentence)),
-            false => format!("\n{}\n", markdown(&sentence)),
-        };
-        if !is_item && sentence.ends_with(':') {
-            (is_item, text) = (true, text + "\n");
-        }
+
+    text += &answer_markdown(figures, preface);
+    for note in &preface.notes {
+        text += &format!("\n> {}\n", markdown(note));
     }
-    text.extend(
-        preface
-            .notes
-            .iter()
-            .map(|it| format!("\n> {}\n", markdown(it))),
-    );
     let image = |plot: &Plot| {
         format!(
             "\n![{}](plots/{}.svg)\n",
@@ -156,12 +148,7 @@ pub fn sweep_markdown(
     };
     text.extend(plots.first().map(image));
     text.extend(ChoiceTable::of(figures).as_ref().map(choices::markdown));
-    let claims = preface.verdict.claims().iter().filter(|it| it.decides);
-    for (index, entry) in claims.enumerate() {
-        let heading = if index == 0 { "\n## Claims\n\n" } else { "" };
-        let line = format!("{}. {}", entry.heading(), entry.detail().replace('\n', " "));
-        text += &format!("{heading}- {}\n", markdown(line.trim_end()));
-    }
+    text += &claims_markdown(preface);
     let (leading, others) = columns(figures);
     let results = cells(figures, &leading).literal_markdown();
     text += &format!(
@@ -171,7 +158,7 @@ pub fn sweep_markdown(
     let later = plots.iter().skip(1);
     text.extend(
         later
-            .filter(|it| it.chapter() != ReportSection::Prediction)
+            .filter(|plot| plot.chapter() != ReportSection::Prediction)
             .map(image),
     );
     let effects = effects(figures, &leading);
@@ -199,6 +186,41 @@ pub fn sweep_markdown(
     )
 }
 
+/// The incidents and the findings of a sweep as Markdown. All sentences after one that ends with a colon become items of a list.
+fn answer_markdown(figures: &SweepFigures, preface: &PlanSummary) -> String {
+    let mut text = String::new();
+    let mut is_item = false;
+    let incidents = preface.verdict.incident_sentences().into_iter();
+    for sentence in incidents.chain(headline(figures)).chain(details(figures)) {
+        text += &if is_item {
+            format!("- {}\n", markdown(&sentence))
+        } else {
+            format!("\n{}\n", markdown(&sentence))
+        };
+        if !is_item && sentence.ends_with(':') {
+            is_item = true;
+            text.push('\n');
+        }
+    }
+    text
+}
+
+/// The section on the claims that decide the verdict, as Markdown. Empty if there are none.
+fn claims_markdown(preface: &PlanSummary) -> String {
+    let mut text = String::new();
+    let claims = preface
+        .verdict
+        .claims()
+        .iter()
+        .filter(|claim| claim.decides);
+    for (index, entry) in claims.enumerate() {
+        let heading = if index == 0 { "\n## Claims\n\n" } else { "" };
+        let line = format!("{}. {}", entry.heading(), entry.detail().replace('\n', " "));
+        text += &format!("{heading}- {}\n", markdown(line.trim_end()));
+    }
+    text
+}
+
 /// What was run, in one line.
 fn opening(figures: &SweepFigures, manifest: &Manifest, preface: &PlanSummary) -> String {
     match preface.setup.as_str() {
@@ -207,24 +229,29 @@ fn opening(figures: &SweepFigures, manifest: &Manifest, preface: &PlanSummary) -
     }
 }
 
-/// What the headline leaves out about back-ends.
+/// The sentences that compare back-ends, except those that the headline already has.
 fn details(figures: &SweepFigures) -> Vec<String> {
-    let (headline, mut summaries) = (headline(figures), summaries(figures));
+    let headline = headline(figures);
+    let mut summaries = summaries(figures);
     summaries.retain(|sentence| !headline.contains(sentence));
     summaries
 }
 
-/// The figures that the sweep is about, and the other main figures.
+/// Returns the figures that the sweep is about, and then the other figures that its report shows.
 fn columns(figures: &SweepFigures) -> (Vec<FigureDefinition<'_>>, Vec<FigureDefinition<'_>>) {
-    let (leading, mut others) = (figures.leading(), figures.facts.metrics());
+    let leading = figures.leading();
+    let mut others = figures.facts.metrics();
     others.retain(|figure| figures.shows(figure) && !leading.contains(figure));
     (leading, others)
 }
 
-/// Defines these figures. Each sentence follows a space.
+/// The definitions of these figures as text. Each sentence starts with a space, so that it can follow other text.
 fn meanings(figures: &[FigureDefinition<'_>]) -> String {
-    let explained: Vec<_> = figures.iter().filter(|it| !it.meaning.is_empty()).collect();
-    let alike = explained.chunk_by(|one, other| one.meaning == other.meaning);
+    let explained: Vec<_> = figures
+        .iter()
+        .filter(|figure| !figure.meaning.is_empty())
+        .collect();
+    let alike = explained.chunk_by(|left, right| left.meaning == right.meaning);
     let sentences = alike.map(|alike| {
         let names: Vec<_> = alike.iter().map(|figure| figure.about()).collect();
         format!(" “{}”: {}.", names.join("”, “"), alike[0].meaning)
@@ -232,16 +259,19 @@ fn meanings(figures: &[FigureDefinition<'_>]) -> String {
     sentences.collect()
 }
 
-/// The table in parts that fit into the page on a wide screen.
+/// Renders a table, split by columns into parts that each fit the page on a wide screen.
 fn fitting(table: &Table) -> Markup {
     html! { @for part in table.parts(COLUMNS) { (part) } }
 }
 
+/// The table of results, with a row for each cell of the sweep and a column for each of these figures.
 fn cells(figures: &SweepFigures, columns: &[FigureDefinition<'_>]) -> Table {
     let rows = (0..figures.facts.cells.len()).map(|index| {
-        let found = columns.iter().map(move |it| figures.figure(index, it.name));
-        let found = found.map(|it| it.map_or_else(none, estimate));
-        [cell(figures, index)].into_iter().chain(found)
+        let estimates = columns
+            .iter()
+            .map(move |figure| figures.figure(index, figure.name));
+        let texts = estimates.map(|known| known.map_or_else(none, estimate));
+        [cell(figures, index)].into_iter().chain(texts)
     });
     table(heads(columns), rows)
 }
@@ -249,24 +279,32 @@ fn cells(figures: &SweepFigures, columns: &[FigureDefinition<'_>]) -> Table {
 /// For each axis, a title and a table of what its cases change under each condition.
 fn effects(figures: &SweepFigures, columns: &[FigureDefinition<'_>]) -> Vec<(String, Table)> {
     let axes = &figures.facts.axes;
+
+    // A comparison has one difference for each metric. With several axes, show only those made under one condition.
     let comparisons = figures.differences.chunks(figures.facts.metrics().len());
-    let comparisons = comparisons.filter(|it| it[0].among.is_some() || axes.len() == 1);
+    let comparisons =
+        comparisons.filter(|comparison| comparison[0].among.is_some() || axes.len() == 1);
     let comparisons: Vec<_> = comparisons.collect();
-    let row = |found: &&[Difference]| {
-        let name = match &found[0].among {
-            Some(among) => format!("{}, with {among}", found[0].case),
-            None => found[0].case.clone(),
+    let row = |comparison: &&[Difference]| {
+        let name = match &comparison[0].among {
+            Some(among) => format!("{}, with {among}", comparison[0].case),
+            None => comparison[0].case.clone(),
         };
         let effects = columns.iter().map(|figure| {
-            let found = found.iter().find(|it| it.difference.metric == figure.name);
-            found.map_or_else(none, |it| match it.is_equivalent() {
-                true => said(it) + ", equivalent",
-                false => said(it),
+            let comparison = comparison
+                .iter()
+                .find(|effect| effect.difference.metric == figure.name);
+            comparison.map_or_else(none, |effect| {
+                if effect.is_equivalent() {
+                    said(effect) + ", equivalent"
+                } else {
+                    said(effect)
+                }
             })
         });
         [name].into_iter().chain(effects).collect::<Vec<_>>()
     };
-    let by_axis = comparisons.chunk_by(|one, other| one[0].axis == other[0].axis);
+    let by_axis = comparisons.chunk_by(|left, right| left[0].axis == right[0].axis);
     let tables = by_axis.map(|rows| {
         let title = format!("Instead of “{}”", rows[0][0].against);
         (title, table(heads(columns), rows.iter().map(row)))
@@ -274,26 +312,30 @@ fn effects(figures: &SweepFigures, columns: &[FigureDefinition<'_>]) -> Vec<(Str
     tables.collect()
 }
 
-/// Empty unless settings differ in stale reads and the cost of each is known.
+/// The table of what fewer stale reads cost in messages and bytes. Empty unless cases differ in stale reads and their costs are known.
 fn prices(figures: &SweepFigures) -> Markup {
     let interval = |estimate: &Estimate| {
-        let text = |value: f64| match value < 0.0 {
-            true => format!("−{}", number(-value)),
-            false => number(value),
+        let text = |value: f64| {
+            if value < 0.0 {
+                format!("−{}", number(-value))
+            } else {
+                number(value)
+            }
         };
         let ends = estimate.low.zip(estimate.high);
         let ends = ends.map(|(low, high)| format!(" [{}, {}]", text(low), text(high)));
         estimate.value.map_or_else(none, text) + &ends.unwrap_or_default()
     };
     let rows = figures.prices.iter().map(|price| {
-        let stale = figures.differences.iter().find(|found| {
-            (&found.axis, &found.case, &found.among) == (&price.axis, &price.case, &None)
-                && found.difference.metric == "stale"
+        let stale = figures.differences.iter().find(|effect| {
+            (&effect.axis, &effect.case, &effect.among) == (&price.axis, &price.case, &None)
+                && effect.difference.metric == "stale"
         });
         [
-            match stale.is_some_and(|it| it.difference.value > Some(0.0)) {
-                true => format!("{} against {}", price.against, price.case),
-                false => format!("{} against {}", price.case, price.against),
+            if stale.is_some_and(|effect| effect.difference.value > Some(0.0)) {
+                format!("{} against {}", price.against, price.case)
+            } else {
+                format!("{} against {}", price.case, price.against)
             },
             interval(&price.messages),
             interval(&price.bytes),
@@ -311,6 +353,7 @@ fn prices(figures: &SweepFigures) -> Markup {
     }
 }
 
+/// The column headers of a table of figures. The first, above the row names, is empty.
 fn heads(columns: &[FigureDefinition<'_>]) -> impl Iterator<Item = String> {
     [String::new()]
         .into_iter()
@@ -322,7 +365,7 @@ const ALL_FIGURES: &str = "summary.csv has every figure of every cell.";
 const EFFECTS: &str = "Each row compares two cells that differ in one case. × is the ratio of their figures, and points are percentage \
 points. If a 95% interval includes 1 × or 0, chance can explain the difference. Of equal figures, up to one in twenty seems to differ. \
 Equivalent: two shares differ by less than 3 points, and by less than a fifth of their distance from 0% or 100%.";
-/// The width of a page, in letters.
+/// The width of the page, in characters.
 const COLUMNS: usize = 130;
 
 #[cfg(test)]
@@ -374,7 +417,7 @@ mod tests {
         );
         let page = sweep_page(&figures, &sample::manifest());
         let places =
-            ["raises stale", "<svg", "<nav", "Instead of"].map(|it| page.find(it).unwrap());
+            ["raises stale", "<svg", "<nav", "Instead of"].map(|part| page.find(part).unwrap());
         assert!(places.is_sorted(), "{places:?}");
     }
 }

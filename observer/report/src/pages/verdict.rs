@@ -24,7 +24,7 @@ pub fn verdict(figures: &Figures) -> Vec<String> {
     [of_figures(figures).incident_sentences(), findings(figures)].concat()
 }
 
-/// The same without the incidents.
+/// Like [`verdict`], without the incidents.
 pub(crate) fn findings(figures: &Figures) -> Vec<String> {
     let mut sentences = Vec::new();
     if figures.whole.operations == 0 {
@@ -225,7 +225,7 @@ fn after(figures: &Figures) -> Option<String> {
             // Streams hold back what a partition stops.
             let causes = figures.causes.known().filter(|causes| causes.is_likely);
             let is_held =
-                causes.is_some_and(|it| it.rows.iter().any(|row| row.cause == Cause::Cut));
+                causes.is_some_and(|causes| causes.rows.iter().any(|row| row.cause == Cause::Cut));
             let is_closed = figures.faults.iter().any(FaultFigures::closes_connections);
             let has_arrived = figures.lifecycle.lost == 0 && !is_closed;
             let why = if is_held && has_arrived {
@@ -235,7 +235,7 @@ fn after(figures: &Figures) -> Option<String> {
             };
             format!(", and reads had caught up after {}{why}", seconds(until))
         });
-        let served = last.availability.share.filter(|it| *it < 0.9);
+        let served = last.availability.share.filter(|share| *share < 0.9);
         let served = served.map_or_else(String::new, |_| {
             format!(
                 "only {} of the operations succeeded, and ",
@@ -368,7 +368,7 @@ fn counted_losses(writes: &LostWrites) -> String {
     }
 }
 
-/// Figures above 0 that are errors of the store.
+/// Sentences about anomalies that a correct store never shows, for those that occurred.
 fn wrong(figures: &Figures) -> impl Iterator<Item = String> {
     figures.values.iter().filter_map(|named| {
         let figure = FigureDefinition::named(&named.name).filter(|figure| figure.is_wrong)?;
@@ -382,7 +382,7 @@ fn wrong(figures: &Figures) -> impl Iterator<Item = String> {
     })
 }
 
-/// Only for sets. A register may rightly keep a retried write as two siblings.
+/// Says how many reads returned a write twice. Only for sets: a register may rightly keep a retried write as two siblings.
 fn duplicates(figures: &Figures) -> Option<String> {
     let reads = figures.lifecycle.duplicates;
     (reads > 0 && figures.shows_every_loss).then(|| {

@@ -4,129 +4,198 @@ use super::trace::{Delivery, RunTrace, StepKind, TraceStep, request};
 use crate::pages::diagram::words;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::{DeliveryOutcome, Direction, Event};
-use tidemark_core::id::Role;
+use tidemark_core::event::{DeliveryOutcome, Direction, Event, MessageRecord};
+use tidemark_core::id::{NodeId, OperationId, Role};
+use tidemark_core::message::Method;
 
-/// A step for each message, or for each broadcast, that was sent in this time.
-pub(super) fn messages(run: &RunTrace<'_>, (first, last): (Duration, Duration)) -> Vec<TraceStep> {
-    let contents = BTreeMap::from_iter(
-        run.contents
-            .iter()
-            .map(|((from, to, method, k), text)| ((*from, *to, method.name(), *k), text)),
-    );
-    let operations = BTreeMap::from_iter(run.operations().map(|it| (it.id, it)));
-    let (mut fates, mut places, mut sent) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
-    let mut receipts = BTreeMap::<_, Vec<Duration>>::new();
-    let mut positions = Vec::new();
-    for (position, event) in run.events.iter().enumerate() {
-        match *event {
-            Event::Fate(ref it) if it.direction == Direction::Request => {
-                _ = fates.insert((it.from, it.to, &*it.method, it.k), it)
-            }
-            Event::Received {
-                at,
-                operation,
-                from,
-                to,
-                method,
-            } => receipts
-                .entry((from, to, method.name(), operation))
-                .or_default()
-                .push(at),
-            // A message that carries several writes has an event for each, and its own operation comes last.
-            Event::Sent {
-                at,
-                operation,
-                from,
-                to,
-                method,
-                k,
-            } => {
-                let name = (from, to, method.name(), k);
-                let place = *places.entry(name).or_insert(sent.len());
-                if place == sent.len() {
-                    sent.push((at, name, method, Vec::new()));
-                    positions.push(position);
+/// A message's sender, receiver, method name and number on its lane.
+type MessageId<'a> = (NodeId, NodeId, &'a str, u64);
+
+/// A message that was sent during the run.
+struct SentMessage<'a> {
+    at: Duration,
+    id: MessageId<'a>,
+    method: Method,
+    /// The operations that the message carries. The first is the one that it was sent for.
+    operations: Vec<OperationId>,
+    /// How many events of the run happened before it was sent.
+    position: usize,
+    /// When its copies arrived. Empty if it was lost.
+    arrivals: Vec<Duration>,
+}
+
+/// All messages of a run.
+struct Traffic<'a> {
+    sent: Vec<SentMessage<'a>>,
+    /// What the network did to each message.
+    fates: BTreeMap<MessageId<'a>, &'a MessageRecord>,
+    /// The times of receipts that are not yet matched with a message, by sender, receiver, method name and operation.
+    receipts: BTreeMap<(NodeId, NodeId, &'a str, OperationId), Vec<Duration>>,
+}
+
+impl<'a> Traffic<'a> {
+    /// Collects the sends, fates and receipts of a run, without matching them yet.
+    fn collect(events: &'a [Event]) -> Self {
+        let mut sent: Vec<SentMessage<'a>> = Vec::new();
+        let mut indices = BTreeMap::new();
+        let mut fates = BTreeMap::new();
+        let mut receipts = BTreeMap::<_, Vec<Duration>>::new();
+        for (position, event) in events.iter().enumerate() {
+            match *event {
+                Event::Fate(ref fate) if fate.direction == Direction::Request => {
+                    fates.insert((fate.from, fate.to, &*fate.method, fate.k), &**fate);
                 }
-                sent[place].3.insert(0, operation);
+                Event::Received {
+                    at,
+                    operation,
+                    from,
+                    to,
+                    method,
+                } => receipts
+                    .entry((from, to, method.name(), operation))
+                    .or_default()
+                    .push(at),
+                // A message that carries several writes has an event for each, and its own operation comes last.
+                Event::Sent {
+                    at,
+                    operation,
+                    from,
+                    to,
+                    method,
+                    k,
+                } => {
+                    let id = (from, to, method.name(), k);
+                    let index = *indices.entry(id).or_insert(sent.len());
+                    if index == sent.len() {
+                        sent.push(SentMessage {
+                            at,
+                            id,
+                            method,
+                            operations: Vec::new(),
+                            position,
+                            arrivals: Vec::new(),
+                        });
+                    }
+                    sent[index].operations.insert(0, operation);
+                }
+                _ => {}
             }
-            _ => {}
+        }
+        Self {
+            sent,
+            fates,
+            receipts,
         }
     }
-    // Those that arrive as planned come first, so that a copy or a held message does not take their receipts.
-    let mut arrivals = vec![Vec::new(); sent.len()];
-    for is_exact in [true, false] {
-        for ((at, name, _, served), found) in sent.iter().zip(&mut arrivals) {
-            let copies = match fates.get(name).map(|it| it.verdict) {
+
+    /// Gives each message that still lacks an arrival one of the unmatched receipts, which do not carry the number of their message.
+    ///
+    /// If `exact_only` is true, only a receipt at exactly the planned time of arrival matches.
+    fn match_receipts(&mut self, exact_only: bool) {
+        for message in &mut self.sent {
+            let (from, to, method, _) = message.id;
+            let fate = self.fates.get(&message.id);
+            let copies = match fate.map(|fate| fate.verdict) {
                 None | Some(DeliveryOutcome::Delivered) => 1,
                 Some(DeliveryOutcome::Duplicated) => 2,
                 Some(
                     DeliveryOutcome::Lost | DeliveryOutcome::Answered | DeliveryOutcome::Reset,
                 ) => 0,
             };
-            let due = fates
-                .get(name)
-                .map_or(*at, |it| at.saturating_add(it.intended));
-            if name.0.role() == Role::Client {
-                found.resize(copies, due);
+            let due = fate.map_or(message.at, |fate| message.at.saturating_add(fate.intended));
+            if from.role() == Role::Client {
+                message.arrivals.resize(copies, due);
             }
-            let left = receipts
-                .entry((name.0, name.1, name.2, served[0]))
+
+            let unmatched = self
+                .receipts
+                .entry((from, to, method, message.operations[0]))
                 .or_default();
-            let place =
-                left.partition_point(|it| *it < if is_exact || copies == 1 { due } else { *at });
-            if found.len() < copies && left.get(place).is_some_and(|it| !is_exact || *it == due) {
-                found.push(left.remove(place));
+            let earliest = if exact_only || copies == 1 {
+                due
+            } else {
+                message.at
+            };
+            let index = unmatched.partition_point(|receipt| *receipt < earliest);
+            let is_match = unmatched
+                .get(index)
+                .is_some_and(|receipt| !exact_only || *receipt == due);
+            if message.arrivals.len() < copies && is_match {
+                message.arrivals.push(unmatched.remove(index));
             }
         }
     }
-    let calm = fates
-        .values()
-        .filter(|it| !it.faulty)
-        .map(|it| it.intended)
-        .max()
-        .unwrap_or_default();
+
+    /// The longest delay of any message that no fault affected.
+    fn longest_normal_delay(&self) -> Duration {
+        let normal = self.fates.values().filter(|fate| !fate.faulty);
+        normal.map(|fate| fate.intended).max().unwrap_or_default()
+    }
+}
+
+/// Returns a step for each message, or for each broadcast, that was sent from `first` to `last`.
+pub(super) fn messages(run: &RunTrace<'_>, (first, last): (Duration, Duration)) -> Vec<TraceStep> {
+    let contents = BTreeMap::from_iter(
+        run.contents
+            .iter()
+            .map(|((from, to, method, k), text)| ((*from, *to, method.name(), *k), text)),
+    );
+    let operations =
+        BTreeMap::from_iter(run.operations().map(|operation| (operation.id, operation)));
+
+    // Messages that arrive as planned are matched first, so that a copy or a held message does not take their receipts.
+    let mut traffic = Traffic::collect(run.events);
+    traffic.match_receipts(true);
+    traffic.match_receipts(false);
+    let normal_delay = traffic.longest_normal_delay();
+
     let mut steps: Vec<TraceStep> = Vec::new();
-    for (((at, name, method, served), found), position) in
-        sent.into_iter().zip(arrivals).zip(positions)
-    {
+    for message in traffic.sent {
+        let SentMessage {
+            at,
+            method,
+            position,
+            ..
+        } = message;
         if !(first..=last).contains(&at) {
             continue;
         }
-        let (kind, text) = match (operations.get(&served[0]), contents.get(&name)) {
-            (Some(it), _) if name.0.role() == Role::Client => (
-                StepKind::Request,
-                request(it)
-                    + &it
-                        .context_from
-                        .map_or_else(String::new, |it| format!(" with the context of {it}")),
-            ),
+        let (from, to, ..) = message.id;
+        let served = message.operations[0];
+        let (kind, text) = match (operations.get(&served), contents.get(&message.id)) {
+            (Some(operation), _) if from.role() == Role::Client => {
+                let context = operation.context_from.map_or_else(String::new, |source| {
+                    format!(" with the context of {source}")
+                });
+                (StepKind::Request, request(operation) + &context)
+            }
             (_, Some(text)) => (StepKind::Message, (*text).clone()),
-            _ if served[0].is_none() => (StepKind::Message, words(method).to_owned()),
-            _ => (
-                StepKind::Message,
-                format!("{} {}", words(method), served[0]),
-            ),
+            _ if served.is_none() => (StepKind::Message, words(method).to_owned()),
+            _ => (StepKind::Message, format!("{} {served}", words(method))),
         };
-        let mut step = (steps.pop_if(|it| (it.at, it.node, &it.words) == (at, name.0, &text)))
-            .unwrap_or_else(|| TraceStep {
-                position,
-                ..TraceStep::new(at, name.0, kind, served[0], text)
-            });
-        step.operations.extend(&served[1..]);
-        let copies = found
-            .iter()
-            .copied()
-            .map(Some)
-            .chain(found.is_empty().then_some(None));
-        step.receivers.extend(copies.map(|arrival| Delivery {
-            node: name.1,
+
+        // The same text from the same sender at the same time is a broadcast, which is one step with several receivers.
+        let broadcast = steps.pop_if(|step| (step.at, step.node, &step.words) == (at, from, &text));
+        let mut step = broadcast.unwrap_or_else(|| TraceStep {
+            position,
+            ..TraceStep::new(at, from, kind, served, text)
+        });
+        step.operations.extend(&message.operations[1..]);
+        let delivery = |arrival: Option<Duration>| Delivery {
+            node: to,
             arrival,
-            is_late: arrival > Some(at + calm + SLACK),
-        }));
+            is_late: arrival > Some(at + normal_delay + SLACK),
+        };
+        if message.arrivals.is_empty() {
+            step.receivers.push(delivery(None));
+        }
+        for arrival in message.arrivals {
+            step.receivers.push(delivery(Some(arrival)));
+        }
         steps.push(step);
     }
     steps
 }
 
+/// How much longer than the longest normal delay a message may take before it counts as late.
 const SLACK: Duration = Duration::from_micros(500);

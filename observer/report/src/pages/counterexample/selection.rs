@@ -1,4 +1,4 @@
-//! Chooses the steps of a run that explain its witnesses.
+//! Chooses the steps of a run that explain its witnesses (the operations that show a violation).
 
 use super::messages::messages;
 use super::trace::{Delivery, RunTrace, StepKind, TraceStep, result};
@@ -9,9 +9,10 @@ use tidemark_core::event::{Event, MachineChange, Outcome};
 use tidemark_core::id::OperationId;
 use tidemark_history::{Key, VariantName};
 
-/// Returns them in order, and how many others there were in that time.
+/// Returns the steps to show, in order, and the number of other steps in the same time that were left out.
 pub(super) fn steps(run: &RunTrace<'_>) -> (Vec<TraceStep>, u64) {
-    let ((first, last), shown) = (run.window(), run.shown());
+    let (first, last) = run.window();
+    let shown = run.shown();
     let notes = run.notes.iter().zip(run.note_positions);
     let notes = notes.map(|((at, node, operation, text), position)| TraceStep {
         position: *position,
@@ -26,7 +27,7 @@ pub(super) fn steps(run: &RunTrace<'_>) -> (Vec<TraceStep>, u64) {
     });
     let local = notes.chain(local);
     let mut steps = messages(run, (first, last));
-    steps.extend(local.filter(|it| (first..=last).contains(&it.at)));
+    steps.extend(local.filter(|step| (first..=last).contains(&step.at)));
     // Without latency, a whole chain of causes and effects has one time. Only the order of the events tells them apart.
     steps.sort_by_key(|step| (step.at, step.position, step.kind));
     let begun = BTreeMap::from_iter(
@@ -34,26 +35,21 @@ pub(super) fn steps(run: &RunTrace<'_>) -> (Vec<TraceStep>, u64) {
             .iter()
             .map(|operation| (operation.id, operation.invoked)),
     );
-    let all = steps.len();
-    steps.retain(|it| {
-        it.operations.is_empty() || it.operations.iter().any(|id| begun.contains_key(id))
+    let total = steps.len();
+
+    // Drop the steps that serve only operations that are not shown.
+    steps.retain(|step| {
+        step.operations.is_empty() || step.operations.iter().any(|id| begun.contains_key(id))
     });
-    let mut ranks = Vec::from_iter(
-        ranks(&steps)
-            .into_iter()
-            .zip(0..)
-            .filter_map(|(rank, place)| Some((rank?, place))),
-    );
-    ranks.sort_unstable();
-    let kept = BTreeSet::from_iter(ranks.into_iter().take(MOST_STEPS).map(|it| it.1));
-    let mut places = 0..;
-    steps.retain(|_| places.next().is_some_and(|it| kept.contains(&it)));
-    let keys = BTreeSet::from_iter(run.operations().map(|it| &it.key));
+
+    keep_most_important(&mut steps);
+
+    let keys = BTreeSet::from_iter(run.operations().map(|operation| &operation.key));
     for step in &mut steps {
         let is_call = matches!(step.kind, StepKind::Request | StepKind::Answer);
-        step.is_witness = is_call && step.operations.iter().any(|it| run.witnesses.contains(it));
+        step.is_witness = is_call && step.operations.iter().any(|id| run.witnesses.contains(id));
         // In a plugin's values, a key is a list of bytes, and an operation may be a number.
-        for key in keys.iter().take(MOST_STEPS) {
+        for key in keys.iter().take(MAX_STEPS) {
             step.words = step
                 .words
                 .replace(&format!("{:?}", &key[..]), &Key(key).to_string());
@@ -62,51 +58,73 @@ pub(super) fn steps(run: &RunTrace<'_>) -> (Vec<TraceStep>, u64) {
             step.words = step.words.replace(&id.bits().to_string(), &id.to_string());
         }
     }
-    let omitted = (all - steps.len()) as u64;
+    let omitted = (total - steps.len()) as u64;
     (steps, omitted)
 }
 
-/// How well each step can be spared, and how far it is from a call or a fault. `None` for a message that only repeats an earlier one.
+/// Drops repetitions, and all but the [`MAX_STEPS`] most important steps. The rest keep their order.
+fn keep_most_important(steps: &mut Vec<TraceStep>) {
+    let mut ranks = Vec::from_iter(
+        ranks(steps)
+            .into_iter()
+            .zip(0..)
+            .filter_map(|(rank, place)| Some((rank?, place))),
+    );
+    ranks.sort_unstable();
+    let kept = BTreeSet::from_iter(ranks.into_iter().take(MAX_STEPS).map(|(_, place)| place));
+    let mut places = 0..;
+    steps.retain(|_| places.next().is_some_and(|place| kept.contains(&place)));
+}
+
+/// Ranks each step by importance (lower is more important), and then by its distance in time from the nearest request, answer or fault.
+/// `None` for a message that only repeats an earlier one and has no effect.
 fn ranks(steps: &[TraceStep]) -> Vec<Option<(u8, Duration)>> {
-    let is_landmark = |it: &TraceStep| !matches!(it.kind, StepKind::Note | StepKind::Message);
-    let landmarks = BTreeSet::from_iter(steps.iter().filter(|it| is_landmark(it)).map(|it| it.at));
+    let is_landmark = |step: &TraceStep| !matches!(step.kind, StepKind::Note | StepKind::Message);
+    let landmarks = BTreeSet::from_iter(
+        steps
+            .iter()
+            .filter(|step| is_landmark(step))
+            .map(|step| step.at),
+    );
     let effects = BTreeSet::from_iter(
         steps
             .iter()
-            .filter(|it| it.kind != StepKind::Message)
-            .map(|it| (it.node, Some(it.at))),
+            .filter(|step| step.kind != StepKind::Message)
+            .map(|step| (step.node, Some(step.at))),
     );
-    let mut told = BTreeSet::<(_, _, _, _)>::new();
-    let ranks = steps.iter().map(|it| {
-        if it.kind == StepKind::Fault {
-            told.retain(|(node, ..)| *node != it.node);
+    let mut seen = BTreeSet::<(_, _, _, _)>::new();
+    let ranks = steps.iter().map(|step| {
+        // After a fault at a node, its messages count as new again.
+        if step.kind == StepKind::Fault {
+            seen.retain(|(node, ..)| *node != step.node);
         }
-        let is_new = it
-            .receivers
-            .iter()
-            .filter(|to| told.insert((it.node, to.node, to.arrival.is_some(), &it.words)))
-            .count()
-            > 0;
-        let has_effect = effects.contains(&(it.node, Some(it.at)))
-            || it
+        let mut is_new = false;
+        for to in &step.receivers {
+            is_new |= seen.insert((step.node, to.node, to.arrival.is_some(), &step.words));
+        }
+        let has_effect = effects.contains(&(step.node, Some(step.at)))
+            || step
                 .receivers
                 .iter()
                 .any(|to| effects.contains(&(to.node, to.arrival)));
-        let rank = match () {
-            () if is_landmark(it) => 0,
-            () if has_effect || is_new && !it.operations.is_empty() => 1,
-            () if is_new => 2,
-            () => return None,
+        let rank = if is_landmark(step) {
+            0
+        } else if has_effect || is_new && !step.operations.is_empty() {
+            1
+        } else if is_new {
+            2
+        } else {
+            return None;
         };
         let nearest = landmarks
-            .range(..it.at)
+            .range(..step.at)
             .next_back()
             .into_iter()
-            .chain(landmarks.range(it.at..).next());
+            .chain(landmarks.range(step.at..).next());
         Some((
             rank,
             nearest
-                .map(|at| at.abs_diff(it.at))
+                .map(|at| at.abs_diff(step.at))
                 .min()
                 .unwrap_or_default(),
         ))
@@ -114,15 +132,16 @@ fn ranks(steps: &[TraceStep]) -> Vec<Option<(u8, Duration)>> {
     ranks.collect()
 }
 
+/// Turns an event other than a message between nodes into a step: a store, a refusal, a machine fault or an operation's end.
 fn local_step(run: &RunTrace<'_>, event: &Event) -> Option<TraceStep> {
     let step =
         |node, kind, operation, words| TraceStep::new(event.at(), node, kind, operation, words);
     Some(match event {
-        Event::Stored(it) if !run.has_store_notes => step(
-            it.node,
+        Event::Stored(stored) if !run.has_store_notes => step(
+            stored.node,
             StepKind::Note,
-            it.operation,
-            format!("stores {} = {}", Key(&it.key), named(&it.versions)),
+            stored.operation,
+            format!("stores {} = {}", Key(&stored.key), named(&stored.versions)),
         ),
         Event::Refused {
             node,
@@ -141,27 +160,28 @@ fn local_step(run: &RunTrace<'_>, event: &Event) -> Option<TraceStep> {
             OperationId::NONE,
             VariantName(change).to_string().replace('-', " "),
         ),
-        Event::Returned(it) if it.outcome == Outcome::Unknown => step(
-            it.id.issuer(),
+        Event::Returned(operation) if operation.outcome == Outcome::Unknown => step(
+            operation.id.issuer(),
             StepKind::Answer,
-            it.id,
-            format!("gives up {}", it.id),
+            operation.id,
+            format!("gives up {}", operation.id),
         ),
-        Event::Returned(it) => TraceStep {
+        Event::Returned(operation) => TraceStep {
             receivers: vec![Delivery {
-                node: it.id.issuer(),
-                arrival: Some(it.returned),
+                node: operation.id.issuer(),
+                arrival: Some(operation.returned),
                 is_late: false,
             }],
             ..step(
-                it.asked,
+                operation.asked,
                 StepKind::Answer,
-                it.id,
-                format!("{} {}", it.id, result(it)),
+                operation.id,
+                format!("{} {}", operation.id, result(operation)),
             )
         },
         _ => return None,
     })
 }
 
-const MOST_STEPS: usize = 120;
+/// The maximum number of steps in a counterexample.
+const MAX_STEPS: usize = 120;

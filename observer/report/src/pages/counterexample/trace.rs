@@ -10,27 +10,27 @@ use tidemark_core::message::Method;
 use tidemark_history::{Key, VariantName};
 use tidemark_stats::words::counted;
 
-/// The sender, the receiver, the method and the number.
+/// Identifies a message by its sender, receiver, method and number on its lane.
 type MessageName = (NodeId, NodeId, Method, u64);
 
-/// What is known of the run.
+/// The record of a run that broke a promise, from which a counterexample is built.
 #[derive(Default)]
 pub struct RunTrace<'a> {
-    /// Events of one instant must be in the order in which they happened.
+    /// The events of the run. Events of one instant must be in the order in which they happened.
     pub events: &'a [Event],
     /// The operations that show the violation.
     pub witnesses: BTreeSet<OperationId>,
-    /// Whether they do so by themselves. Otherwise the end of the run shows it.
+    /// True if the witnesses contradict each other. False if only the state at the end of the run shows the violation.
     pub is_contradiction: bool,
-    /// What the replicas of their key hold at the end.
+    /// The versions that each replica of the witnesses' key holds at the end of the run.
     pub final_holdings: BTreeMap<NodeId, Vec<OperationId>>,
-    /// When which node noted what, and for which operation.
+    /// Notes that nodes made, as (time, node, operation, text).
     pub notes: &'a [(Duration, NodeId, OperationId, String)],
     /// For each note, how many of the events happened before it.
     pub note_positions: &'a [usize],
-    /// Whether the notes say what nodes store.
+    /// True if the notes already say what nodes store, so that store events need no steps of their own.
     pub has_store_notes: bool,
-    /// What messages held.
+    /// The contents of messages, as text.
     pub contents: &'a [(MessageName, String)],
 }
 
@@ -42,16 +42,17 @@ pub(super) struct TraceStep {
     pub(super) kind: StepKind,
     pub(super) words: String,
     pub(super) receivers: Vec<Delivery>,
+    /// True if the step is the request or the answer of an operation that shows the violation.
     pub(super) is_witness: bool,
-    /// The operations that it serves or carries.
+    /// The operations that the step serves or carries.
     #[serde(skip)]
     pub(super) operations: Vec<OperationId>,
-    /// How many events of the run happened before it.
+    /// How many events of the run happened before this step.
     #[serde(skip)]
     pub(super) position: usize,
 }
 
-/// In the order that steps have at one position among the events.
+/// The kind of a step. Steps with the same time and position are sorted in the order of these variants.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum StepKind {
@@ -62,12 +63,13 @@ pub(super) enum StepKind {
     Answer,
 }
 
+/// The arrival of a message at one receiver.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Delivery {
     pub(super) node: NodeId,
-    /// `None` if it never arrived.
+    /// When the message arrived. `None` if it never did.
     pub(super) arrival: Option<Duration>,
-    /// Whether a fault held it up.
+    /// True if the message took longer than any message without a fault.
     pub(super) is_late: bool,
 }
 
@@ -94,69 +96,77 @@ impl TraceStep {
 }
 
 impl RunTrace<'_> {
+    /// The operations of the run, in the order in which they returned.
     pub(super) fn operations(&self) -> impl DoubleEndedIterator<Item = &Operation> {
         self.events.iter().filter_map(|event| match event {
-            Event::Returned(it) => Some(&**it),
+            Event::Returned(operation) => Some(&**operation),
             _ => None,
         })
     }
 
-    /// All operations of a short run. Of a longer one the witnesses, or else the last few.
+    /// The operations to show, sorted by start: all operations of a short run; of a longer run the witnesses, or the last few if it has no
+    /// witnesses.
     pub(super) fn shown(&self) -> Vec<&Operation> {
-        let mut shown = match self.operations().count() <= SHORT || self.witnesses.is_empty() {
-            true => Vec::from_iter(self.operations().rev().take(SHORT)),
-            false => Vec::from_iter(
+        let mut shown = if self.operations().count() <= SHORT || self.witnesses.is_empty() {
+            Vec::from_iter(self.operations().rev().take(SHORT))
+        } else {
+            Vec::from_iter(
                 self.operations()
-                    .filter(|it| self.witnesses.contains(&it.id)),
-            ),
+                    .filter(|operation| self.witnesses.contains(&operation.id)),
+            )
         };
-        shown.sort_by_key(|it| (it.invoked, it.id));
+        shown.sort_by_key(|operation| (operation.invoked, operation.id));
         shown
     }
 
-    /// The part of the run that is told.
+    /// The start and the end of the part of the run that the counterexample shows.
     pub(super) fn window(&self) -> (Duration, Duration) {
         let shown = self.shown();
-        let first = shown.first().filter(|_| self.operations().count() > SHORT);
+
+        // A short run is shown from its start.
+        let start = match shown.first() {
+            Some(first) if self.operations().count() > SHORT => first.invoked,
+            _ => Duration::ZERO,
+        };
+
+        // A contradiction is complete with its last witness. Otherwise the end of the run matters.
         let ends = shown
             .iter()
-            .filter(|it| self.is_contradiction && self.witnesses.contains(&it.id));
+            .filter(|operation| self.is_contradiction && self.witnesses.contains(&operation.id));
         let end = ends
-            .map(|it| {
-                if it.outcome == Outcome::Unknown {
-                    it.invoked
+            .map(|operation| {
+                if operation.outcome == Outcome::Unknown {
+                    operation.invoked
                 } else {
-                    it.returned
+                    operation.returned
                 }
             })
             .max();
-        (
-            first.map_or(Duration::ZERO, |it| it.invoked),
-            end.unwrap_or(Duration::MAX),
-        )
+        (start, end.unwrap_or(Duration::MAX))
     }
 
-    /// The faults in that part, each with the messages that it hit.
+    /// A line for each fault in the part of the run that is shown, with the messages that the fault hit.
     pub(super) fn fault_lines(&self) -> Vec<String> {
-        let ((from, until), mut spans) = (self.window(), BTreeMap::new());
+        let (from, until) = self.window();
+        let mut spans = BTreeMap::new();
         let mut hits = BTreeMap::<&str, (u64, BTreeSet<&str>)>::new();
         for event in self.events {
             match event {
-                Event::Fault(it) if it.from <= until && from <= it.until => {
-                    _ = spans.insert((it.from, &it.name), it)
+                Event::Fault(span) if span.from <= until && from <= span.until => {
+                    spans.insert((span.from, &span.name), span);
                 }
-                Event::Fate(it) if it.faulty && (from..=until).contains(&it.at) => {
-                    for name in it.rules.split('+') {
+                Event::Fate(fate) if fate.faulty && (from..=until).contains(&fate.at) => {
+                    for name in fate.rules.split('+') {
                         let (count, methods) = hits.entry(name).or_default();
                         *count += 1;
-                        methods.insert(it.method.trim_start_matches("Custom."));
+                        methods.insert(fate.method.trim_start_matches("Custom."));
                     }
                 }
                 _ => {}
             }
         }
-        let lines = spans.into_values().map(|it| {
-            let hit = hits.get(&*it.name).map(|(count, methods)| {
+        let lines = spans.into_values().map(|span| {
+            let hit = hits.get(&*span.name).map(|(count, methods)| {
                 format!(
                     "; it hit {}: {}",
                     counted(*count, "messages"),
@@ -165,10 +175,10 @@ impl RunTrace<'_> {
             });
             format!(
                 "{} to {}, {}: {}{}",
-                moment(it.from),
-                moment(it.until),
-                it.kind,
-                it.about,
+                moment(span.from),
+                moment(span.until),
+                span.kind,
+                span.about,
                 hit.unwrap_or_default()
             )
         });
@@ -176,21 +186,32 @@ impl RunTrace<'_> {
     }
 }
 
-pub(super) fn request(it: &Operation) -> String {
-    format!("{} {} {}", it.id, VariantName(&it.kind), Key(&it.key))
+/// Describes what an operation asked for: its ID, its kind and its key.
+pub(super) fn request(operation: &Operation) -> String {
+    format!(
+        "{} {} {}",
+        operation.id,
+        VariantName(&operation.kind),
+        Key(&operation.key)
+    )
 }
 
-pub(super) fn result(it: &Operation) -> String {
-    match it.outcome {
-        Outcome::Ok if it.kind == OperationKind::Get => format!("returns {}", named(&it.versions)),
+/// Describes how an operation ended, in a word or two.
+pub(super) fn result(operation: &Operation) -> String {
+    match operation.outcome {
+        Outcome::Ok if operation.kind == OperationKind::Get => {
+            format!("returns {}", named(&operation.versions))
+        }
         Outcome::Ok => "acknowledged".to_owned(),
         Outcome::Failed => "refused".to_owned(),
         Outcome::Unknown => "no answer".to_owned(),
     }
 }
 
+/// Formats a time of the run in milliseconds.
 pub(super) fn moment(at: Duration) -> String {
     format!("{:.1} ms", at.as_secs_f64() * 1e3)
 }
 
+/// A run with at most this many operations is shown in full.
 const SHORT: usize = 20;
