@@ -6,21 +6,23 @@ use tidemark_metrics::figures::{Figures, PhaseFigures};
 use tidemark_stats::rate::Rate;
 use tidemark_stats::words;
 
+/// True if the run has enough operations for this plot.
 pub(super) fn applies(figures: &Figures) -> bool {
     let mut phases = figures.phases.iter();
     let is_known = phases.any(|phase| phase.availability.share.is_some());
     !figures.whole.availability.is_thin() && is_known
 }
 
-/// High enough for three lines of text for each phase.
+/// The size of the plot: the given size, made taller if that is needed for three lines of text per phase.
 pub(super) fn size(figures: &Figures, (width, height): (u32, u32)) -> (u32, u32) {
-    let phases = figures.phases.len().min(MOST) as f64;
-    (width, height.max((phases * ROW + AROUND) as u32))
+    let phases = figures.phases.len().min(MAX_PHASES) as f64;
+    (width, height.max((phases * ROW + MARGINS) as u32))
 }
 
+/// Draws a row for each phase, with a dot and a 95% interval for reads and for writes.
 pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
-    let phases: Vec<_> = figures.phases.iter().take(MOST).collect();
-    let rates = phases.iter().flat_map(|phase| both(phase));
+    let phases: Vec<_> = figures.phases.iter().take(MAX_PHASES).collect();
+    let rates = phases.iter().flat_map(|phase| read_and_write_rates(phase));
     let lowest = rates
         .filter(|(_, _, rate)| rate.share.is_some())
         .map(|(_, _, rate)| rate.low)
@@ -38,7 +40,7 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
         label: "by the phase in which they started",
     };
     let title = match figures.phases.len() {
-        all if all > MOST => format!("Availability, first {MOST} of {all} phases"),
+        all if all > MAX_PHASES => format!("Availability, first {MAX_PHASES} of {all} phases"),
         _ => "Availability by phase".to_owned(),
     };
     let frame = sheet.frame(&title, (24.0, 140.0), &x, &y);
@@ -48,7 +50,8 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
         sheet.line(&[(at, frame.top), (at, frame.bottom)], GRID, 1.0);
     }
     for (row, phase) in phases.iter().enumerate() {
-        let (top, bottom) = (frame.y(row as f64), frame.y(row as f64 + 1.0));
+        let top = frame.y(row as f64);
+        let bottom = frame.y(row as f64 + 1.0);
         if phase.fault {
             sheet.bar((frame.left, top), (frame.right, bottom), FAULT, 0.18);
         }
@@ -57,7 +60,7 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
         let name = sheet.clip(&phase.name, look, frame.right - frame.left);
         let at = (frame.left + 6.0, top + 0.6 * line);
         sheet.text(at, &name, TextAnchor::Start, look);
-        for (number, (name, colour, rate)) in both(phase).into_iter().enumerate() {
+        for (number, (name, colour, rate)) in read_and_write_rates(phase).into_iter().enumerate() {
             let Some(share) = rate.share else { continue };
             let at = top + line * (number as f64 + 1.5);
             let [low, middle, high] =
@@ -75,14 +78,18 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
     }
 }
 
-fn both(phase: &PhaseFigures) -> [(&'static str, plotters::style::RGBColor, &Rate); 2] {
+/// The label, colour and availability of a phase's reads and of its writes.
+fn read_and_write_rates(
+    phase: &PhaseFigures,
+) -> [(&'static str, plotters::style::RGBColor, &Rate); 2] {
     [
         ("reads", SERIES[0], &phase.reads_available),
         ("writes", SERIES[1], &phase.writes_available),
     ]
 }
 
-const MOST: usize = 8;
-/// The height of a phase, and of what is above and below all of them.
+const MAX_PHASES: usize = 8;
+/// The height of one phase's row.
 const ROW: f64 = 66.0;
-const AROUND: f64 = 136.0;
+/// The height of everything above and below the rows.
+const MARGINS: f64 = 136.0;

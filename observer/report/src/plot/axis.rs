@@ -3,6 +3,7 @@
 use super::sheet::Axis;
 use tidemark_stats::words::number;
 
+/// A linear axis over `from..=until` with about `count` ticks, spaced at 1, 2 or 5 times a power of ten.
 #[must_use]
 pub(super) fn linear(from: f64, until: f64, count: f64, label: &'static str) -> Axis {
     let until = if until > from { until } else { from + 1.0 };
@@ -13,6 +14,8 @@ pub(super) fn linear(from: f64, until: f64, count: f64, label: &'static str) -> 
         .map(|factor| factor * power)
         .find(|step| *step >= rough * 0.999);
     let step = step.unwrap_or(rough);
+
+    // The small margins keep a tick that lies exactly on an end of the axis from being lost to rounding.
     let first = (from / step - 1e-9).ceil() as i64;
     let last = (until / step + 1e-9).floor() as i64;
     let ticks = (first..=last)
@@ -26,17 +29,21 @@ pub(super) fn linear(from: f64, until: f64, count: f64, label: &'static str) -> 
     }
 }
 
-/// An axis over the decimal logarithms of `from..=until`, with ticks at powers of ten, and at 2 and 5 times those if they are few.
+/// A logarithmic axis over `from..=until`. Its positions are decimal logarithms.
+///
+/// It has ticks at powers of ten and, if there are at most two such powers, also at 2 and 5 times each power.
 #[must_use]
 pub(super) fn logarithmic(from: f64, until: f64, label: &'static str) -> Axis {
-    let (from, until) = (from.log10(), until.log10());
+    let from = from.log10();
+    let until = until.log10();
     let powers = (from - 1e-9).ceil() as i32..=(until + 1e-9).floor() as i32;
     let factors: &[f64] = if powers.clone().count() > 2 {
         &[1.0]
     } else {
         &[1.0, 2.0, 5.0]
     };
-    let (first, last) = (powers.start() - 1, *powers.end());
+    let first = powers.start() - 1;
+    let last = *powers.end();
     let ticks = (first..=last).flat_map(|power| {
         let values = factors
             .iter()
@@ -52,6 +59,7 @@ pub(super) fn logarithmic(from: f64, until: f64, label: &'static str) -> Axis {
     }
 }
 
+/// Formats a tick's value with as many decimals as the step between ticks needs.
 fn rounded(value: f64, step: f64) -> String {
     let decimals = (-step.log10().floor()).max(0.0) as usize;
     format!("{value:.decimals$}")

@@ -11,12 +11,13 @@ use tidemark_metrics::figure::FigureDefinition;
 use tidemark_sweep::choice::ChoiceTable;
 use tidemark_sweep::words::runs;
 
+/// True if there are figures to draw, and few enough choices and conditions for a legible plot.
 pub(super) fn applies(choices: &ChoiceTable<'_>) -> bool {
-    let is_legible =
-        choices.conditions.len() <= MOST_CONDITIONS && choices.names.len() <= MOST_ROWS;
+    let is_legible = choices.conditions.len() <= MAX_CONDITIONS && choices.names.len() <= MAX_ROWS;
     is_legible && !choices.columns().is_empty()
 }
 
+/// The size of the plot, whose height depends on the number of panels and choices.
 pub(super) fn size(choices: &ChoiceTable<'_>) -> (u32, u32) {
     let layout = Layout::new(choices);
     let rows = layout.panels.len().div_ceil(layout.across()) as f64;
@@ -24,6 +25,7 @@ pub(super) fn size(choices: &ChoiceTable<'_>) -> (u32, u32) {
     (WIDTH as u32, height as u32)
 }
 
+/// Draws the scatter plots, the legend of conditions, and a panel for each remaining figure.
 pub(super) fn draw(sheet: &mut Drawing, choices: &ChoiceTable<'_>) {
     let layout = Layout::new(choices);
     sheet.title(&sheet.clip(&choices.figures.facts.plan, TITLE, WIDTH - 2.0 * EDGE));
@@ -38,9 +40,9 @@ pub(super) fn draw(sheet: &mut Drawing, choices: &ChoiceTable<'_>) {
         ];
         scatter::draw(sheet, choices, pair, area, letter());
     }
-    for (index, (at, label)) in layout.legend.iter().enumerate() {
-        marker(sheet, choices, index, (at.0 + 5.0, at.1));
-        sheet.text((at.0 + 16.0, at.1), label, TextAnchor::Start, TEXT);
+    for (index, ((x, y), label)) in layout.legend.iter().enumerate() {
+        marker(sheet, choices, index, (x + 5.0, *y));
+        sheet.text((x + 16.0, *y), label, TextAnchor::Start, TEXT);
     }
     let names = choices.names.iter().map(|name| sheet.room(name, TEXT));
     let names = names.fold(0.0, f64::max).min(WIDTH / 4.0) + 6.0;
@@ -78,7 +80,7 @@ pub(super) fn draw(sheet: &mut Drawing, choices: &ChoiceTable<'_>) {
     sheet.text(at, &note, TextAnchor::Start, SMALL);
 }
 
-/// What goes where.
+/// The positions of the parts of the plot, in logical pixels.
 struct Layout<'a> {
     /// The figures on the x and the y axis of each scatter plot.
     scatters: Vec<[FigureDefinition<'a>; 2]>,
@@ -93,7 +95,7 @@ struct Layout<'a> {
 }
 
 impl<'a> Layout<'a> {
-    /// How many panels stand side by side, so that the fewest rows are about equally full.
+    /// How many panels stand side by side. They use as few rows as possible, and fill the rows about equally.
     fn across(&self) -> usize {
         let panels = self.panels.len().max(1);
         panels.div_ceil(panels.div_ceil(ACROSS))
@@ -102,34 +104,47 @@ impl<'a> Layout<'a> {
     fn new(choices: &ChoiceTable<'a>) -> Self {
         let mut panels = choices.columns();
         let is_known = |figure: &&FigureDefinition<'_>| {
-            let mut all = 0..choices.names.len();
-            all.any(|it| {
+            let mut indices = 0..choices.names.len();
+            indices.any(|choice| {
                 choices
-                    .estimate(it, &choices.conditions[0], figure.name)
+                    .estimate(choice, &choices.conditions[0], figure.name)
                     .is_some()
             })
         };
+
+        // Up to two latencies are drawn against the first figure of staleness. They then need no panel of their own.
         let known = || panels.iter().filter(is_known);
-        let staleness = known().find(|it| STALENESS.iter().any(|name| it.name.starts_with(name)));
-        let latencies = known().filter(|it| it.name.starts_with("latency_")).take(2);
+        let staleness =
+            known().find(|figure| STALENESS.iter().any(|name| figure.name.starts_with(name)));
+        let latencies = known()
+            .filter(|figure| figure.name.starts_with("latency_"))
+            .take(2);
         let scatters: Vec<_> = latencies.filter_map(|y| Some([*staleness?, *y])).collect();
         panels.retain(|figure| scatters.iter().all(|[_, y]| y != figure));
-        let top = match choices.figures.facts.plan.is_empty() {
-            true => 6.0,
-            false => 44.0,
+        let top = if choices.figures.facts.plan.is_empty() {
+            6.0
+        } else {
+            44.0
         };
-        let (mut x, mut y) = (EDGE, top + 14.0);
+        let mut x = EDGE;
+        let mut y = top + 14.0;
         if !scatters.is_empty() {
             y += SCATTER + 8.0;
         }
-        let (ruler, mut legend) = (Drawing::new((0, 0)), Vec::new());
-        let named = choices.conditions.iter().filter(|it| !it.cases.is_empty());
+
+        // The legend wraps into rows. An empty drawing serves to measure its labels.
+        let ruler = Drawing::new((0, 0));
+        let mut legend = Vec::new();
+        let named = choices
+            .conditions
+            .iter()
+            .filter(|condition| !condition.cases.is_empty());
         let labels: Vec<_> = named
-            .map(|it| ruler.clip(&it.label(), TEXT, WIDTH - 4.0 * EDGE))
+            .map(|condition| ruler.clip(&condition.label(), TEXT, WIDTH - 4.0 * EDGE))
             .collect();
         let widest = labels
             .iter()
-            .map(|it| ruler.room(it, TEXT))
+            .map(|label| ruler.room(label, TEXT))
             .fold(0.0, f64::max);
         for label in labels {
             if x > EDGE && x + widest + 2.0 * EDGE > WIDTH {
@@ -151,6 +166,7 @@ impl<'a> Layout<'a> {
     }
 }
 
+/// Draws the panel of one figure: a row for each choice, and in each row a marker with its interval for each condition.
 fn panel(
     sheet: &mut Drawing,
     choices: &ChoiceTable<'_>,
@@ -169,7 +185,10 @@ fn panel(
         })
     });
     let cells: Vec<_> = cells.collect();
-    let values: Vec<_> = cells.iter().filter_map(|(.., found)| found.value).collect();
+    let values: Vec<_> = cells
+        .iter()
+        .filter_map(|(.., estimate)| estimate.value)
+        .collect();
     let scale = Scale::new(figure, &values, (left, right));
     let bottom = top + row * choices.names.len() as f64;
     for (x, name) in scale.ticks() {
@@ -180,31 +199,41 @@ fn panel(
         sheet.line(&[(from, bottom), (until, bottom)], MUTED, 1.0);
     }
     let middle = (choices.conditions.len() - 1) as f64 / 2.0;
-    for (choice, condition, found) in cells {
+    for (choice, condition, estimate) in cells {
         let y = top + (choice as f64 + 0.5) * row + (condition as f64 - middle) * STEP;
-        if let Some((low, high)) = scale.interval(found) {
+        if let Some((low, high)) = scale.interval(estimate) {
             sheet.line(&[(low, y), (high, y)], MUTED, 1.0);
         }
-        let x = scale.at(found.value.unwrap_or_default());
+        let x = scale.at(estimate.value.unwrap_or_default());
         marker(sheet, choices, condition, (x, y));
     }
 }
 
 /// Draws the marker of a condition. If the last axis has two cases, they share a shape, and the second is hollow.
 fn marker(sheet: &mut Drawing, choices: &ChoiceTable<'_>, condition: usize, at: (f64, f64)) {
-    let all = &choices.conditions;
-    let last = |index: usize| all.get(index).and_then(|it| it.cases.last());
-    let is_paired = all.len() > SHAPES.len() || all.len() > 2 && last(0) == last(2);
-    let (shape, is_hollow) = match is_paired {
-        true => (condition / 2, condition % 2 == 1),
-        false => (condition, false),
+    let conditions = &choices.conditions;
+    let last = |index: usize| {
+        conditions
+            .get(index)
+            .and_then(|condition| condition.cases.last())
     };
-    let (corners, turn, radius) = SHAPES[shape];
+    let is_paired = conditions.len() > SHAPES.len() || conditions.len() > 2 && last(0) == last(2);
+    let (shape, is_hollow) = if is_paired {
+        (condition / 2, condition % 2 == 1)
+    } else {
+        (condition, false)
+    };
+    let MarkerShape {
+        corners,
+        turn,
+        radius,
+    } = SHAPES[shape];
+    let (x, y) = at;
     let outline = |radius: f64| -> Vec<_> {
         let angles =
             (0..corners).map(|corner| TAU * (f64::from(corner) / f64::from(corners) + turn));
         angles
-            .map(|angle| (at.0 + radius * angle.sin(), at.1 - radius * angle.cos()))
+            .map(|angle| (x + radius * angle.sin(), y - radius * angle.cos()))
             .collect()
     };
     sheet.area(&outline(radius), SERIES[shape], 1.0);
@@ -213,13 +242,39 @@ fn marker(sheet: &mut Drawing, choices: &ChoiceTable<'_>, condition: usize, at: 
     }
 }
 
-/// The corners of a marker, the part of a full turn by which it is rotated, and its radius: circle, triangle, square, diamond.
-const SHAPES: [(u32, f64, f64); 4] = [
-    (16, 0.0, 3.9),
-    (3, 0.0, 5.4),
-    (4, 0.125, 4.8),
-    (4, 0.0, 4.8),
+/// A regular polygon that marks a value.
+#[derive(Clone, Copy)]
+struct MarkerShape {
+    corners: u32,
+    /// The rotation, as a fraction of a full turn.
+    turn: f64,
+    radius: f64,
+}
+
+/// A circle, a triangle, a square and a diamond.
+const SHAPES: [MarkerShape; 4] = [
+    MarkerShape {
+        corners: 16,
+        turn: 0.0,
+        radius: 3.9,
+    },
+    MarkerShape {
+        corners: 3,
+        turn: 0.0,
+        radius: 5.4,
+    },
+    MarkerShape {
+        corners: 4,
+        turn: 0.125,
+        radius: 4.8,
+    },
+    MarkerShape {
+        corners: 4,
+        turn: 0.0,
+        radius: 4.8,
+    },
 ];
+/// The names of figures of staleness start with one of these prefixes.
 const STALENESS: [&str; 4] = ["stale", "t_staleness", "visible_", "remote_visible_"];
 const WIDTH: f64 = 900.0;
 const EDGE: f64 = 16.0;
@@ -229,10 +284,10 @@ const SCATTER: f64 = 280.0;
 const HEAD: f64 = 42.0;
 /// How far apart the markers in a row are.
 const STEP: f64 = 6.5;
-/// The most panels side by side.
+/// The maximum number of panels side by side.
 const ACROSS: usize = 5;
-const MOST_CONDITIONS: usize = 2 * SHAPES.len();
-const MOST_ROWS: usize = 24;
+const MAX_CONDITIONS: usize = 2 * SHAPES.len();
+const MAX_ROWS: usize = 24;
 const TEXT: Font = Font::label(INK);
 const SMALL: Font = Font {
     size: 15.0,

@@ -25,8 +25,9 @@ impl<'a> Series<'a> {
         for (from_ns, reads, sum, _) in rows.map_while(Result::ok) {
             let from_s = (Duration::from_nanos(from_ns) + ROUNDING).as_secs_f64();
             let bin = bins.partition_point(|bin| bin.until_s <= from_s);
-            if let Some(bin) = sums.get_mut(bin) {
-                *bin = (bin.0.saturating_add(reads), bin.1 + sum as f64);
+            if let Some((bin_reads, bin_sum)) = sums.get_mut(bin) {
+                *bin_reads = bin_reads.saturating_add(reads);
+                *bin_sum += sum as f64;
             }
         }
         let known = bins.iter().zip(&sums).filter(|(_, (reads, _))| *reads > 0);
@@ -36,7 +37,9 @@ impl<'a> Series<'a> {
         Self {
             figures,
             points: points.collect(),
-            reads: sums.iter().fold(0, |all, bin| all.saturating_add(bin.0)),
+            reads: sums
+                .iter()
+                .fold(0, |total, (reads, _)| total.saturating_add(*reads)),
         }
     }
 
@@ -46,10 +49,12 @@ impl<'a> Series<'a> {
     }
 }
 
+/// True if there are enough reads in several bins, and some read lagged behind.
 pub(super) fn applies(series: &Series<'_>) -> bool {
     series.reads >= FEW && series.points.len() > 1 && series.highest() > 0.0
 }
 
+/// Draws the mean clock distance of each bin as a line, with the faults shaded.
 pub(super) fn draw(sheet: &mut Drawing, series: &Series<'_>) {
     let run = &series.figures.run;
     let label = "seconds since the run began";
@@ -66,5 +71,6 @@ pub(super) fn draw(sheet: &mut Drawing, series: &Series<'_>) {
     }
 }
 
-/// Keeps a row that begins on the edge between two bins in the later one, although the edge went through JSON.
+/// Added to the start of a row, so that a row that begins exactly between two bins falls in the later one even if JSON has rounded the
+/// bins' edges.
 const ROUNDING: Duration = Duration::from_micros(1);

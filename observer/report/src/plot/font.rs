@@ -16,9 +16,11 @@ pub fn missing_letters(plots: &[Plot]) -> Option<String> {
     for sheet in sheets {
         for mark in sheet.marks() {
             if let Shape::Text { text, look, .. } | Shape::Upright { text, look, .. } = mark {
+                // Glyph 0 is the box that a font shows for a letter that it lacks.
                 missing.extend(
-                    text.chars()
-                        .filter(|it| !it.is_control() && face(*look).glyph_id(*it).0 == 0),
+                    text.chars().filter(|letter| {
+                        !letter.is_control() && face(*look).glyph_id(*letter).0 == 0
+                    }),
                 );
             }
         }
@@ -30,10 +32,12 @@ pub fn missing_letters(plots: &[Plot]) -> Option<String> {
     ))
 }
 
+/// The built-in regular or bold typeface.
 pub(super) fn face(look: Font) -> &'static FontRef<'static> {
     if look.is_bold { &BOLD } else { &REGULAR }
 }
 
+/// The width of a text in logical pixels.
 pub(super) fn width(text: &str, look: Font) -> f64 {
     let font = face(look).as_scaled(look.size as f32);
     let letters = text.chars().map(|letter| font.glyph_id(letter));

@@ -5,11 +5,13 @@ use super::sheet::{Drawing, Font, SERIES, TextAnchor};
 use tidemark_metrics::figures::{Figures, ZERO_AGE_MS};
 use tidemark_stats::rate::AgeBin;
 
+/// True if the curve has several points, and at least one of them rests on enough reads.
 pub(super) fn applies(figures: &Figures) -> bool {
     let curve = &figures.freshness.curve;
     curve.len() > 1 && curve.iter().any(|bin| !bin.fresh.is_thin())
 }
 
+/// Draws the share of fresh reads by age: dots with intervals and a fitted line from reads, and a dashed line from arrivals.
 pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
     // With few reads of an age, the curve would follow single reads.
     let curve = figures.freshness.curve.iter();
@@ -34,6 +36,8 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
     if let Some((_, name)) = x.ticks.first_mut() {
         name.insert_str(0, "≤ ");
     }
+
+    // The axis starts at the multiple of 5% below the lowest value.
     let y = linear(
         (lowest * 20.0 - 1e-9).floor().max(0.0) * 5.0,
         100.0,

@@ -6,10 +6,11 @@ use tidemark_stats::words::{none, number};
 use tidemark_sweep::SweepFigures;
 use tidemark_sweep::words::runs;
 
+/// One figure that the plot shows, as a block of numbers.
 struct MetricPanel {
     metric: &'static str,
     label: &'static str,
-    /// Converts from the metric's unit to the label's.
+    /// The factor that converts from the metric's unit to the label's.
     factor: f64,
 }
 
@@ -31,19 +32,21 @@ const BLOCKS: [MetricPanel; 3] = [
     },
 ];
 
-/// Whether the sweep's axes fit the layout, and all figures are there.
+/// True if the sweep has all figures of this plot, and its axes fit the layout.
 pub(super) fn applies(figures: &SweepFigures) -> bool {
     let has_all = BLOCKS.iter().all(|block| figures.has(block.metric));
     let axes = figures.facts.axes.len();
     let columns = cases(figures, 1).len() * cases(figures, 2).len();
-    has_all && (2..=3).contains(&axes) && columns <= MOST_COLUMNS
+    has_all && (2..=3).contains(&axes) && columns <= MAX_COLUMNS
 }
 
+/// The size of the plot, whose height depends on the number of cases of the first axis.
 pub(super) fn size(figures: &SweepFigures) -> (u32, u32) {
     let height = TOP + BLOCKS.len() as f64 * block_height(figures) + FOOT;
     (SIZE.0, height as u32)
 }
 
+/// Draws a block for each figure, with a number for each cell, shaded by its size.
 pub(super) fn draw(sheet: &mut Drawing, figures: &SweepFigures) {
     let facts = &figures.facts;
     sheet.title(&facts.plan);
@@ -51,17 +54,18 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &SweepFigures) {
     let names = cases(figures, 0).iter();
     let widest = names.map(|name| sheet.room(name, ink)).fold(0.0, f64::max);
     let left = MARGIN + widest.min(WIDEST) + GUTTER;
-    let (columns, groups) = (cases(figures, 1), cases(figures, 2));
-    let all = f64::from(SIZE.0) - MARGIN - left - GUTTER * (groups.len() - 1) as f64;
-    let width = all / (columns.len() * groups.len()) as f64;
+    let columns = cases(figures, 1);
+    let groups = cases(figures, 2);
+    let total_width = f64::from(SIZE.0) - MARGIN - left - GUTTER * (groups.len() - 1) as f64;
+    let width = total_width / (columns.len() * groups.len()) as f64;
     let x = |group: usize, column: usize| {
         left + width * (group * columns.len() + column) as f64 + GUTTER * group as f64
     };
     for (index, block) in BLOCKS.iter().enumerate() {
         let top = TOP + index as f64 * block_height(figures);
         sheet.text((MARGIN, top), block.label, TextAnchor::Start, ink.bold());
-        let most = (0..facts.cells.len()).filter_map(|cell| value(figures, cell, block));
-        let most = most.fold(0.0, f64::max);
+        let largest = (0..facts.cells.len()).filter_map(|cell| value(figures, cell, block));
+        let largest = largest.fold(0.0, f64::max);
         let head = top + ROW * (facts.axes.len() - 1) as f64;
         for (group, name) in groups.iter().enumerate() {
             let middle = x(group, 0) + width * columns.len() as f64 / 2.0;
@@ -84,7 +88,8 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &SweepFigures) {
                     .iter()
                     .position(|cell| wanted.starts_with(&cell.cases));
                 let value = cell.and_then(|cell| value(figures, cell, block));
-                let (x, share) = (x(group, column), value.unwrap_or_default() / most.max(1e-9));
+                let x = x(group, column);
+                let share = value.unwrap_or_default() / largest.max(1e-9);
                 let end = (x + width - 1.0, from + ROW - 1.0);
                 // With the square root, small values can be told from 0.
                 let opacity = 0.05 + 0.45 * share.sqrt();
@@ -103,31 +108,35 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &SweepFigures) {
     sheet.text(at, &caption, TextAnchor::Start, Font::label(MUTED));
 }
 
+/// The value of a block's figure in a cell, in the unit of the block's label.
 fn value(figures: &SweepFigures, cell: usize, block: &MetricPanel) -> Option<f64> {
     Some(figures.figure(cell, block.metric)?.value? * block.factor)
 }
 
+/// All combinations of a group and a column, from left to right.
 fn pairs(groups: usize, columns: usize) -> impl Iterator<Item = (usize, usize)> {
     (0..groups).flat_map(move |group| (0..columns).map(move |column| (group, column)))
 }
 
-/// The names of an axis's cases; one without a name if there is no such axis.
+/// The names of the cases of an axis, or a single empty name if the sweep has no such axis.
 fn cases(figures: &SweepFigures, axis: usize) -> &[String] {
     const NONE: &[String] = &[String::new()];
     let axis = figures.facts.axes.get(axis);
     axis.map_or(NONE, |axis| &axis.cases)
 }
 
+/// The height of one figure's block: its rows, and room for its headings.
 fn block_height(figures: &SweepFigures) -> f64 {
     ROW * (cases(figures, 0).len() as f64 + 4.2)
 }
 
-const MOST_COLUMNS: usize = 12;
+const MAX_COLUMNS: usize = 12;
 const TOP: f64 = 58.0;
 const FOOT: f64 = 26.0;
 const ROW: f64 = 24.0;
 const MARGIN: f64 = 16.0;
 const GUTTER: f64 = 16.0;
+/// The maximum width of a row's name.
 const WIDEST: f64 = 200.0;
 
 #[cfg(test)]

@@ -11,11 +11,14 @@ pub(super) fn applies(figures: &Figures) -> bool {
     rows(figures).next().is_some()
 }
 
+/// Draws a line of percentiles for each kind of operation, with the name at its end.
 pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
-    let all = || rows(figures).flat_map(points);
-    let slowest = all().map(|(_, ms)| ms).fold(1.0, f64::max);
-    let fastest = all().map(|(_, ms)| ms).fold(slowest / 10.0, f64::min);
-    let nines = all().map(|(nines, _)| nines).fold(1.0, f64::max);
+    let all_points = || rows(figures).flat_map(points);
+    let slowest = all_points().map(|(_, ms)| ms).fold(1.0, f64::max);
+    let fastest = all_points()
+        .map(|(_, ms)| ms)
+        .fold(slowest / 10.0, f64::min);
+    let nines = all_points().map(|(nines, _)| nines).fold(1.0, f64::max);
     let marks = [
         (0.0, "0"),
         (0.5, "50"),
@@ -48,8 +51,12 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
             .map(|(nines, ms)| frame.at((nines, ms.log10())))
             .collect();
         sheet.line(&line, colour, 2.0);
-        ends.extend(line.last().map(|end| (*end, row, colour)));
+        if let Some(end) = line.last() {
+            ends.push((*end, row, colour));
+        }
     }
+
+    // Place the names from top to bottom, and push each one down if it would overlap the one above.
     ends.sort_by(|((_, a), ..), ((_, b), ..)| a.total_cmp(b));
     let mut free = f64::NEG_INFINITY;
     for ((right, end), row, colour) in ends {
@@ -64,6 +71,7 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
     }
 }
 
+/// The latency distributions to draw: those of successful operations, with enough observations.
 fn rows(figures: &Figures) -> impl Iterator<Item = &LatencyRow> {
     figures
         .latency
@@ -72,7 +80,7 @@ fn rows(figures: &Figures) -> impl Iterator<Item = &LatencyRow> {
         .filter(|row| row.ms.count >= FEW)
 }
 
-/// The percentiles as (nines, ms), up to the last one that is not just the maximum.
+/// A distribution's percentiles as (number of nines, ms). Percentiles too high for the number of observations are left out.
 fn points(row: &LatencyRow) -> impl Iterator<Item = (f64, f64)> {
     let resolved = 1.0 - 1.0 / row.ms.count.max(2) as f64;
     let within = row

@@ -1,5 +1,7 @@
-//! Plots of a run, a sweep, a prediction or a layout, as SVG, PNG or PDF. Plots with nothing to show are left out, and those of a
-//! run that would show percentages of fewer than [`FEW`](tidemark_stats::rate::FEW) operations.
+//! Plots of a run, a sweep, a prediction or a ring layout, as SVG, PNG or PDF.
+//!
+//! Plots with nothing to show are left out. So are plots of a run that would show percentages of fewer than
+//! [`FEW`](tidemark_stats::rate::FEW) operations.
 
 mod availability;
 mod axis;
@@ -38,8 +40,9 @@ pub struct Plot {
     /// The file name without its extension.
     pub name: String,
     sheet: Drawing,
+    /// The version for the screen of a phone, if there is one.
     narrow: Option<Drawing>,
-    /// Its form as a PDF, if that is another.
+    /// The version for PDF, if it differs from `sheet`.
     paper: Option<Drawing>,
     caption: String,
     chapter: ReportSection,
@@ -74,13 +77,14 @@ impl Plot {
         &self.caption
     }
 
+    /// The chapter of a sweep's report in which the plot belongs.
     #[doc(hidden)]
     #[must_use]
     pub fn chapter(&self) -> ReportSection {
         self.chapter
     }
 
-    /// Its data as CSV. Only the plots that a plan or a command describes have it.
+    /// The plot's data as CSV. `None` unless a plan or a command describes the plot.
     #[doc(hidden)]
     #[must_use]
     pub fn csv(&self) -> Option<&str> {
@@ -115,7 +119,7 @@ impl Plot {
 /// Draws all plots of a run that have something to show.
 #[must_use]
 pub fn render(figures: &Figures) -> Vec<Plot> {
-    drawn(KINDS, figures)
+    draw_applicable(KINDS, figures)
 }
 
 /// The file of a run that [`render_clock_distance`] draws.
@@ -132,10 +136,11 @@ pub fn render_clock_distance(figures: &Figures, table: &str) -> Option<Plot> {
         narrow: Some(|_| NARROW),
         draw: clock_distance::draw,
     };
-    drawn(&[kind], &clock_distance::Series::read(figures, table)).pop()
+    draw_applicable(&[kind], &clock_distance::Series::read(figures, table)).pop()
 }
 
-/// Draws how likely a read has a write, from pairs of the write's age in milliseconds and that share. `None` for fewer than two.
+/// Plots the share of reads that saw a write against the write's age. `curve` has pairs of (age in ms, share). `None` for fewer than two
+/// points.
 #[must_use]
 pub fn render_seen(curve: &[(f64, f64)]) -> Option<Plot> {
     let kind = PlotKind {
@@ -146,7 +151,7 @@ pub fn render_seen(curve: &[(f64, f64)]) -> Option<Plot> {
         narrow: Some(|_| NARROW),
         draw: |sheet, curve| seen::draw(sheet, curve),
     };
-    drawn(&[kind], &curve).pop()
+    draw_applicable(&[kind], &curve).pop()
 }
 
 /// Draws the latency of each request of a test over time. `None` without requests.
@@ -155,12 +160,12 @@ pub fn render_requests(requests: &Requests) -> Option<Plot> {
     let kind = PlotKind {
         name: "requests",
         caption: "The latency of each request over time. Partitions are shaded.",
-        applies: |it: &Requests| it.by_outcome.iter().any(|points| !points.is_empty()),
+        applies: |requests: &Requests| requests.by_outcome.iter().any(|points| !points.is_empty()),
         size: |_| SIZE,
         narrow: Some(|_| NARROW),
         draw: requests::draw,
     };
-    drawn(&[kind], requests).pop()
+    draw_applicable(&[kind], requests).pop()
 }
 
 /// Draws all default plots of a sweep's figures that have something to show, in the order of its report.
@@ -180,13 +185,14 @@ fn render_fixed(figures: &SweepFigures) -> Vec<Plot> {
             narrow: None,
             draw: choices::draw,
         };
-        return drawn(&[kind], &choices);
+        return draw_applicable(&[kind], &choices);
     }
-    drawn(SWEEP_KINDS, figures)
+    draw_applicable(SWEEP_KINDS, figures)
 }
 
+/// Draws freshness by age for one cell, with a curve for each back-end and for the prediction.
 pub fn render_overlay(overlay: &PredictionOverlay) -> Vec<Plot> {
-    drawn(OVERLAY_KINDS, overlay)
+    draw_applicable(OVERLAY_KINDS, overlay)
 }
 
 /// Draws a plot for each predicted group of cells, named after the group in characters that are safe in a path.
@@ -211,7 +217,7 @@ pub(crate) fn render_predicted(figures: &SweepFigures) -> Vec<Plot> {
             let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
             let name = words.join("-");
             let caption = format!("{} The cells are those of {title}.", kind.caption);
-            drawn(std::slice::from_ref(&kind), &Group { title, cells })
+            draw_applicable(std::slice::from_ref(&kind), &Group { title, cells })
                 .into_iter()
                 .map(move |plot| Plot {
                     name: name.clone(),
@@ -223,13 +229,14 @@ pub(crate) fn render_predicted(figures: &SweepFigures) -> Vec<Plot> {
     groups.collect()
 }
 
-/// Draws a layout, if it has nodes.
+/// Draws each node's share of the keys in a ring layout. `None` without nodes.
 #[must_use]
 pub fn render_ring(figures: &RingFigures) -> Option<Plot> {
-    drawn(RING_KINDS, figures).pop()
+    draw_applicable(RING_KINDS, figures).pop()
 }
 
-fn drawn<F>(kinds: &[PlotKind<F>], figures: &F) -> Vec<Plot> {
+/// Draws each kind of plot that applies to these figures.
+fn draw_applicable<F>(kinds: &[PlotKind<F>], figures: &F) -> Vec<Plot> {
     kinds
         .iter()
         .filter(|kind| (kind.applies)(figures))
@@ -237,11 +244,14 @@ fn drawn<F>(kinds: &[PlotKind<F>], figures: &F) -> Vec<Plot> {
         .collect()
 }
 
+/// A function that returns the width and height of a plot for the given figures.
 type SizeFn<F> = fn(&F) -> (u32, u32);
 
+/// How to draw one kind of plot from figures of type `F`.
 struct PlotKind<F> {
     name: &'static str,
     caption: &'static str,
+    /// Returns true if the figures have something to show in this plot.
     applies: fn(&F) -> bool,
     size: SizeFn<F>,
     /// The size for the screen of a phone. `None` if the plot needs more room.
@@ -250,20 +260,22 @@ struct PlotKind<F> {
 }
 
 impl<F> PlotKind<F> {
+    /// Draws this kind of plot at its normal size and, if it has one, at its narrow size.
     fn plot(&self, figures: &F) -> Plot {
-        let drawn = |size: SizeFn<F>| {
+        let draw_at = |size: SizeFn<F>| {
             let mut sheet = Drawing::new(size(figures));
             (self.draw)(&mut sheet, figures);
             sheet
         };
         Plot {
-            narrow: self.narrow.map(drawn),
+            narrow: self.narrow.map(draw_at),
             caption: self.caption.to_owned(),
-            ..Plot::new(self.name, drawn(self.size))
+            ..Plot::new(self.name, draw_at(self.size))
         }
     }
 }
 
+/// Builds the [`PlotKind`] of a module that has the functions `applies` and `draw`.
 macro_rules! kind {
     ($name:ident, $caption:literal, $size:expr, $narrow:expr) => {
         PlotKind {
@@ -277,6 +289,7 @@ macro_rules! kind {
     };
 }
 
+/// The plots of a single run.
 const KINDS: &[PlotKind<Figures>] = &[
     kind!(
         staleness,

@@ -17,12 +17,13 @@ fn ages(oldest: f64, label: &'static str) -> Axis {
     axis
 }
 
+/// The position of an age on the axis that [`ages`] builds.
 fn age(ms: f64) -> f64 {
     ms.max(ZERO_AGE_MS).log10()
 }
 
-/// An axis of percentiles, placed by their number of nines, up to `most`.
-fn percentiles(most: f64, label: &'static str) -> Axis {
+/// An axis of percentiles, placed by their number of nines (2 for 99%), up to `max_nines`.
+fn percentiles(max_nines: f64, label: &'static str) -> Axis {
     let marks = [
         (0.0, "0"),
         (0.5, "50"),
@@ -34,34 +35,38 @@ fn percentiles(most: f64, label: &'static str) -> Axis {
     let ticks = marks.map(|(share, name)| (nines(share), name.to_owned()));
     Axis {
         from: 0.0,
-        until: most,
+        until: max_nines,
         ticks: ticks
             .into_iter()
-            .filter(|(at, _)| *at < most + 1e-9)
+            .filter(|(at, _)| *at < max_nines + 1e-9)
             .collect(),
         label,
     }
 }
 
-/// The latencies between `least` and `most` nines, as (nines, ms).
-fn points(times: &Latencies, (least, most): (f64, f64)) -> Vec<(f64, f64)> {
+/// The percentiles from `min_nines` to `max_nines` nines (2 for 99%), as (nines, ms).
+fn points(times: &Latencies, (min_nines, max_nines): (f64, f64)) -> Vec<(f64, f64)> {
     let points = times.points.iter();
     let points = points.map(|(share, ms)| (nines(*share), ms.max(SHORTEST_MS)));
-    let shown = least - 1e-9..most + 1e-9;
+    let shown = min_nines - 1e-9..max_nines + 1e-9;
     points.filter(|(at, _)| shown.contains(at)).collect()
 }
 
+/// The number of nines in a share: 2 for 99%.
 fn nines(share: f64) -> f64 {
     -(1.0 - share).log10()
 }
 
+/// The end of a plot's title, which says if it includes a prediction.
 fn describe(overlay: &PredictionOverlay) -> &'static str {
-    match overlay.sources.iter().any(OverlaySeries::is_predicted) {
-        true => ", predicted and measured",
-        false => "",
+    if overlay.sources.iter().any(OverlaySeries::is_predicted) {
+        ", predicted and measured"
+    } else {
+        ""
     }
 }
 
+/// Draws the legend: the name of each source in its colour.
 fn keys(sheet: &mut Drawing, frame: &PlotArea, overlay: &PredictionOverlay) {
     for (index, (source, colour)) in overlay.sources.iter().zip(SERIES).enumerate() {
         let at = (frame.right, 24.0 + 18.0 * index as f64);

@@ -9,14 +9,14 @@ use plotters::prelude::{Color as _, DrawingArea, DrawingBackend};
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 use plotters::style::{FontDesc, FontFamily, FontStyle, FontTransform, TextStyle, register_font};
 
-/// Draws larger than shown, because the backend knows only whole pixels.
+/// Renders a drawing as SVG. It is drawn larger and then scaled down, because the backend knows only whole pixels.
 pub(super) fn svg(sheet: &Drawing) -> String {
     let shown = sheet.size;
-    let fine = (shown.0 * FINE, shown.1 * FINE);
+    let fine = (shown.0 * SVG_SCALE, shown.1 * SVG_SCALE);
     let mut svg = String::new();
     Canvas {
         area: SVGBackend::with_string(&mut svg, fine).into_drawing_area(),
-        scale: f64::from(FINE),
+        scale: f64::from(SVG_SCALE),
         cuts_dashes: false,
     }
     .paint(sheet);
@@ -24,7 +24,8 @@ pub(super) fn svg(sheet: &Drawing) -> String {
     dashed(&svg.replacen(&size(fine), &size(shown), 1), sheet)
 }
 
-/// Gives the lines of an SVG their dashes. The backend has none, and an element for each dash would make a report far larger.
+/// Adds dash patterns to the lines of a finished SVG. The backend cannot draw dashes, and an element for each dash would make a report far
+/// larger.
 fn dashed(svg: &str, sheet: &Drawing) -> String {
     let mut lines = sheet.marks().iter().filter_map(|mark| match mark {
         Shape::Line { dashes, .. } => Some(*dashes),
@@ -33,49 +34,55 @@ fn dashed(svg: &str, sheet: &Drawing) -> String {
     let parts = svg.split_inclusive("<polyline ").map(|part| {
         let dashes = lines.next().unwrap_or_default().iter();
         let lengths: Vec<_> = dashes
-            .map(|it| (it * f64::from(FINE)).to_string())
+            .map(|length| (length * f64::from(SVG_SCALE)).to_string())
             .collect();
-        match lengths.is_empty() {
-            true => part.to_owned(),
-            false => format!("{part}stroke-dasharray=\"{}\" ", lengths.join(" ")),
+        if lengths.is_empty() {
+            part.to_owned()
+        } else {
+            format!("{part}stroke-dasharray=\"{}\" ", lengths.join(" "))
         }
     });
     parts.collect()
 }
 
-/// Cuts a line into its dashes.
+/// Cuts a line into its dashes. `dashes` has the lengths of dashes and gaps in turn.
 fn cut(points: &[Point], dashes: &[f64]) -> Vec<Vec<Point>> {
     let mut pieces = vec![points[..1].to_vec()];
-    let mut left = dashes[0];
+    let mut remaining = dashes[0];
     for pair in points.windows(2) {
-        let (mut from, to) = (pair[0], pair[1]);
+        let mut from = pair[0];
+        let to = pair[1];
         loop {
             let length = (to.0 - from.0).hypot(to.1 - from.1);
             let last = pieces.len() - 1;
-            if length <= left {
-                left -= length;
+            if length <= remaining {
+                remaining -= length;
                 pieces[last].push(to);
                 break;
             }
-            let share = left / length;
+            let share = remaining / length;
             from = (
                 from.0 + share * (to.0 - from.0),
                 from.1 + share * (to.1 - from.1),
             );
             pieces[last].push(from);
             pieces.push(vec![from]);
-            left = dashes[(last + 1) % dashes.len()];
+            remaining = dashes[(last + 1) % dashes.len()];
         }
     }
+
+    // Every second piece is a gap.
     pieces.into_iter().step_by(2).collect()
 }
 
+/// Renders a drawing as a PNG file.
 pub(super) fn png(sheet: &Drawing) -> Vec<u8> {
-    let (width, height) = (sheet.size.0 * SHARP, sheet.size.1 * SHARP);
+    let width = sheet.size.0 * PNG_SCALE;
+    let height = sheet.size.1 * PNG_SCALE;
     let mut pixels = vec![0; (width * height * 3) as usize];
     Canvas {
         area: BitMapBackend::with_buffer(&mut pixels, (width, height)).into_drawing_area(),
-        scale: f64::from(SHARP),
+        scale: f64::from(PNG_SCALE),
         cuts_dashes: true,
     }
     .paint(sheet);
@@ -93,18 +100,23 @@ pub(super) fn png(sheet: &Drawing) -> Vec<u8> {
 struct Canvas<DB: DrawingBackend> {
     area: DrawingArea<DB, Shift>,
     scale: f64,
+    /// True if dashed lines must be drawn dash by dash. For SVG, `dashed` adds the patterns afterwards.
     cuts_dashes: bool,
 }
 
 impl<DB: DrawingBackend> Canvas<DB> {
+    /// Fills the background, and draws all shapes of a drawing in order.
     fn paint(&self, sheet: &Drawing) {
         // Fails only for bytes that are not a font, which drawing would report.
         let _ = register_font(FONT, FontStyle::Normal, notosans::REGULAR_TTF);
         let _ = register_font(FONT, FontStyle::Bold, notosans::BOLD_TTF);
         self.area.fill(&PAPER).expect(IN_MEMORY);
-        sheet.marks().iter().for_each(|mark| self.mark(mark));
+        for mark in sheet.marks() {
+            self.mark(mark);
+        }
     }
 
+    /// Draws one shape with the backend.
     fn mark(&self, mark: &Shape) {
         match mark {
             Shape::Line {
@@ -139,7 +151,8 @@ impl<DB: DrawingBackend> Canvas<DB> {
                 self.put(&Rectangle::new(corners, colour.mix(*opacity).filled()));
             }
             Shape::Dot { at, colour, radius } => {
-                let (at, radius) = (self.pixel(*at), self.length(*radius));
+                let at = self.pixel(*at);
+                let radius = self.length(*radius);
                 self.put(&Circle::new(at, radius, colour.filled()));
             }
             Shape::Text {
@@ -176,6 +189,7 @@ impl<DB: DrawingBackend> Canvas<DB> {
         FontDesc::new(FontFamily::SansSerif, look.size * self.scale, style).color(&look.colour)
     }
 
+    /// Converts a length from logical to physical pixels.
     fn length(&self, length: f64) -> u32 {
         (length * self.scale).round() as u32
     }
@@ -184,11 +198,13 @@ impl<DB: DrawingBackend> Canvas<DB> {
         points.iter().map(|point| self.pixel(*point)).collect()
     }
 
+    /// Converts a point from logical to physical pixels.
     fn pixel(&self, (x, y): (f64, f64)) -> (i32, i32) {
         let at = |length: f64| (length * self.scale).round() as i32;
         (at(x), at(y))
     }
 
+    /// Draws one element of the `plotters` crate.
     fn put<'b, E>(&self, element: &'b E)
     where
         &'b E: plotters::element::PointCollection<'b, (i32, i32)>,
@@ -198,8 +214,9 @@ impl<DB: DrawingBackend> Canvas<DB> {
     }
 }
 
-const FINE: u32 = 4;
-const SHARP: u32 = 2;
+/// Physical pixels per logical pixel, in SVG and in PNG.
+const SVG_SCALE: u32 = 4;
+const PNG_SCALE: u32 = 2;
 /// The family name of the embedded font. Browsers choose their own font for it.
 const FONT: &str = "sans-serif";
 const IN_MEMORY: &str = "a drawing in memory does not fail";

@@ -8,7 +8,7 @@ use pdf_writer::{Content, Finish as _, Name, Pdf, Rect, Ref};
 use plotters::style::RGBColor;
 use std::collections::BTreeMap;
 
-/// One page, of the size that the sheet has on paper.
+/// Renders a drawing as a PDF of one page, of the size that the drawing has on paper.
 pub(super) fn pdf(sheet: &Drawing) -> Vec<u8> {
     let (width, height) = sheet.size;
     let size = (width as f32, height as f32);
@@ -21,7 +21,9 @@ pub(super) fn pdf(sheet: &Drawing) -> Vec<u8> {
     let scale = sheet.scale as f32;
     page.content.transform([scale, 0.0, 0.0, scale, 0.0, 0.0]);
     page.content.set_line_join(LineJoinStyle::RoundJoin);
-    sheet.marks().iter().for_each(|mark| page.mark(mark));
+    for mark in sheet.marks() {
+        page.mark(mark);
+    }
     page.finish((size.0 * scale, size.1 * scale))
 }
 
@@ -29,13 +31,14 @@ pub(super) fn pdf(sheet: &Drawing) -> Vec<u8> {
 struct Page {
     height: f32,
     content: Content,
-    /// The object of each letter in use, by whether it is bold.
+    /// The PDF object of each glyph in use, by (is bold, glyph ID).
     letters: BTreeMap<(bool, u16), Ref>,
-    /// The object of each opacity in use, in per mille.
+    /// The PDF object of each opacity in use, by the opacity in thousandths.
     opacities: BTreeMap<u16, Ref>,
 }
 
 impl Page {
+    /// Appends the PDF operators that draw one shape.
     fn mark(&mut self, mark: &Shape) {
         match mark {
             Shape::Line {
@@ -44,7 +47,7 @@ impl Page {
                 width,
                 dashes,
             } => {
-                let [r, g, b] = shares(*colour);
+                let [r, g, b] = rgb_fractions(*colour);
                 self.content.set_stroke_rgb(r, g, b);
                 self.content.set_line_width(*width as f32);
                 let dashes = dashes.iter().map(|length| *length as f32);
@@ -79,7 +82,8 @@ impl Page {
                 look,
             } => self.text(*at, text, *anchor, *look),
             Shape::Upright { at, text, look } => {
-                let (x, y) = (at.0 as f32, self.height - at.1 as f32);
+                let x = at.0 as f32;
+                let y = self.height - at.1 as f32;
                 self.content.save_state();
                 self.content.transform([0.0, 1.0, -1.0, 0.0, x, y]);
                 let origin = (0.0, f64::from(self.height));
@@ -89,9 +93,11 @@ impl Page {
         }
     }
 
+    /// Appends a path through these points, flipping y to PDF's direction.
     fn path(&mut self, points: &[(f64, f64)]) {
         for (index, (x, y)) in points.iter().enumerate() {
-            let (x, y) = (*x as f32, self.height - *y as f32);
+            let x = *x as f32;
+            let y = self.height - *y as f32;
             if index == 0 {
                 self.content.move_to(x, y);
             } else {
@@ -100,20 +106,22 @@ impl Page {
         }
     }
 
+    /// Fills the polygon with these corners.
     fn fill(&mut self, points: &[(f64, f64)], colour: RGBColor, opacity: f64) {
-        let [r, g, b] = shares(colour);
+        let [r, g, b] = rgb_fractions(colour);
         let opacity = (opacity * 1_000.0).round() as u16;
-        let next = self.next();
-        self.opacities.entry(opacity).or_insert(next);
+        let next_object = self.next_object();
+        self.opacities.entry(opacity).or_insert(next_object);
         self.content.save_state();
-        self.content.set_parameters(Name(&named(b'O', opacity)));
+        self.content
+            .set_parameters(Name(&resource_name(b'O', opacity)));
         self.content.set_fill_rgb(r, g, b);
         self.path(points);
         self.content.fill_nonzero();
         self.content.restore_state();
     }
 
-    /// Text has the size that browsers give it in the SVG.
+    /// Draws a text as outlines, at the size that browsers give it in the SVG.
     fn text(&mut self, (x, y): (f64, f64), text: &str, anchor: TextAnchor, look: Font) {
         let font = face(look);
         let scale = look.size as f32 / 1.24 / font.units_per_em().unwrap_or(1_000.0);
@@ -128,25 +136,29 @@ impl Page {
             };
         // The baseline is half a capital's height below the middle.
         let base = self.height - y as f32 - 0.357 * look.size as f32 / 1.24;
-        let [r, g, b] = shares(look.colour);
+        let [r, g, b] = rgb_fractions(look.colour);
         self.content.set_fill_rgb(r, g, b);
         for letter in letters {
-            let next = self.next();
-            self.letters.entry((look.is_bold, letter.0)).or_insert(next);
+            let next_object = self.next_object();
+            self.letters
+                .entry((look.is_bold, letter.0))
+                .or_insert(next_object);
             self.content.save_state();
             self.content.transform([scale, 0.0, 0.0, scale, left, base]);
             self.content
-                .x_object(Name(&named(kind(look.is_bold), letter.0)));
+                .x_object(Name(&resource_name(font_prefix(look.is_bold), letter.0)));
             self.content.restore_state();
             left += advance(&letter);
         }
     }
 
-    fn next(&self) -> Ref {
+    /// The first object number that no letter or opacity uses yet.
+    fn next_object(&self) -> Ref {
         let used = self.letters.len() + self.opacities.len();
-        Ref::new(FIRST + i32::try_from(used).expect("a plot has few letters"))
+        Ref::new(FIRST_OBJECT + i32::try_from(used).expect("a plot has few letters"))
     }
 
+    /// Writes the PDF file, with the page and the letters and opacities that it uses.
     fn finish(self, (width, height): (f32, f32)) -> Vec<u8> {
         let mut pdf = Pdf::new();
         let [catalog, pages, page, content] = [1, 2, 3, 4].map(Ref::new);
@@ -158,12 +170,12 @@ impl Page {
         let mut resources = written.resources();
         let mut objects = resources.x_objects();
         for ((is_bold, letter), object) in &self.letters {
-            objects.pair(Name(&named(kind(*is_bold), *letter)), object);
+            objects.pair(Name(&resource_name(font_prefix(*is_bold), *letter)), object);
         }
         objects.finish();
         let mut states = resources.ext_g_states();
         for (opacity, object) in &self.opacities {
-            states.pair(Name(&named(b'O', *opacity)), object);
+            states.pair(Name(&resource_name(b'O', *opacity)), object);
         }
         states.finish();
         resources.finish();
@@ -201,42 +213,49 @@ fn outline(look: Font, letter: GlyphId) -> (Vec<u8>, Rect) {
             content.move_to(from.x, from.y);
         }
         pen = Some(*to);
+
+        // PDF has only cubic curves. A quadratic one becomes cubic with control points two thirds of the way to its own.
         let third = |end: &Point, control: &Point| {
             let part = |end: f32, control: f32| end + (control - end) * 2.0 / 3.0;
             (part(end.x, control.x), part(end.y, control.y))
         };
-        let (one, other) = match curve {
+        let (first, second) = match curve {
             OutlineCurve::Line(..) => {
                 content.line_to(to.x, to.y);
                 continue;
             }
             OutlineCurve::Quad(_, control, _) => (third(from, control), third(to, control)),
-            OutlineCurve::Cubic(_, one, other, _) => ((one.x, one.y), (other.x, other.y)),
+            OutlineCurve::Cubic(_, first, second, _) => ((first.x, first.y), (second.x, second.y)),
         };
-        content.cubic_to(one.0, one.1, other.0, other.1, to.x, to.y);
+        content.cubic_to(first.0, first.1, second.0, second.1, to.x, to.y);
     }
     content.fill_nonzero();
-    let (min, max) = (outline.bounds.min, outline.bounds.max);
+    let min = outline.bounds.min;
+    let max = outline.bounds.max;
     let [left, right] = [min.x.min(max.x), min.x.max(max.x)];
     let [bottom, top] = [min.y.min(max.y), min.y.max(max.y)];
     let bounds = Rect::new(left, bottom, right, top);
     (content.finish().into_vec(), bounds)
 }
 
-fn kind(is_bold: bool) -> u8 {
+/// The first letter of a glyph's resource name: B for bold, R for regular.
+fn font_prefix(is_bold: bool) -> u8 {
     if is_bold { b'B' } else { b'R' }
 }
 
-fn named(kind: u8, number: u16) -> Vec<u8> {
-    let mut name = vec![kind];
+/// The name by which the page refers to a letter or an opacity, such as `B42` or `O180`.
+fn resource_name(prefix: u8, number: u16) -> Vec<u8> {
+    let mut name = vec![prefix];
     name.extend(number.to_string().bytes());
     name
 }
 
-fn shares(RGBColor(r, g, b): RGBColor) -> [f32; 3] {
+/// The red, green and blue of a colour, each from 0 to 1.
+fn rgb_fractions(RGBColor(r, g, b): RGBColor) -> [f32; 3] {
     [r, g, b].map(|part| f32::from(part) / 255.0)
 }
 
 /// The first object number for letters and opacities.
-const FIRST: i32 = 5;
+const FIRST_OBJECT: i32 = 5;
+/// A dot is drawn as a polygon with this many corners.
 const CORNERS: u32 = 24;

@@ -1,4 +1,4 @@
-//! A layout: each node's shares, beside what moves when nodes join or leave.
+//! The plot of a ring layout: each node's share of the keys, beside the share that moves when nodes join or leave.
 
 use super::axis::linear;
 use super::sheet::{Axis, Drawing, Font, INK, MUTED, PlotArea, SERIES, SIZE, TextAnchor};
@@ -9,8 +9,9 @@ pub(super) fn applies(figures: &RingFigures) -> bool {
     !figures.nodes.is_empty()
 }
 
+/// Draws each node's shares on the left, and the keys that membership changes move on the right.
 pub(super) fn draw(sheet: &mut Drawing, figures: &RingFigures) {
-    let series = if figures.nodes.len() > MOST_GROUPS {
+    let series = if figures.nodes.len() > MAX_GROUPS {
         &FIGURES[..1]
     } else {
         FIGURES
@@ -33,6 +34,7 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &RingFigures) {
     sheet.text(at, &caption, TextAnchor::Start, Font::label(MUTED));
 }
 
+/// Draws a group of bars for each node, and a dashed line at the even share.
 fn shares(
     sheet: &mut Drawing,
     figures: &RingFigures,
@@ -45,7 +47,7 @@ fn shares(
         .iter()
         .flat_map(|node| series.iter().map(|(_, share)| share(&node.shares)));
     let highest = all.fold(0.0, f64::max) * 100.0;
-    let step = nodes.len().div_ceil(MOST_NAMES);
+    let step = nodes.len().div_ceil(MAX_NAMES);
     let names = (0..nodes.len()).step_by(step);
     let x = Axis {
         from: 0.0,
@@ -73,6 +75,7 @@ fn shares(
     frame
 }
 
+/// Names the series of bars in their colours, beside the label of the y axis.
 fn legend(sheet: &mut Drawing, series: &[ShareSelector]) {
     let mut left = 40.0 + sheet.room(SHARE, Font::label(MUTED));
     for ((name, _), colour) in series.iter().zip(SERIES) {
@@ -83,6 +86,7 @@ fn legend(sheet: &mut Drawing, series: &[ShareSelector]) {
     }
 }
 
+/// Draws a bar for each membership change with the share of keys that moved, and a mark at the ideal share.
 fn movements(sheet: &mut Drawing, figures: &RingFigures, (top, bottom): (f64, f64)) {
     let changes = &figures.changes;
     let ends = changes
@@ -114,6 +118,7 @@ fn movements(sheet: &mut Drawing, figures: &RingFigures, (top, bottom): (f64, f6
     }
 }
 
+/// The label of a series of bars, and the function that selects its share.
 type ShareSelector = (&'static str, fn(&OwnershipShares) -> f64);
 
 const FIGURES: &[ShareSelector] = &[
@@ -122,12 +127,13 @@ const FIGURES: &[ShareSelector] = &[
     ("requests", |shares| shares.load),
 ];
 const SHARE: &str = "share per node, %";
-/// With more nodes, only the first figure is drawn.
-const MOST_GROUPS: usize = 24;
-/// With more nodes, only some are named.
-const MOST_NAMES: usize = 12;
+/// With more nodes than this, only the first series of bars is drawn.
+const MAX_GROUPS: usize = 24;
+/// With more nodes than this, only some are named on the axis.
+const MAX_NAMES: usize = 12;
+/// The fraction of a node's slot on the axis that its bars fill.
 const FILLED: f64 = 0.78;
 const BARS_END: f64 = 520.0;
 const MOVED_START: f64 = 590.0;
-/// The number of changes that there is room for.
+/// The number of membership changes that the right panel has room for.
 const ROWS: f64 = 2.0;

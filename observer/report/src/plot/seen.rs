@@ -3,12 +3,11 @@
 use super::axis::{linear, logarithmic};
 use super::sheet::{Drawing, SERIES};
 
+/// Draws the curve, which has pairs of (age in ms, share of reads that saw the write).
 pub(super) fn draw(sheet: &mut Drawing, curve: &[(f64, f64)]) {
     let ages = curve.iter().map(|(ms, _)| ms.max(YOUNGEST_MS));
-    let (youngest, oldest) = (
-        ages.clone().fold(f64::MAX, f64::min),
-        ages.fold(0.0, f64::max),
-    );
+    let youngest = ages.clone().fold(f64::MAX, f64::min);
+    let oldest = ages.fold(0.0, f64::max);
     let x = logarithmic(
         youngest / 1.3,
         oldest * 1.3,
@@ -24,4 +23,5 @@ pub(super) fn draw(sheet: &mut Drawing, curve: &[(f64, f64)]) {
     }
 }
 
+/// Younger writes are drawn at this age, because the axis is logarithmic.
 const YOUNGEST_MS: f64 = 0.1;

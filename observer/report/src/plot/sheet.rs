@@ -3,14 +3,16 @@
 use super::font;
 use plotters::style::RGBColor;
 
+/// A plot as a list of shapes, independent of the file format. Variables of this type are called `sheet`.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Drawing {
     pub(super) size: (u32, u32),
-    /// Points per logical pixel, on paper.
+    /// Typographic points per logical pixel, when printed.
     pub(super) scale: f64,
     marks: Vec<Shape>,
 }
 
+/// One element of a drawing, in logical pixels.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Shape {
     Line {
@@ -46,20 +48,24 @@ pub(super) enum Shape {
     Upright { at: Point, text: String, look: Font },
 }
 
-/// From the upper left corner.
+/// A position (x, y) in logical pixels from the upper left corner.
 pub(super) type Point = (f64, f64);
 
+/// An axis of a plot: its range of values, its ticks and its label.
 pub(super) struct Axis {
     /// The value at the left or the bottom; `until` is at the other end.
     pub(super) from: f64,
     pub(super) until: f64,
+    /// The value and the label of each tick.
     pub(super) ticks: Vec<(f64, String)>,
     pub(super) label: &'static str,
 }
 
 /// The part of a sheet that two axes span.
 pub(super) struct PlotArea {
+    /// The values at the left and the right edge.
     x: (f64, f64),
+    /// The values at the bottom and the top edge.
     y: (f64, f64),
     pub(super) left: f64,
     pub(super) right: f64,
@@ -67,6 +73,7 @@ pub(super) struct PlotArea {
     pub(super) bottom: f64,
 }
 
+/// Which part of a text is placed at its x position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TextAnchor {
     Start,
@@ -85,7 +92,7 @@ pub(super) struct Font {
 pub(super) const SIZE: (u32, u32) = (800, 420);
 /// The size of plots for the screen of a phone.
 pub(super) const NARROW: (u32, u32) = (440, 360);
-/// Points per logical pixel, at which most plots are as wide as the text of a paper.
+/// Typographic points per logical pixel. At this scale, most plots are as wide as the text of a paper.
 const SCALE: f64 = 0.6;
 pub(super) const INK: RGBColor = RGBColor(0x22, 0x22, 0x22);
 pub(super) const MUTED: RGBColor = RGBColor(0x66, 0x66, 0x66);
@@ -103,6 +110,7 @@ pub(super) const SERIES: [RGBColor; 6] = [
 pub(super) const FAULT: RGBColor = RGBColor(0xE6, 0x9F, 0x00);
 
 impl Font {
+    /// The regular font for labels, in this colour.
     #[must_use]
     pub(super) const fn label(colour: RGBColor) -> Self {
         Self {
@@ -130,7 +138,7 @@ impl Drawing {
         }
     }
 
-    /// A sheet that is exactly this wide on paper, with texts of the usual size. Its height is left to the caller.
+    /// An empty drawing that prints exactly `width_mm` wide, with texts of the usual size. The caller must set its height.
     pub(super) fn printed(width_mm: f64) -> Self {
         let points = width_mm * 72.0 / 25.4;
         let width = (points / SCALE).floor();
@@ -178,7 +186,8 @@ impl Drawing {
         x: &Axis,
         y: &Axis,
     ) -> PlotArea {
-        let (width, height) = (f64::from(self.size.0), f64::from(self.size.1));
+        let width = f64::from(self.size.0);
+        let height = f64::from(self.size.1);
         let muted = Font::label(MUTED);
         self.title(title);
         self.text((16.0, 54.0), y.label, TextAnchor::Start, muted);
@@ -250,6 +259,7 @@ impl Drawing {
         frame
     }
 
+    /// Draws the plot's title in its upper left corner.
     pub(super) fn title(&mut self, title: &str) {
         let look = Font {
             size: 21.0,
@@ -266,6 +276,7 @@ impl Drawing {
         self.stroke(points, colour, width, &[7.0, 5.0]);
     }
 
+    /// Draws a line through `points`. `dashes` has the lengths of dashes and gaps in turn, and is empty for a solid line.
     pub(super) fn stroke(
         &mut self,
         points: &[Point],
@@ -281,6 +292,7 @@ impl Drawing {
         });
     }
 
+    /// Fills the polygon with these corners.
     pub(super) fn area(&mut self, points: &[Point], colour: RGBColor, opacity: f64) {
         self.marks.push(Shape::Area {
             points: points.to_vec(),
@@ -289,6 +301,7 @@ impl Drawing {
         });
     }
 
+    /// Fills the rectangle between two opposite corners.
     pub(super) fn bar(&mut self, from: Point, to: Point, colour: RGBColor, opacity: f64) {
         self.marks.push(Shape::Bar {
             corners: [from, to],
@@ -310,11 +323,13 @@ impl Drawing {
         });
     }
 
+    /// Draws a text that reads from the bottom to the top, centred on `at`.
     pub(super) fn upright(&mut self, at: Point, text: &str, look: Font) {
         let text = text.to_owned();
         self.marks.push(Shape::Upright { at, text, look });
     }
 
+    /// The width of a text in the built-in font, in logical pixels.
     pub(super) fn width(&self, text: &str, look: Font) -> f64 {
         font::width(text, look)
     }
@@ -354,22 +369,26 @@ impl Drawing {
 }
 
 impl PlotArea {
+    /// Converts a value on the x axis to a pixel, clamped to the area.
     #[must_use]
     pub(super) fn x(&self, value: f64) -> f64 {
         self.left + share(value, self.x) * (self.right - self.left)
     }
 
+    /// Converts a value on the y axis to a pixel, clamped to the area.
     #[must_use]
     pub(super) fn y(&self, value: f64) -> f64 {
         self.bottom - share(value, self.y) * (self.bottom - self.top)
     }
 
+    /// Converts a pair of values to a pixel, clamped to the area.
     #[must_use]
     pub(super) fn at(&self, (x, y): (f64, f64)) -> (f64, f64) {
         (self.x(x), self.y(y))
     }
 }
 
+/// How far `value` lies along the way from `from` to `until`, clamped to 0..=1.
 fn share(value: f64, (from, until): (f64, f64)) -> f64 {
     ((value - from) / (until - from)).clamp(0.0, 1.0)
 }

@@ -6,16 +6,18 @@ use tidemark_metrics::figures::{Figures, SiblingCount};
 use tidemark_stats::rate::FEW;
 use tidemark_stats::words;
 
+/// True if there are enough reads, and some of them returned siblings.
 pub(super) fn applies(figures: &Figures) -> bool {
     let counts = figures.siblings.iter();
-    let all: u64 = counts.clone().map(|count| count.reads).sum();
+    let total: u64 = counts.clone().map(|count| count.reads).sum();
     let mut several = counts.filter(|count| count.versions > 1);
-    all >= FEW && several.any(|count| count.reads > 0)
+    total >= FEW && several.any(|count| count.reads > 0)
 }
 
+/// Draws a bar for each number of versions, with the share of reads that returned that many.
 pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
-    let all: u64 = figures.siblings.iter().map(|count| count.reads).sum();
-    let percent = |reads: u64| 100.0 * reads as f64 / all as f64;
+    let total: u64 = figures.siblings.iter().map(|count| count.reads).sum();
+    let percent = |reads: u64| 100.0 * reads as f64 / total as f64;
     let rows = rows(&figures.siblings);
     let y = Axis {
         from: rows.len() as f64,
@@ -27,8 +29,10 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
     let x = linear(0.0, percent(most), 5.0, "% of the reads that succeeded");
     let frame = sheet.frame("Siblings", (80.0, 170.0), &x, &y);
     for (index, row) in rows.iter().enumerate() {
-        let (top, bottom) = (frame.y(index as f64 + 0.22), frame.y(index as f64 + 0.78));
-        let (middle, end) = (f64::midpoint(top, bottom), frame.x(percent(row.reads)));
+        let top = frame.y(index as f64 + 0.22);
+        let bottom = frame.y(index as f64 + 0.78);
+        let middle = f64::midpoint(top, bottom);
+        let end = frame.x(percent(row.reads));
         let colour = if row.is_several { SERIES[1] } else { SERIES[0] };
         sheet.bar((frame.left, top), (end, bottom), colour, 1.0);
         sheet.text(
@@ -37,7 +41,7 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
             TextAnchor::End,
             Font::label(INK),
         );
-        let share = words::percent(row.reads as f64 / all as f64);
+        let share = words::percent(row.reads as f64 / total as f64);
         let text = format!("{} reads, {share}", words::count(row.reads));
         sheet.text(
             (end + 8.0, middle),
@@ -48,6 +52,7 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
     }
 }
 
+/// One bar of the plot.
 struct Row {
     versions: String,
     is_several: bool,
@@ -59,10 +64,10 @@ fn rows(counts: &[SiblingCount]) -> Vec<Row> {
     let counts = counts.iter().filter(|count| count.reads > 0);
     let counts: Vec<_> = counts.collect();
     let name = |versions: u64| match counts.len() {
-        0..=MOST => versions.to_string(),
+        0..=MAX_ROWS => versions.to_string(),
         _ => range(versions),
     };
-    let rows = counts.chunk_by(|one, other| name(one.versions) == name(other.versions));
+    let rows = counts.chunk_by(|left, right| name(left.versions) == name(right.versions));
     let rows = rows.map(|row| Row {
         versions: name(row[0].versions),
         is_several: row[0].versions > 1,
@@ -71,6 +76,7 @@ fn rows(counts: &[SiblingCount]) -> Vec<Row> {
     rows.collect()
 }
 
+/// The label of the row that this number of versions shares with others, such as "5–9".
 fn range(versions: u64) -> String {
     let after = STARTS.partition_point(|start| *start <= versions);
     let start = after.checked_sub(1).map_or(0, |index| STARTS[index]);
@@ -81,9 +87,9 @@ fn range(versions: u64) -> String {
     }
 }
 
-/// With more different numbers, higher ones share rows.
-const MOST: usize = 10;
-/// Where these rows begin.
+/// If reads returned more different numbers of versions than this, higher numbers share rows.
+const MAX_ROWS: usize = 10;
+/// The lowest number of versions in each row, when rows are shared.
 const STARTS: [u64; 12] = [1, 2, 3, 4, 5, 10, 20, 50, 100, 200, 500, 1_000];
 
 #[cfg(test)]

@@ -5,12 +5,14 @@ use super::sheet::{Drawing, FAULT, Font, INK, PlotArea, SERIES, TextAnchor};
 use tidemark_metrics::figures::{Figures, TimeBin};
 use tidemark_stats::interval::wilson;
 
+/// True if the run has enough reads, in at least two time bins.
 pub(super) fn applies(figures: &Figures) -> bool {
     let bins = figures.over_time.iter();
     let known = bins.filter(|bin| bin.stale.share.is_some());
     !figures.whole.stale.is_thin() && known.count() > 1
 }
 
+/// Draws the share of stale reads in each time bin, with a band for its 95% interval.
 pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
     let bins: Vec<_> = figures
         .over_time
@@ -20,9 +22,9 @@ pub(super) fn draw(sheet: &mut Drawing, figures: &Figures) {
     let start = figures.run.from_s;
     let end = figures.over_time.last();
     let end = end.map_or(start, |bin| bin.until_s);
-    let worth = clustering(&bins);
+    let design_effect = clustering(&bins);
     let ends = bins.iter().map(|bin| {
-        let (low, high) = wilson(share(bin), bin.stale.of as f64 / worth);
+        let (low, high) = wilson(share(bin), bin.stale.of as f64 / design_effect);
         (low * 100.0, high * 100.0)
     });
     let ends: Vec<_> = ends.collect();
@@ -64,7 +66,8 @@ fn share(bin: &TimeBin) -> f64 {
     bin.stale.share.unwrap_or_default()
 }
 
-/// How many reads are worth an independent one, because reads of one moment share their fate.
+/// Estimates the design effect: how many reads count as one independent read, given that reads at the same moment tend to be stale
+/// together.
 ///
 /// Estimated from how much neighbouring bins differ, so that a rise and fall over the run, which the line shows, is not taken for
 /// chance. The median keeps out the jumps where a fault begins or ends.
@@ -72,10 +75,13 @@ fn share(bin: &TimeBin) -> f64 {
 /// Reference: J. von Neumann et al., Annals of Mathematical Statistics 12 (1941), for the mean square successive difference.
 fn clustering(bins: &[&TimeBin]) -> f64 {
     let ratios = bins.windows(2).filter_map(|pair| {
-        let [one, other] = [pair[0], pair[1]].map(|bin| (share(bin), bin.stale.of as f64));
-        let both = (one.0 * one.1 + other.0 * other.1) / (one.1 + other.1);
-        let by_chance = both * (1.0 - both) * (1.0 / one.1 + 1.0 / other.1);
-        (by_chance > 0.0).then(|| (one.0 - other.0).powi(2) / by_chance)
+        let [first_share, second_share] = [pair[0], pair[1]].map(share);
+        let [first_reads, second_reads] = [pair[0], pair[1]].map(|bin| bin.stale.of as f64);
+        let pooled = (first_share * first_reads + second_share * second_reads)
+            / (first_reads + second_reads);
+        // The variance that the difference of the two shares would have if all reads were independent.
+        let variance = pooled * (1.0 - pooled) * (1.0 / first_reads + 1.0 / second_reads);
+        (variance > 0.0).then(|| (first_share - second_share).powi(2) / variance)
     });
     let mut ratios: Vec<f64> = ratios.collect();
     ratios.sort_unstable_by(f64::total_cmp);
@@ -85,6 +91,7 @@ fn clustering(bins: &[&TimeBin]) -> f64 {
 
 /// Shades the spans of the faults and names them, in several rows if the names would overlap.
 pub(super) fn shade(sheet: &mut Drawing, frame: &PlotArea, figures: &Figures) {
+    // The right end of the last name in each row.
     let mut taken: Vec<f64> = Vec::new();
     for fault in &figures.faults {
         let [from, until] = [fault.from_s, fault.until_s].map(|at| frame.x(at));

@@ -46,13 +46,15 @@ pub fn render_report(
     let mut defaults: Vec<_> = first.into_iter().chain(render_fixed(figures)).collect();
     let has_choices = defaults.iter().any(|plot| plot.name == CHOICES);
     let options = default_options(&figures.facts, samples);
+
+    // Leave out default plots that would repeat a fixed or a planned one.
     let views = options.iter().filter_map(view).filter(|view| {
         let is_in_fixed = match view.options.distribution {
             None => has_choices,
             Some(Distribution::TStaleness) => false,
             Some(Distribution::ReadLatency | Distribution::WriteLatency) => has_prediction,
         };
-        let is_repeated = is_in_fixed || planned.iter().any(|own| own.covers(view));
+        let is_repeated = is_in_fixed || planned.iter().any(|plan| plan.covers(view));
         !is_repeated && view.has_values() && is_legible(view)
     });
     defaults.extend(views.map(|view| for_report(&view)));
@@ -84,15 +86,21 @@ pub fn render_chosen(
     Ok(Plot { csv, ..plot })
 }
 
-/// The figure of a sweep of choices, unless the options ask for something that its fixed layout cannot give.
+/// Draws the fixed plot of a sweep of choices. `None` for other sweeps, or if the options ask for something that its layout cannot give.
 fn of_choices(view: &PlotView<'_>) -> Option<Plot> {
+    // The fixed layout supports only these three options.
     let mut others = view.options.clone();
-    (others.y, others.title, others.grey) = (Vec::new(), None, false);
-    let mut figures = (others == PlotOptions::default()).then(|| view.figures.clone())?;
+    others.y = Vec::new();
+    others.title = None;
+    others.grey = false;
+    if others != PlotOptions::default() {
+        return None;
+    }
+    let mut figures = view.figures.clone();
     figures.facts.plan = view.title();
     let mut plot = render_fixed(&figures)
         .pop()
-        .filter(|it| it.name == CHOICES)?;
+        .filter(|plot| plot.name == CHOICES)?;
     if view.options.grey {
         plot.sheet.remove_colours();
     }
@@ -119,11 +127,12 @@ pub fn default_options(facts: &SweepFacts, samples: &RunsByCell) -> Vec<PlotOpti
         .collect()
 }
 
-/// A dot plot of three axes or more is too tall for a first screen, so an overview keeps only the first case of the later axes.
+/// The options of an overview that keeps only the first case of the third and later axes. `None` unless the sweep is drawn as a dot plot of
+/// three or more axes, which is too tall for a first screen.
 fn overview(facts: &SweepFacts, mut options: PlotOptions) -> Option<PlotOptions> {
     let mapping = AxisMapping::new(&options, &facts.axes).ok()?;
-    let own = facts.axes.len() - usize::from(facts.by_backend);
-    let later = facts.axes.get(2..own)?.iter();
+    let plan_axes = facts.axes.len() - usize::from(facts.by_backend);
+    let later = facts.axes.get(2..plan_axes)?.iter();
     options.only = later
         .map(|axis| format!("{}={}", axis.name, axis.cases[0]))
         .collect();
@@ -131,7 +140,8 @@ fn overview(facts: &SweepFacts, mut options: PlotOptions) -> Option<PlotOptions>
     is_needed.then_some(options)
 }
 
-/// If the repair varies: how its cases get over the first fault that any cell has.
+/// The options of a plot over time that shows how each repair strategy recovers from a fault, in the first cell that has one. `None` unless
+/// the sweep has an axis named `repair`.
 fn recovery(
     facts: &SweepFacts,
     samples: &RunsByCell,
@@ -139,10 +149,8 @@ fn recovery(
 ) -> Option<PlotOptions> {
     let repair = axis_named(&facts.axes, "repair").ok()?;
     let has_fault = |runs| {
-        tidemark_sweep::over_time::spans(runs)
-            .0
-            .iter()
-            .any(|it| it.is_fault)
+        let (spans, _) = tidemark_sweep::over_time::spans(runs);
+        spans.iter().any(|span| span.is_fault)
     };
     let cell = &facts.cells[samples.iter().position(has_fault)?];
     let others = facts
@@ -150,7 +158,7 @@ fn recovery(
         .iter()
         .zip(&cell.cases)
         .enumerate()
-        .filter(|it| it.0 != repair);
+        .filter(|(axis, _)| *axis != repair);
     options.only = others
         .map(|(_, (axis, case))| format!("{}={}", axis.name, axis.cases[*case]))
         .collect();
@@ -175,18 +183,19 @@ pub fn render_planned(
 ) -> Vec<Plot> {
     planned
         .iter()
-        .filter_map(|it| Some(of_plan(&PlotView::new(figures, samples, it).ok()?)))
+        .filter_map(|options| Some(of_plan(&PlotView::new(figures, samples, options).ok()?)))
         .collect()
 }
 
-/// Whether a plot that nobody asked for is small enough to be read.
+/// True if a default plot is small enough to be read.
 fn is_legible(view: &PlotView<'_>) -> bool {
     match view.mapping.geometry {
-        Geometry::Dots(_) => view.cells.len() <= MOST_DOTS,
-        _ => view.panels.len() <= MOST_PANELS,
+        Geometry::Dots(_) => view.cells.len() <= MAX_DOTS,
+        _ => view.panels.len() <= MAX_PANELS,
     }
 }
 
+/// Draws a view for the HTML report, in a wide and a narrow version.
 fn for_report(view: &PlotView<'_>) -> Plot {
     let (sheet, caption) = draw(view, Drawing::new(SIZE), view.title());
     Plot {
@@ -200,7 +209,8 @@ fn for_report(view: &PlotView<'_>) -> Plot {
     }
 }
 
-/// A screen would enlarge a plot that is as narrow as a column, so only the PDF has the plan's width.
+/// Draws a plot that the plan describes. Only its PDF has the width that the plan sets, because a screen would enlarge a plot that is as
+/// narrow as a column.
 fn of_plan(view: &PlotView<'_>) -> Plot {
     Plot {
         chapter: ReportSection::Results,
@@ -210,7 +220,8 @@ fn of_plan(view: &PlotView<'_>) -> Plot {
     }
 }
 
-/// A plot with a width is for a paper, where the caption takes the place of a title.
+/// Draws a view for print, and returns the drawing and its caption. If the options set a width, the plot is for a paper and has no default
+/// title, since the caption takes its place.
 fn on_paper(view: &PlotView<'_>) -> (Drawing, String) {
     let options = view.options;
     match options.width {
@@ -222,7 +233,7 @@ fn on_paper(view: &PlotView<'_>) -> (Drawing, String) {
     }
 }
 
-/// The finished sheet, and its caption.
+/// Draws a view on `sheet` in the view's geometry. Returns the finished drawing and its caption.
 fn draw(view: &PlotView<'_>, sheet: Drawing, title: String) -> (Drawing, String) {
     let mut page = Page::new(sheet, view, &title);
     match &view.mapping.geometry {
@@ -242,8 +253,8 @@ fn draw(view: &PlotView<'_>, sheet: Drawing, title: String) -> (Drawing, String)
 const CELLS: &str = "cells";
 const CHOICES: &str = "choices";
 const OVERVIEW: &str = "overview";
-const MOST_DOTS: usize = 64;
-const MOST_PANELS: usize = 32;
+const MAX_DOTS: usize = 64;
+const MAX_PANELS: usize = 32;
 
 #[cfg(test)]
 mod tests;

@@ -5,19 +5,21 @@ use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::{FigureDefinition, Unit};
 use tidemark_stats::words::number;
 
+/// Maps the values of one figure to pixels along an axis.
 pub(super) struct Scale {
-    /// Turns values into the unit that is shown.
+    /// The factor that converts values to the unit that is shown, such as 100 for percent.
     factor: f64,
     /// The shown values at both ends; their logarithms if the axis is logarithmic.
     ends: (f64, f64),
     /// The pixels at both ends.
     span: (f64, f64),
     is_logarithmic: bool,
-    /// The pixel of 0 beside a logarithmic axis.
+    /// The pixel at which 0 is drawn, apart from a logarithmic axis. `None` if the axis is linear or no value is 0.
     zero: Option<f64>,
 }
 
 impl Scale {
+    /// Chooses an axis that suits `values`. `span` has the pixels of the axis's low and high end.
     pub(super) fn new(figure: &FigureDefinition<'_>, values: &[f64], span: (f64, f64)) -> Self {
         let factor = match figure.unit {
             Unit::Share | Unit::Points => 100.0,
@@ -30,26 +32,31 @@ impl Scale {
         let shown = || {
             values
                 .iter()
-                .map(|it| it * factor)
-                .filter(|it| it.is_finite())
+                .map(|value| value * factor)
+                .filter(|value| value.is_finite())
         };
-        let (least, most) = (shown().fold(0.0, f64::min), shown().fold(0.0, f64::max));
-        let smallest = shown().filter(|it| *it > 0.0).fold(most, f64::min);
+        let min = shown().fold(0.0, f64::min);
+        let max = shown().fold(0.0, f64::max);
+        let smallest = shown().filter(|value| *value > 0.0).fold(max, f64::min);
         let is_availability = figure.name.contains("availab");
-        let is_logarithmic = least == 0.0 && most > FAR_APART * smallest && !is_availability;
-        let has_zero = is_logarithmic && shown().any(|it| it == 0.0);
-        let gap = ZERO_GAP.copysign(span.1 - span.0);
+        let is_logarithmic = min == 0.0 && max > FAR_APART * smallest && !is_availability;
+        let has_zero = is_logarithmic && shown().any(|value| value == 0.0);
+        let (low_pixel, high_pixel) = span;
+        let gap = ZERO_GAP.copysign(high_pixel - low_pixel);
         Self {
             factor,
-            ends: match is_logarithmic {
-                true => (smallest.log10() - MARGIN, most.log10() + MARGIN),
-                false if is_availability => (0.0, 100.0),
-                false if most > least => (least, most + 0.1 * (most - least)),
-                false => (0.0, 1.0),
+            ends: if is_logarithmic {
+                (smallest.log10() - MARGIN, max.log10() + MARGIN)
+            } else if is_availability {
+                (0.0, 100.0)
+            } else if max > min {
+                (min, max + 0.1 * (max - min))
+            } else {
+                (0.0, 1.0)
             },
-            span: (span.0 + if has_zero { gap } else { 0.0 }, span.1),
+            span: (low_pixel + if has_zero { gap } else { 0.0 }, high_pixel),
             is_logarithmic,
-            zero: has_zero.then_some(span.0),
+            zero: has_zero.then_some(low_pixel),
         }
     }
 
@@ -57,13 +64,16 @@ impl Scale {
     pub(super) fn at(&self, value: f64) -> f64 {
         match self.zero {
             Some(zero) if value <= 0.0 => zero,
-            Some(_) | None => self.within(value),
+            Some(_) | None => self.on_axis(value),
         }
     }
 
-    /// The pixels of an interval, as far as the axis reaches, also if a side is open. `None` if it is a point or unknown.
-    pub(super) fn interval(&self, found: &Estimate) -> Option<(f64, f64)> {
-        let (low, high) = found.low.zip(found.high).filter(|(low, high)| low < high)?;
+    /// The pixels of both ends of an estimate's interval, clamped to the axis. `None` if the interval is unknown or a single point.
+    pub(super) fn interval(&self, estimate: &Estimate) -> Option<(f64, f64)> {
+        let (low, high) = estimate
+            .low
+            .zip(estimate.high)
+            .filter(|(low, high)| low < high)?;
         Some((self.at(low), self.at(high)))
     }
 
@@ -73,12 +83,17 @@ impl Scale {
         let length = (self.span.1 - self.span.0).abs();
         if !self.is_logarithmic {
             let ticks = linear(from, until, (length / 36.0).min(6.0), "").ticks;
-            let named = |(at, _): (f64, String)| match at < 0.0 {
-                true => (self.pixel(at), format!("−{}", number(-at))),
-                false => (self.pixel(at), number(at.abs())),
+            let named = |(at, _): (f64, String)| {
+                if at < 0.0 {
+                    (self.pixel(at), format!("−{}", number(-at)))
+                } else {
+                    (self.pixel(at), number(at.abs()))
+                }
             };
             return ticks.into_iter().map(named).collect();
         }
+
+        // Ticks need `TICK_GAP` pixels between them. Depending on the room, add ticks at 2 and 5, or skip some powers of ten.
         let powers_apart = TICK_GAP * (until - from) / length;
         let factors: &[f64] = match powers_apart {
             ..0.43 => &[1.0, 2.0, 5.0],
@@ -109,17 +124,22 @@ impl Scale {
         zero.into_iter().chain([self.span]).collect()
     }
 
-    fn within(&self, value: f64) -> f64 {
+    /// The pixel of a value on the axis itself, ignoring the separate place for 0.
+    fn on_axis(&self, value: f64) -> f64 {
         let shown = value * self.factor;
-        self.pixel(match self.is_logarithmic {
-            true => shown.max(f64::MIN_POSITIVE).log10(),
-            false => shown,
+        self.pixel(if self.is_logarithmic {
+            shown.max(f64::MIN_POSITIVE).log10()
+        } else {
+            shown
         })
     }
 
+    /// Converts a position on the axis (a shown value, or its logarithm) to a pixel.
     fn pixel(&self, at: f64) -> f64 {
-        let share = (at - self.ends.0) / (self.ends.1 - self.ends.0);
-        self.span.0 + share.clamp(0.0, 1.0) * (self.span.1 - self.span.0)
+        let (low, high) = self.ends;
+        let (low_pixel, high_pixel) = self.span;
+        let share = (at - low) / (high - low);
+        low_pixel + share.clamp(0.0, 1.0) * (high_pixel - low_pixel)
     }
 }
 
@@ -136,13 +156,13 @@ pub(super) fn heading(figure: &FigureDefinition<'_>) -> String {
     figure.about().replace("side ", "side\u{a0}") + unit
 }
 
-/// An axis is logarithmic if its largest value is more than this many times its smallest above 0.
+/// An axis is logarithmic if its largest value is more than this many times its smallest positive value.
 const FAR_APART: f64 = 12.0;
 /// The room beyond the values on a logarithmic axis, in powers of ten.
 const MARGIN: f64 = 0.25;
 /// The pixels between 0 and a logarithmic axis.
 const ZERO_GAP: f64 = 28.0;
-/// The least pixels between powers of ten that both have a tick.
+/// The minimum distance in pixels between two powers of ten that both have a tick.
 const TICK_GAP: f64 = 38.0;
 
 #[cfg(test)]
@@ -154,11 +174,11 @@ mod tests {
     #[test]
     fn an_interval_from_0_with_an_open_end_spans_the_axis() {
         let stale = FigureDefinition::named("stale").unwrap();
-        let found = sweeps::figures().figure(0, "stale").unwrap().clone();
-        let found = found.within(Some((0.0, f64::INFINITY)));
+        let estimate = sweeps::figures().figure(0, "stale").unwrap().clone();
+        let estimate = estimate.within(Some((0.0, f64::INFINITY)));
         for values in [[0.0, 0.1, 0.2], [0.0, 0.001, 0.2]] {
             let scale = Scale::new(&stale, &values, (10.0, 200.0));
-            assert_eq!(scale.interval(&found), Some((10.0, 200.0)));
+            assert_eq!(scale.interval(&estimate), Some((10.0, 200.0)));
         }
     }
 }

@@ -10,6 +10,7 @@ type Point = (f64, f64);
 /// The upper left and the lower right corner.
 type Area = [Point; 2];
 
+/// Draws figure `y` against figure `x` in the given area. `letter` names the plot in its title, as in "(a)".
 pub(super) fn draw(
     sheet: &mut Drawing,
     choices: &ChoiceTable<'_>,
@@ -18,7 +19,7 @@ pub(super) fn draw(
     letter: char,
 ) {
     let first = &choices.conditions[0];
-    let found = choices
+    let estimates = choices
         .names
         .iter()
         .enumerate()
@@ -26,15 +27,22 @@ pub(super) fn draw(
             let of = |figure: &FigureDefinition<'_>| choices.estimate(choice, first, figure.name);
             Some((name, [of(x)?, of(y)?]))
         });
-    let found: Vec<_> = found.collect();
-    let values =
-        |axis: usize| -> Vec<_> { found.iter().filter_map(|it| it.1[axis].value).collect() };
-    let (left, top, bottom) = (edge + 42.0, head + 36.0, foot - 46.0);
+    let estimates: Vec<_> = estimates.collect();
+    let values = |axis: usize| -> Vec<_> {
+        estimates
+            .iter()
+            .filter_map(|(_, pair)| pair[axis].value)
+            .collect()
+    };
+    let left = edge + 42.0;
+    let top = head + 36.0;
+    let bottom = foot - 46.0;
     let across = Scale::new(x, &values(0), (left + 12.0, right - 10.0));
     let up = Scale::new(y, &values(1), (bottom, top));
-    let title = match first.cases.is_empty() {
-        true => format!("({letter}) {}", heading(y)),
-        false => format!("({letter}) {} ({})", heading(y), first.label()),
+    let title = if first.cases.is_empty() {
+        format!("({letter}) {}", heading(y))
+    } else {
+        format!("({letter}) {} ({})", heading(y), first.label())
     };
     let title = sheet.clip(&title, TEXT, right - edge);
     sheet.text((edge, head + 12.0), &title, TextAnchor::Start, TEXT);
@@ -53,26 +61,28 @@ pub(super) fn draw(
     }
     // Points that cover each other share a label.
     let mut labels: Vec<(Point, String)> = Vec::new();
-    let (mut taken, mut points) = (Vec::new(), Vec::new());
-    for (name, [x, y]) in found {
-        let at = (
-            across.at(x.value.unwrap_or_default()),
-            up.at(y.value.unwrap_or_default()),
-        );
+    let mut taken = Vec::new();
+    let mut points = Vec::new();
+    for (name, [x, y]) in estimates {
+        let point_x = across.at(x.value.unwrap_or_default());
+        let point_y = up.at(y.value.unwrap_or_default());
         if let Some((low, high)) = across.interval(x) {
-            sheet.line(&[(low, at.1), (high, at.1)], MUTED, 1.0);
-            taken.push([(low, at.1), (high, at.1)]);
+            sheet.line(&[(low, point_y), (high, point_y)], MUTED, 1.0);
+            taken.push([(low, point_y), (high, point_y)]);
         }
         if let Some((low, high)) = up.interval(y) {
-            sheet.line(&[(at.0, low), (at.0, high)], MUTED, 1.0);
-            taken.push([(at.0, high), (at.0, low)]);
+            sheet.line(&[(point_x, low), (point_x, high)], MUTED, 1.0);
+            taken.push([(point_x, high), (point_x, low)]);
         }
-        points.push(at);
-        taken.push([(at.0 - 5.0, at.1 - 5.0), (at.0 + 5.0, at.1 + 5.0)]);
-        let is_near = |it: &&mut (Point, String)| (it.0.0 - at.0).hypot(it.0.1 - at.1) < 8.0;
+        points.push((point_x, point_y));
+        taken.push([
+            (point_x - 5.0, point_y - 5.0),
+            (point_x + 5.0, point_y + 5.0),
+        ]);
+        let is_near = |((x, y), _): &&mut (Point, String)| (*x - point_x).hypot(*y - point_y) < 8.0;
         match labels.iter_mut().find(is_near) {
             Some((_, names)) => *names = format!("{names} / {name}"),
-            None => labels.push((at, name.clone())),
+            None => labels.push(((point_x, point_y), name.clone())),
         }
     }
     let room = [(left, top - 12.0), (right, bottom)];
@@ -85,7 +95,8 @@ pub(super) fn draw(
     }
 }
 
-/// Writes a label at the nearest free place, with a line to its point unless it is next to it.
+/// Writes the label of the point `at` in the nearest place inside `room` that overlaps the fewest `taken` areas, and marks that place as
+/// taken. A label that is not right next to its point gets a line to it.
 fn label(sheet: &mut Drawing, at: Point, text: &str, room: Area, taken: &mut Vec<Area>) {
     let width = sheet.room(text, TEXT);
     let places = DISTANCES.into_iter().flat_map(|distance| {
@@ -104,23 +115,30 @@ fn label(sheet: &mut Drawing, at: Point, text: &str, room: Area, taken: &mut Vec
             (area, end, anchor, distance)
         })
     });
-    let conflicts = |[from, to]: Area| {
+    let [(room_left, room_top), (room_right, room_bottom)] = room;
+    let conflicts = |[(left, top), (right, bottom)]: Area| {
         let is_inside =
-            from.0 >= room[0].0 && from.1 >= room[0].1 && to.0 <= room[1].0 && to.1 <= room[1].1;
-        let covers = |[a, b]: &&Area| from.0 < b.0 && a.0 < to.0 && from.1 < b.1 && a.1 < to.1;
-        (!is_inside, taken.iter().filter(covers).count())
+            left >= room_left && top >= room_top && right <= room_right && bottom <= room_bottom;
+        let overlaps = |[(other_left, other_top), (other_right, other_bottom)]: &&Area| {
+            left < *other_right && *other_left < right && top < *other_bottom && *other_top < bottom
+        };
+        (!is_inside, taken.iter().filter(overlaps).count())
     };
-    let Some((area, end, anchor, distance)) = places.min_by_key(|place| conflicts(place.0)) else {
+    let Some((area, end, anchor, distance)) = places.min_by_key(|(area, ..)| conflicts(*area))
+    else {
         return;
     };
     if distance > DISTANCES[0] {
         sheet.line(&[at, end], MUTED, 0.6);
     }
-    sheet.text((end.0, area[0].1 + HALF_LINE), text, anchor, TEXT);
-    taken.push([(area[0].0 - 10.0, area[0].1), (area[1].0 + 10.0, area[1].1)]);
+    let [(left, top), (right, bottom)] = area;
+    sheet.text((end.0, top + HALF_LINE), text, anchor, TEXT);
+    taken.push([(left - 10.0, top), (right + 10.0, bottom)]);
 }
 
+/// The distances from its point at which a label is tried, nearest first.
 const DISTANCES: [f64; 5] = [8.0, 18.0, 32.0, 48.0, 66.0];
+/// The directions from its point in which a label is tried, as (x, y, anchor of the text).
 const DIRECTIONS: [(f64, f64, TextAnchor); 8] = [
     (1.0, 0.0, TextAnchor::Start),
     (-1.0, 0.0, TextAnchor::End),

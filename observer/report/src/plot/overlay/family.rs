@@ -7,11 +7,13 @@ use plotters::style::RGBColor;
 use tidemark_predict::Quorums;
 use tidemark_sweep::overlay::{Latencies, OverlaySeries, PredictionOverlay};
 
+/// The cells of a sweep that share one plot.
 pub(in crate::plot) struct Group<'a> {
     pub(in crate::plot) title: String,
     pub(in crate::plot) cells: Vec<&'a PredictionOverlay>,
 }
 
+/// Draws the three panels of a group side by side, with a caption that explains their marks.
 pub(in crate::plot) fn draw(sheet: &mut Drawing, group: &Group<'_>) {
     sheet.title(&group.title);
     freshness(sheet, group);
@@ -38,6 +40,7 @@ pub(in crate::plot) fn draw(sheet: &mut Drawing, group: &Group<'_>) {
     );
 }
 
+/// Draws the panel of freshness by age. Cells whose reads are always fresh are left out.
 fn freshness(sheet: &mut Drawing, group: &Group<'_>) {
     let is_stale = |cell: &&&PredictionOverlay| {
         let mut curves = cell.sources.iter().flat_map(|source| &source.curve);
@@ -77,7 +80,7 @@ fn freshness(sheet: &mut Drawing, group: &Group<'_>) {
             for quantile in &source.quantiles {
                 let at = |fresh| frame.at((age(quantile.age_ms), fresh));
                 sheet.line(&[at(quantile.low), at(quantile.high)], colour, 1.0);
-                put(sheet, mark, at(quantile.measured), colour);
+                draw_point(sheet, mark, at(quantile.measured), colour);
             }
         }
     }
@@ -94,15 +97,16 @@ fn freshness(sheet: &mut Drawing, group: &Group<'_>) {
     }
 }
 
-/// Groups cells that have the same latencies, because they have the same R or W. The first has a line, all have dots.
+/// Groups the cells by the name that `name_of` gives their quorums. Cells with the same R (or W) have the same read (or write) latencies,
+/// so they share one predicted line.
 fn classes<'a>(
     group: &Group<'a>,
-    of: impl Fn(Quorums) -> String,
+    name_of: impl Fn(Quorums) -> String,
 ) -> Vec<(String, Vec<&'a PredictionOverlay>)> {
     let mut classes: Vec<(String, Vec<&PredictionOverlay>)> = Vec::new();
     for cell in &group.cells {
         let quorums = cell.predicted().and_then(|predicted| predicted.quorums);
-        let name = quorums.map_or_else(|| cell.case.clone(), &of);
+        let name = quorums.map_or_else(|| cell.case.clone(), &name_of);
         match classes.iter_mut().find(|(class, _)| *class == name) {
             Some((_, cells)) => cells.push(cell),
             None => classes.push((name, vec![cell])),
@@ -111,6 +115,7 @@ fn classes<'a>(
     classes
 }
 
+/// Draws a panel of latency percentiles between the x positions `across`. `times` selects reads or writes.
 fn latency(
     sheet: &mut Drawing,
     across: (f64, f64),
@@ -119,12 +124,12 @@ fn latency(
 ) {
     let shown = |source: &OverlaySeries| points(times(source), SHOWN);
     let cells = || classes.iter().flat_map(|(_, cells)| cells);
-    let all = || {
+    let all_times = || {
         let sources = cells().flat_map(|cell| &cell.sources);
         sources.flat_map(shown).map(|(_, ms)| ms)
     };
-    let slowest = all().fold(SHORTEST_MS, f64::max);
-    let fastest = all().fold(slowest / 10.0, f64::min);
+    let slowest = all_times().fold(SHORTEST_MS, f64::max);
+    let fastest = all_times().fold(slowest / 10.0, f64::min);
     let x = percentiles(SHOWN.1, "");
     let y = logarithmic(fastest / 1.2, slowest * 1.2, "");
     let frame = sheet.chart(across, HEIGHT, &x, &y);
@@ -138,7 +143,7 @@ fn latency(
         for cell in cells {
             for (mark, source) in cell.measured().enumerate() {
                 for point in shown(source) {
-                    put(sheet, mark, at(point), colour);
+                    draw_point(sheet, mark, at(point), colour);
                 }
             }
         }
@@ -147,6 +152,7 @@ fn latency(
     legend(sheet, &frame, &names.collect::<Vec<_>>());
 }
 
+/// Writes the names in their series' colours above a panel, aligned to its right edge.
 fn legend(sheet: &mut Drawing, frame: &PlotArea, names: &[&str]) {
     let mut right = frame.right;
     let named: Vec<_> = names.iter().zip(SERIES).collect();
@@ -157,6 +163,7 @@ fn legend(sheet: &mut Drawing, frame: &PlotArea, names: &[&str]) {
     }
 }
 
+/// Writes a panel's title above it and its x label below it.
 fn label(sheet: &mut Drawing, frame: &PlotArea, above: &str, below: &str) {
     sheet.text(
         (frame.left, frame.top - 20.0),
@@ -172,8 +179,8 @@ fn label(sheet: &mut Drawing, frame: &PlotArea, above: &str, below: &str) {
     );
 }
 
-/// A dot for the first back-end, a cross for others.
-fn put(sheet: &mut Drawing, mark: usize, (x, y): (f64, f64), colour: RGBColor) {
+/// Draws a measured point: a dot if `mark` is 0 (the first back-end), and a cross otherwise.
+fn draw_point(sheet: &mut Drawing, mark: usize, (x, y): (f64, f64), colour: RGBColor) {
     if mark == 0 {
         sheet.dot((x, y), colour, 2.5);
         return;
@@ -183,6 +190,7 @@ fn put(sheet: &mut Drawing, mark: usize, (x, y): (f64, f64), colour: RGBColor) {
     }
 }
 
+/// Sentences for the caption that say which back-ends the dots and the crosses stand for.
 fn marks(group: &Group<'_>) -> Vec<String> {
     let mut names: Vec<Vec<&str>> = vec![Vec::new(); 2];
     for cell in &group.cells {
@@ -202,10 +210,13 @@ fn marks(group: &Group<'_>) -> Vec<String> {
 
 pub(in crate::plot) const SIZE: (u32, u32) = (1_200, 460);
 const MARGIN: f64 = 16.0;
+/// The top and the bottom of all panels.
 const HEIGHT: (f64, f64) = (104.0, 370.0);
+/// The left and the right edge of the panel of freshness. `READS` and `WRITES` are those of the other two.
 const FRESHNESS: (f64, f64) = (64.0, 510.0);
 const READS: (f64, f64) = (580.0, 860.0);
 const WRITES: (f64, f64) = (920.0, 1_184.0);
-/// From 0% to 99.9%, in nines.
+/// The range of percentiles that is shown, as numbers of nines: from 0% to 99.9%.
 const SHOWN: (f64, f64) = (0.0, 3.0);
+/// Half the width of a cross.
 const ARM: f64 = 4.0;

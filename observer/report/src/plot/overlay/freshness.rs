@@ -10,6 +10,7 @@ pub(in crate::plot) fn applies(overlay: &PredictionOverlay) -> bool {
     overlay.sources.iter().any(|source| source.curve.len() > 1)
 }
 
+/// Draws a curve of freshness by age for each source. Measured curves also get dots and intervals.
 pub(in crate::plot) fn draw(sheet: &mut Drawing, overlay: &PredictionOverlay) {
     let points = || overlay.sources.iter().flat_map(|source| &source.curve);
     let oldest = points()

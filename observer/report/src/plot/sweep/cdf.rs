@@ -9,6 +9,7 @@ use super::words;
 use crate::plot::sheet::Point;
 use tidemark_sweep::plot::Distribution;
 
+/// Draws the cumulative distribution of each cell as a staircase with a few markers.
 pub(super) fn draw(page: &mut Page<'_>, distribution: Distribution) {
     let view = page.view;
     let (time, observations) = words::of_distribution(distribution);
@@ -24,7 +25,7 @@ pub(super) fn draw(page: &mut Page<'_>, distribution: Distribution) {
         label: label.unwrap_or_else(|| format!("cumulative share of {observations}\u{a0}(%)")),
     }];
     Facets::new(page, &x, &y, ASPECT).draw(page, |page, panel| {
-        let cells = || view.cells.iter().filter(|it| it.panel == panel.number);
+        let cells = || view.cells.iter().filter(|cell| cell.panel == panel.number);
         for placed in cells() {
             let line = staircase(panel, &placed.steps);
             page.style(placed.series).line(&mut page.sheet, &line);
@@ -44,16 +45,21 @@ pub(super) fn draw(page: &mut Page<'_>, distribution: Distribution) {
     });
 }
 
-/// A logarithmic axis leaves out the shortest hundredth of each cell's times, which could stretch it by orders of magnitude.
+/// Chooses the time axis: logarithmic by default if some cell's median is far below the longest time.
+///
+/// A logarithmic axis leaves out the shortest 1% of each cell's times, which could stretch it by orders of magnitude.
 fn scale(view: &PlotView<'_>) -> Scale {
-    let (mut ends, mut medians) = (Vec::new(), Vec::new());
+    let mut ends = Vec::new();
+    let mut medians = Vec::new();
     for steps in view.cells.iter().map(|placed| &placed.steps) {
-        let Some((longest, all)) = steps.last() else {
+        let Some((longest, total)) = steps.last() else {
             continue;
         };
         let zeros = steps.first().filter(|(ms, _)| *ms == 0.0);
-        let zeros = zeros.map_or(0.0, |(_, count)| *count as f64 / *all as f64);
-        ends.extend((zeros >= SHORTEST).then_some(0.0));
+        let zeros = zeros.map_or(0.0, |(_, count)| *count as f64 / *total as f64);
+        if zeros >= SHORTEST {
+            ends.push(0.0);
+        }
         ends.extend(
             quantile(steps, zeros + SHORTEST)
                 .into_iter()
@@ -63,30 +69,35 @@ fn scale(view: &PlotView<'_>) -> Scale {
     }
     let longest = ends.iter().copied().fold(0.0, f64::max);
     let is_skewed = medians.iter().any(|median| 8.0 * median < longest);
-    let log = Scale::log(&ends).filter(|_| is_log(view.options.x_scale, is_skewed));
-    log.unwrap_or_else(|| Scale::linear(0.0, longest))
+    match Scale::log(&ends) {
+        Some(log) if is_log(view.options.x_scale, is_skewed) => log,
+        _ => Scale::linear(0.0, longest),
+    }
 }
 
+/// The time below which `share` of the observations lie. `steps` has pairs of (ms, number of observations up to that time).
 fn quantile(steps: &[(f64, u64)], share: f64) -> Option<f64> {
     let rank = share * steps.last()?.1 as f64;
     let passed = steps.partition_point(|(_, up_to)| (*up_to as f64) < rank);
     steps.get(passed).map(|(ms, _)| *ms)
 }
 
-/// The curve up to the longest time. Steps that are too small to see are joined by straight lines.
+/// The points of a cumulative curve, from pairs of (ms, observations up to that time). Steps that are too small to see are joined by
+/// straight lines.
 fn staircase(panel: &Panel<'_>, steps: &[(f64, u64)]) -> Vec<Point> {
-    let (Some((shortest, _)), Some((_, all))) = (steps.first(), steps.last()) else {
+    let (Some((shortest, _)), Some((_, total))) = (steps.first(), steps.last()) else {
         return Vec::new();
     };
     let mut last = panel.point(*shortest, 0.0);
-    let (mut line, mut level) = (vec![last], last.1);
+    let mut line = vec![last];
+    let mut level = last.1;
     for (ms, up_to) in steps {
-        let (x, y) = panel.point(*ms, 100.0 * *up_to as f64 / *all as f64);
+        let (x, y) = panel.point(*ms, 100.0 * *up_to as f64 / *total as f64);
         let is_step = level - y >= FINEST;
         if is_step {
             line.push((x, level));
         }
-        if is_step || up_to == all || (x - last.0).hypot(y - last.1) >= 2.0 * FINEST {
+        if is_step || up_to == total || (x - last.0).hypot(y - last.1) >= 2.0 * FINEST {
             last = (x, y);
             line.push(last);
         }
@@ -96,6 +107,7 @@ fn staircase(panel: &Panel<'_>, steps: &[(f64, u64)]) -> Vec<Point> {
     line
 }
 
+/// The share of the shortest times that a logarithmic axis leaves out.
 const SHORTEST: f64 = 0.01;
-/// In logical pixels.
+/// The smallest step that is drawn as a step, in logical pixels.
 const FINEST: f64 = 1.5;

@@ -10,12 +10,15 @@ use crate::plot::sweep::facets::figures;
 use tidemark_metrics::figure::Unit;
 use tidemark_sweep::plot::{NumericAxis, axis_title};
 
+/// Draws the figures against a numeric axis of the sweep, as a line with a band for each series.
 pub(super) fn over_numbers(page: &mut Page<'_>, axis: usize, numbers: &NumericAxis) {
     let view = page.view;
     let kept = view.mapping.kept[axis].iter();
     let values: Vec<_> = kept.map(|case| numbers.values[*case]).collect();
     let (factor, unit) = shown_in(numbers.unit, &values);
-    let values = values.iter().map(|it| (it * factor * 1e9).round() / 1e9);
+    let values = values
+        .iter()
+        .map(|value| (value * factor * 1e9).round() / 1e9);
     let values: Vec<_> = values.collect();
     let scale = Scale::of_cases(&values, view.options.x_scale);
     let title = numbers.title(&axis_title(view.axes(), axis));
@@ -25,18 +28,18 @@ pub(super) fn over_numbers(page: &mut Page<'_>, axis: usize, numbers: &NumericAx
         scale,
     };
     let mut order: Vec<_> = (0..values.len()).collect();
-    order.sort_by(|one, other| values[*one].total_cmp(&values[*other]));
+    order.sort_by(|left, right| values[*left].total_cmp(&values[*right]));
     let y = figures(view);
     Facets::new(page, &x, &y, ASPECT).draw(page, |page, panel| {
         let lines = (0..view.series.len()).map(|series| {
             let cells = view.line(panel.number, series);
             let point = |index: &usize| {
-                let placed = cells.iter().find(|it| it.place == *index)?;
+                let placed = cells.iter().find(|cell| cell.place == *index)?;
                 Some((values[*index], view.datum(placed, &view.y[panel.figure])?))
             };
             order
                 .iter()
-                .filter(|index| !view.is_grouped || cells.iter().any(|it| it.place == **index))
+                .filter(|index| !view.is_grouped || cells.iter().any(|cell| cell.place == **index))
                 .map(point)
                 .collect()
         });
@@ -44,7 +47,8 @@ pub(super) fn over_numbers(page: &mut Page<'_>, axis: usize, numbers: &NumericAx
     });
 }
 
-/// Becomes a dot plot if the names of the cases do not fit side by side.
+/// Draws the figures against an axis of named cases, as points with error bars. Falls back to a dot plot if the names do not fit side by
+/// side.
 pub(super) fn over_categories(page: &mut Page<'_>, axis: usize) {
     let view = page.view;
     let label = view.options.x_label.clone();
@@ -59,8 +63,10 @@ pub(super) fn over_categories(page: &mut Page<'_>, axis: usize) {
     }
     facets.draw(page, |page, panel| {
         let series = view.series.len() as f64;
+
+        // Move the series of one category slightly apart, so that their bars do not overlap.
         let step = (DODGE / panel.size.0).min(0.8 / view.places.len() as f64 / series);
-        for placed in view.cells.iter().filter(|it| it.panel == panel.number) {
+        for placed in view.cells.iter().filter(|cell| cell.panel == panel.number) {
             let Some(datum) = view.datum(placed, &view.y[panel.figure]) else {
                 continue;
             };
@@ -73,17 +79,19 @@ pub(super) fn over_categories(page: &mut Page<'_>, axis: usize) {
     });
 }
 
-/// Draws each series from its points in the order of x. A point without a value interrupts its line.
+/// Draws each series as a line with a band and at most about `max_markers` markers. The points must be sorted by x; a `None` interrupts the
+/// line.
 pub(super) fn curves(
     page: &mut Page<'_>,
     panel: &Panel<'_>,
     lines: &[Vec<Option<(f64, Datum)>>],
-    most_markers: usize,
+    max_markers: usize,
 ) {
+    // Bands come first, so that they lie behind all lines. A single point gets an error bar instead.
     for (series, line) in lines.iter().enumerate() {
         let style = page.style(series);
         let lacks_interval =
-            |it: &Option<(f64, Datum)>| it.is_none_or(|it| it.1.interval.is_none());
+            |point: &Option<(f64, Datum)>| point.is_none_or(|(_, datum)| datum.interval.is_none());
         for stretch in line.split(lacks_interval) {
             let stretch: Vec<_> = stretch.iter().flatten().copied().collect();
             let upright = |x: f64| move |y| panel.at((panel.x.share(x), y));
@@ -94,7 +102,7 @@ pub(super) fn curves(
                 page.sheet.area(&band(panel, &stretch), style.colour, BAND);
                 for (x, datum) in stretch
                     .into_iter()
-                    .step_by(line.len().div_ceil(most_markers))
+                    .step_by(line.len().div_ceil(max_markers))
                 {
                     page.arrows(style, panel.y, datum, upright(x));
                 }
@@ -114,35 +122,39 @@ pub(super) fn curves(
     order.sort_by_key(|(series, _)| !page.style(*series).is_hollow);
     for (series, line) in order {
         let style = page.style(series);
-        let every = line.len().div_ceil(most_markers).max(1);
+        let every = line.len().div_ceil(max_markers).max(1);
         let is_alone = |index: usize| {
             [index.wrapping_sub(1), index + 1]
                 .iter()
-                .all(|it| line.get(*it).is_none_or(Option::is_none))
+                .all(|neighbour| line.get(*neighbour).is_none_or(Option::is_none))
         };
+
+        // Stagger the markers of the series. A point without neighbours has no line, so it always gets one.
         let marked = line
             .iter()
             .enumerate()
-            .filter(|it| it.0 % every == series * every / lines.len() || is_alone(it.0));
-        for at in marked.flat_map(|it| it.1).map(point) {
+            .filter(|(index, _)| index % every == series * every / lines.len() || is_alone(*index));
+        for at in marked.flat_map(|(_, point)| point).map(point) {
             style.marker(&mut page.sheet, at);
         }
     }
 }
 
-/// The outline of the intervals of neighbouring points.
+/// The outline, in pixels, of the band that joins the intervals of consecutive points.
 fn band(panel: &Panel<'_>, stretch: &[(f64, Datum)]) -> Vec<Point> {
     let ends = stretch.iter().filter_map(|(x, datum)| {
-        let ((low, high), x) = (datum.interval?, panel.x.share(*x));
+        let (low, high) = datum.interval?;
+        let x = panel.x.share(*x);
         Some(((x, panel.y.share(low)), (x, panel.y.share(high))))
     });
     let (lower, mut upper): (Vec<_>, Vec<_>) = ends.unzip();
     upper.reverse();
     let outline = [clipped(&lower), clipped(&upper)].concat();
-    outline.into_iter().map(|it| panel.at(it)).collect()
+    outline.into_iter().map(|point| panel.at(point)).collect()
 }
 
-/// Adds the points at which one side of a band leaves the panel. Towards an open end, it does so halfway.
+/// Adds a point wherever one edge of a band crosses the top or bottom of the panel. Points are fractions of the panel's size. Towards an
+/// infinite bound, the edge crosses halfway.
 fn clipped(side: &[Point]) -> Vec<Point> {
     let is_inside = |point: &Point| (0.0..=1.0).contains(&point.1);
     let mut points = side[..1].to_vec();
@@ -160,7 +172,12 @@ fn clipped(side: &[Point]) -> Vec<Point> {
 
 /// The factor and the name of the unit in which these values are easiest to read.
 fn shown_in(unit: Unit, values: &[f64]) -> (f64, &'static str) {
-    let sizes = || values.iter().map(|it| it.abs()).filter(|it| *it > 0.0);
+    let sizes = || {
+        values
+            .iter()
+            .map(|value| value.abs())
+            .filter(|value| *value > 0.0)
+    };
     match unit {
         Unit::Share => (100.0, "%"),
         Unit::Milliseconds if sizes().all(|ms| ms >= 500.0) => (1e-3, "s"),
@@ -170,6 +187,7 @@ fn shown_in(unit: Unit, values: &[f64]) -> (f64, &'static str) {
     }
 }
 
+/// The height of a panel, relative to its width.
 pub(super) const ASPECT: f64 = 0.64;
 /// The opacity of a band.
 const BAND: f64 = 0.16;

@@ -7,20 +7,23 @@ use tidemark_stats::literal;
 use tidemark_sweep::over_time::TimePoint;
 use tidemark_sweep::plot::Geometry;
 
+/// Formats the data of a plot as CSV: the cell, its case on each axis, and then columns that depend on the geometry.
 pub(super) fn csv(view: &PlotView<'_>) -> String {
-    let own = match view.mapping.geometry {
+    let value_columns = match view.mapping.geometry {
         Geometry::Curves(..) => [&["x"], ESTIMATE].concat(),
         Geometry::Points(_) | Geometry::Dots(_) => ESTIMATE.to_vec(),
         Geometry::TradeOff { .. } => [&["x_metric", "x", "x_low", "x_high"], ESTIMATE].concat(),
         Geometry::Time => [&["time_s", "from_s", "until_s"], ESTIMATE].concat(),
         Geometry::Cdf(_) => vec!["time_ms", "share", "count"],
     };
+
+    // An axis whose name clashes with another column gets a prefix.
     let axes = view.axes().iter().map(|axis| match &*axis.name {
-        name if name == CELL || own.contains(&name) => format!("vary.{name}"),
+        name if name == CELL || value_columns.contains(&name) => format!("vary.{name}"),
         name => name.to_owned(),
     });
     let head = std::iter::once(CELL.to_owned()).chain(axes);
-    let head = head.chain(own.iter().map(|name| (*name).to_owned()));
+    let head = head.chain(value_columns.iter().map(|name| (*name).to_owned()));
     let mut csv = csv::Writer::from_writer(Vec::new());
     let mut write = |row: Vec<String>| {
         let row = row.iter().map(|text| literal::cell(text).into_owned());
@@ -39,6 +42,7 @@ pub(super) fn csv(view: &PlotView<'_>) -> String {
     String::from_utf8(csv.into_inner().expect(IN_MEMORY)).expect("all fields are text")
 }
 
+/// The CSV rows of one cell, without the leading columns that name the cell.
 fn rows(view: &PlotView<'_>, placed: &CellPosition) -> Vec<Vec<String>> {
     let x = match (&view.mapping.geometry, &view.x) {
         (Geometry::Cdf(_), _) => {
@@ -50,10 +54,18 @@ fn rows(view: &PlotView<'_>, placed: &CellPosition) -> Vec<Vec<String>> {
             return placed.steps.iter().map(row).collect();
         }
         (Geometry::Time, _) => {
-            let row = |it: &TimePoint| {
-                let times = [f64::midpoint(it.from_s, it.until_s), it.from_s, it.until_s]
-                    .map(|at| ((at * 1e9).round() / 1e9).to_string());
-                [&times[..], &fields(&it.estimate.metric, Some(&it.estimate))].concat()
+            let row = |point: &TimePoint| {
+                let times = [
+                    f64::midpoint(point.from_s, point.until_s),
+                    point.from_s,
+                    point.until_s,
+                ]
+                .map(|at| ((at * 1e9).round() / 1e9).to_string());
+                [
+                    &times[..],
+                    &fields(&point.estimate.metric, Some(&point.estimate)),
+                ]
+                .concat()
             };
             return placed.over_time.iter().flatten().map(row).collect();
         }
@@ -67,7 +79,7 @@ fn rows(view: &PlotView<'_>, placed: &CellPosition) -> Vec<Vec<String>> {
     view.y.iter().map(row).collect()
 }
 
-/// The fields of [`ESTIMATE`].
+/// The columns of [`ESTIMATE`] for one figure of a cell.
 fn estimate(
     view: &PlotView<'_>,
     placed: &CellPosition,
@@ -76,13 +88,17 @@ fn estimate(
     fields(figure.name, view.figures.figure(placed.cell, figure.name))
 }
 
-fn fields(name: &str, found: Option<&Estimate>) -> [String; 6] {
-    let numbers = found
-        .map(|it| [it.value, it.low, it.high])
+/// The columns of [`ESTIMATE`] for the figure `name`. Unknown values are empty, and unknown counts are 0.
+fn fields(name: &str, estimate: Option<&Estimate>) -> [String; 6] {
+    let numbers = estimate
+        .map(|estimate| [estimate.value, estimate.low, estimate.high])
         .unwrap_or_default();
-    let [value, low, high] = numbers.map(|it| it.map(|it| it.to_string()).unwrap_or_default());
-    let counts = found.map(|it| [it.seeds, it.count]).unwrap_or_default();
-    let [seeds, count] = counts.map(|it| it.to_string());
+    let [value, low, high] =
+        numbers.map(|number| number.map(|number| number.to_string()).unwrap_or_default());
+    let counts = estimate
+        .map(|estimate| [estimate.seeds, estimate.count])
+        .unwrap_or_default();
+    let [seeds, count] = counts.map(|count| count.to_string());
     [name.to_owned(), value, low, high, seeds, count]
 }
 

@@ -5,6 +5,7 @@ use super::page::{FAINT, GAP, LINE, MARGIN, Page, TEXT, TICK, balanced, height};
 use crate::plot::sheet::{GRID, MUTED, TextAnchor};
 use crate::plot::sweep::facets::figures;
 
+/// Draws the dot plot: the names of the rows on the left, and beside them as many panels as fit, repeated downwards.
 pub(super) fn draw(page: &mut Page<'_>) {
     let view = page.view;
     let axes = figures(view);
@@ -19,42 +20,45 @@ pub(super) fn draw(page: &mut Page<'_>) {
     };
     let names = rows.names.iter().map(|name| page.widest(name, TEXT));
     let gutter = names.fold(page.widest(&rows.heading, FAINT), f64::max) + 12.0;
-    let most = (page.width() - gutter + GAP) / (NARROWEST + GAP);
+    let max_columns = (page.width() - gutter + GAP) / (NARROWEST + GAP);
     let panels = 0..view.panels.len();
-    let all = (0..axes.len()).flat_map(|figure| panels.clone().map(move |it| (figure, it)));
-    let all: Vec<_> = all.collect();
-    // A row has the panels of one figure only.
+    let slots = (0..axes.len()).flat_map(|figure| panels.clone().map(move |panel| (figure, panel)));
+    let slots: Vec<_> = slots.collect();
+    // With several panels per figure, each figure starts a new row of panels.
     let (group, columns) = match panels.len() {
-        1 => (all.len().max(1), balanced(all.len(), most)),
-        count => (count, balanced(count, most)),
+        1 => (slots.len().max(1), balanced(slots.len(), max_columns)),
+        count => (count, balanced(count, max_columns)),
     };
-    let wide = share_of(page.width() - gutter, columns);
-    let blocks = all.chunks(group).flat_map(|group| group.chunks(columns));
+    let panel_width = share_of(page.width() - gutter, columns);
+    let blocks = slots.chunks(group).flat_map(|group| group.chunks(columns));
     for (number, block) in blocks.enumerate() {
         page.top += if number > 0 { 10.0 } else { 0.0 };
-        rows.block(page, &axes, block, (MARGIN + gutter, wide));
+        rows.block(page, &axes, block, (MARGIN + gutter, panel_width));
     }
 }
 
-/// The names of the rows and their heading, in lines.
+/// The labels on the left of a dot plot: the name of each row and their heading, each wrapped into lines.
 struct RowLabels {
     names: Vec<Vec<String>>,
     heading: Vec<String>,
 }
 
 impl RowLabels {
-    /// Draws panels side by side, each given by its figure and its number. The first begins at `left`.
+    /// Draws one row of panels, with these labels on its left. Each panel is given as (index of its figure, index of the panel). The first
+    /// panel begins at `left`.
     fn block(
         &self,
         page: &mut Page<'_>,
         axes: &[PlotAxis],
         panels: &[(usize, usize)],
-        (left, wide): (f64, f64),
+        (left, panel_width): (f64, f64),
     ) {
         let view = page.view;
         let titles = panels.iter().map(|(figure, panel)| {
             let texts = [&view.panels[*panel], &axes[*figure].label];
-            texts.map(|text| page.wrap(text, TEXT, wide)).concat()
+            texts
+                .map(|text| page.wrap(text, TEXT, panel_width))
+                .concat()
         });
         let titles: Vec<_> = titles.collect();
         let heights = titles.iter().map(|title| height(title));
@@ -63,18 +67,22 @@ impl RowLabels {
         page.lines(at, &self.heading, TextAnchor::End, FAINT);
 
         let series = view.series.len() as f64;
-        let lefts = (0..panels.len()).map(|column| left + column as f64 * (wide + GAP));
-        let (mut middles, mut bottom) = (Vec::new(), top);
+        let lefts = (0..panels.len()).map(|column| left + column as f64 * (panel_width + GAP));
+        let mut middles = Vec::new();
+        let mut bottom = top;
         for (index, name) in self.names.iter().enumerate() {
-            let tall = (DODGE * series).max(height(name)).max(LINE) + 6.0;
-            for left in lefts.clone().filter(|_| index % 2 == 0) {
-                let end = (left + wide, bottom + tall);
-                page.sheet.bar((left, bottom), end, MUTED, 0.07);
+            let row_height = (DODGE * series).max(height(name)).max(LINE) + 6.0;
+            // Every second row is shaded.
+            if index % 2 == 0 {
+                for left in lefts.clone() {
+                    let end = (left + panel_width, bottom + row_height);
+                    page.sheet.bar((left, bottom), end, MUTED, 0.07);
+                }
             }
-            let at = (left - 12.0, bottom + (tall - height(name)) / 2.0);
+            let at = (left - 12.0, bottom + (row_height - height(name)) / 2.0);
             page.lines(at, name, TextAnchor::End, TEXT);
-            middles.push(bottom + tall / 2.0);
-            bottom += tall;
+            middles.push(bottom + row_height / 2.0);
+            bottom += row_height;
         }
         for (((figure, panel), title), left) in panels.iter().zip(&titles).zip(lefts) {
             let scale = &axes[*figure].scale;
@@ -84,17 +92,17 @@ impl RowLabels {
                 TextAnchor::Start,
                 TEXT,
             );
-            for (share, _) in page.ticks_across(scale, wide) {
-                let x = left + share * wide;
+            for (share, _) in page.ticks_across(scale, panel_width) {
+                let x = left + share * panel_width;
                 page.sheet.line(&[(x, top), (x, bottom)], GRID, 0.75);
             }
-            page.axis_across(scale, (left, left + wide), bottom);
-            for placed in view.cells.iter().filter(|it| it.panel == *panel) {
+            page.axis_across(scale, (left, left + panel_width), bottom);
+            for placed in view.cells.iter().filter(|cell| cell.panel == *panel) {
                 let Some(datum) = view.datum(placed, &view.y[*figure]) else {
                     continue;
                 };
                 let aside = (placed.series as f64 - (series - 1.0) / 2.0) * DODGE;
-                let at = |share: f64| (left + share * wide, middles[placed.place] + aside);
+                let at = |share: f64| (left + share * panel_width, middles[placed.place] + aside);
                 let style = page.style(placed.series);
                 page.bar(style, scale, datum, at);
                 style.marker(&mut page.sheet, at(scale.share(datum.value)));
@@ -104,6 +112,7 @@ impl RowLabels {
     }
 }
 
+/// The minimum width of a panel.
 const NARROWEST: f64 = 160.0;
-/// The distance between the series of one row.
+/// The vertical distance between the markers of different series in one row.
 const DODGE: f64 = 10.0;

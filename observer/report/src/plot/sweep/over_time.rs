@@ -9,19 +9,25 @@ use super::words;
 use crate::plot::sheet::{FAULT, MUTED, TextAnchor};
 use tidemark_sweep::over_time::TimePoint;
 
+/// Draws the figures over time, as a line with a band for each series.
 pub(super) fn draw(page: &mut Page<'_>) {
     let view = page.view;
-    let middle = |it: &TimePoint| f64::midpoint(it.from_s, it.until_s);
-    let all = || {
+    let middle = |point: &TimePoint| f64::midpoint(point.from_s, point.until_s);
+    let all_points = || {
         view.cells
             .iter()
-            .flat_map(|it| it.over_time.iter().flatten())
+            .flat_map(|cell| cell.over_time.iter().flatten())
     };
-    let log = Scale::log(&Vec::from_iter(all().map(middle)))
-        .filter(|_| is_log(view.options.x_scale, false));
-    let first = all().map(|it| it.from_s).reduce(f64::min).unwrap_or(0.0);
-    let scale =
-        log.unwrap_or_else(|| Scale::linear(first, all().map(|it| it.until_s).fold(0.0, f64::max)));
+    let middles: Vec<_> = all_points().map(middle).collect();
+    let first = all_points()
+        .map(|point| point.from_s)
+        .reduce(f64::min)
+        .unwrap_or(0.0);
+    let last = all_points().map(|point| point.until_s).fold(0.0, f64::max);
+    let scale = match Scale::log(&middles) {
+        Some(log) if is_log(view.options.x_scale, false) => log,
+        _ => Scale::linear(first, last),
+    };
     let label = view
         .options
         .x_label
@@ -35,9 +41,14 @@ pub(super) fn draw(page: &mut Page<'_>) {
                 let points = view
                     .line(panel.number, series)
                     .into_iter()
-                    .flat_map(|it| &it.over_time[panel.figure]);
+                    .flat_map(|cell| &cell.over_time[panel.figure]);
                 points
-                    .map(|it| Some((middle(it), Datum::of(&it.estimate, &view.y[panel.figure])?)))
+                    .map(|point| {
+                        Some((
+                            middle(point),
+                            Datum::of(&point.estimate, &view.y[panel.figure])?,
+                        ))
+                    })
                     .collect()
             };
             curves(
@@ -53,26 +64,36 @@ pub(super) fn draw(page: &mut Page<'_>) {
     }
 }
 
-/// Shades each moment once, however many cells have a fault then. Named phases may overlap, so they also have edges.
+/// Shades and names the faults and named phases in a panel over time.
+///
+/// Each moment is shaded once, however many cells have a fault then. Named phases may overlap, so they also get lines at their edges.
 fn shade(page: &mut Page<'_>, panel: &Panel<'_>) {
-    let cells = page.view.cells.iter().filter(|it| it.panel == panel.number);
-    let mut spans = Vec::from_iter(cells.flat_map(|it| &it.spans));
-    spans.sort_by(|one, other| {
-        other
+    let cells = page
+        .view
+        .cells
+        .iter()
+        .filter(|cell| cell.panel == panel.number);
+    let mut spans = Vec::from_iter(cells.flat_map(|cell| &cell.spans));
+
+    // Faults come first, so that their names get the row above the panel.
+    spans.sort_by(|first, second| {
+        second
             .is_fault
-            .cmp(&one.is_fault)
-            .then(one.from_s.total_cmp(&other.from_s))
+            .cmp(&first.is_fault)
+            .then(first.from_s.total_cmp(&second.from_s))
     });
     spans.dedup();
-    let ((left, top), (right, bottom)) = (panel.corner, panel.at((1.0, 0.0)));
-    let (mut shaded, mut names, mut rows) =
-        ([left; 2], Vec::new(), <[Vec<(f64, f64)>; 3]>::default());
+    let (left, top) = panel.corner;
+    let (right, bottom) = panel.at((1.0, 0.0));
+    // How far to the right phases (index 0) and faults (index 1) have been shaded.
+    let mut shaded = [left; 2];
+    let mut names = Vec::new();
+    // The horizontal extents of the names in each of three rows.
+    let mut rows = <[Vec<(f64, f64)>; 3]>::default();
     for span in spans {
         let [from, until] = [span.from_s, span.until_s].map(|at| panel.point(at, 0.0).0);
-        let (until, shaded) = (
-            until.max(from + 1.0),
-            &mut shaded[usize::from(span.is_fault)],
-        );
+        let until = until.max(from + 1.0);
+        let shaded = &mut shaded[usize::from(span.is_fault)];
         if until > *shaded {
             let (colour, opacity) = if span.is_fault {
                 (FAULT, 0.18)
@@ -83,8 +104,10 @@ fn shade(page: &mut Page<'_>, panel: &Panel<'_>) {
                 .bar((from.max(*shaded), top), (until, bottom), colour, opacity);
             *shaded = until;
         }
-        for edge in [from, until].into_iter().filter(|_| !span.is_fault) {
-            page.sheet.line(&[(edge, top), (edge, bottom)], MUTED, 0.5);
+        if !span.is_fault {
+            for edge in [from, until] {
+                page.sheet.line(&[(edge, top), (edge, bottom)], MUTED, 0.5);
+            }
         }
         let room = page.sheet.room(&span.name, FAINT);
         let start = if span.is_fault {
@@ -93,16 +116,14 @@ fn shade(page: &mut Page<'_>, panel: &Panel<'_>) {
             from + 2.0
         };
         let start = start.max(left).min(right - room);
-        // Names stand above the panel, as far as they fit. That of a phase may move into it.
+        // The first row of names is above the panel. Only the name of a phase may move to a row inside it.
         let usable = &mut rows[..if span.is_fault { 1 } else { 3 }];
         let is_free = |row: &Vec<(f64, f64)>| {
             row.iter()
-                .all(|it| it.1 <= start || start + room + 6.0 <= it.0)
+                .all(|(from, until)| *until <= start || start + room + 6.0 <= *from)
         };
-        if let Some(row) = usable
-            .iter()
-            .position(is_free)
-            .filter(|_| !names.contains(&&span.name))
+        if let Some(row) = usable.iter().position(is_free)
+            && !names.contains(&&span.name)
         {
             page.sheet.text(
                 (start, top + LINE * (row as f64 - 0.5)),
@@ -116,5 +137,5 @@ fn shade(page: &mut Page<'_>, panel: &Panel<'_>) {
     }
 }
 
-/// More would hide the line.
+/// The number of markers on each line. More would hide the line.
 const MARKERS: usize = 5;

@@ -1,4 +1,4 @@
-//! A sheet that is filled from the top: title, legend, panels and note. Texts wrap, so that none is cut off.
+//! The page of a sweep's plot, filled from the top: title, legend, panels and note. Texts wrap, so that none is cut off.
 
 use super::scale::{Scale, Tick};
 use super::style::Style;
@@ -6,20 +6,22 @@ use super::view::{Datum, PlotView};
 use crate::plot::sheet::{Drawing, Font, INK, MUTED, PAPER, Point, TextAnchor};
 use tidemark_sweep::plot::{Geometry, axis_title};
 
+/// A plot of a sweep while it is being drawn, from the top down.
 pub(super) struct Page<'a> {
     pub(super) sheet: Drawing,
     pub(super) view: &'a PlotView<'a>,
-    /// Where the next part begins.
+    /// The y position at which the next part begins.
     pub(super) top: f64,
-    /// What was drawn, and needs a word in the note.
+    /// Which kinds of marks have been drawn. The note below the plot explains only those.
     pub(super) has_bands: bool,
     pub(super) has_bars: bool,
     pub(super) has_arrows: bool,
+    /// The number of points that had no room for their label.
     pub(super) unlabelled: usize,
 }
 
 impl<'a> Page<'a> {
-    /// Draws the title and the legend.
+    /// Starts a page by drawing its title and its legend.
     pub(super) fn new(sheet: Drawing, view: &'a PlotView<'a>, title: &str) -> Self {
         let mut page = Self {
             sheet,
@@ -52,7 +54,7 @@ impl<'a> Page<'a> {
         Style::of(series, self.view.options.grey)
     }
 
-    /// Draws the note, and cuts the sheet below it.
+    /// Draws the note at the bottom, and returns the drawing with its height set to end there.
     pub(super) fn finish(mut self, note: &str) -> Drawing {
         let lines = self.wrap(note, FAINT, self.width());
         if !lines.is_empty() {
@@ -73,13 +75,17 @@ impl<'a> Page<'a> {
             .replace(" · ", "\u{a0}· ");
         let words = text.split_ascii_whitespace();
         let words = words.map(|word| word.replace('\u{a0}', " "));
-        let words = words.flat_map(|word| match fits(&word) {
-            true => vec![word],
-            false => word.split(' ').map(str::to_owned).collect(),
+        let words = words.flat_map(|word| {
+            if fits(&word) {
+                vec![word]
+            } else {
+                word.split(' ').map(str::to_owned).collect()
+            }
         });
         for word in words {
             match lines.last_mut() {
                 Some(last) if fits(&format!("{last} {word}")) => *last += &format!(" {word}"),
+                // Start a new line. A word that is too long even for that is broken between letters.
                 _ => {
                     let mut line = String::new();
                     for letter in word.chars() {
@@ -109,16 +115,16 @@ impl<'a> Page<'a> {
         }
     }
 
-    /// The ticks of a horizontal axis of this length.
+    /// Chooses the ticks of a horizontal axis that is `length` pixels long, so that their labels do not overlap.
     pub(super) fn ticks_across(&self, scale: &Scale, length: f64) -> Vec<Tick> {
         scale.ticks(18.0 + length / 25.0, |ticks| {
-            let spans: Vec<_> = ticks.iter().map(|it| self.span(it, length)).collect();
+            let spans: Vec<_> = ticks.iter().map(|tick| self.span(tick, length)).collect();
             let gaps = spans.windows(2).map(|pair| pair[1].0 - pair[0].1);
             gaps.fold(f64::INFINITY, f64::min)
         })
     }
 
-    /// Where the label of a tick begins and ends. At the ends of the axis it moves inwards, to stay clear of the next panel.
+    /// The left and right end of a tick's label. Near the ends of the axis the label moves inwards, to stay clear of the next panel.
     fn span(&self, (share, label): &Tick, length: f64) -> (f64, f64) {
         let room = self.sheet.room(label, FAINT);
         let left = (share * length - room / 2.0).min(length + OVERHANG - room);
@@ -130,22 +136,24 @@ impl<'a> Page<'a> {
         let length = right - left;
         self.sheet.line(&[(left, y), (right, y)], MUTED, 1.0);
         for tick in self.ticks_across(scale, length) {
-            let (x, (from, until)) = (left + tick.0 * length, self.span(&tick, length));
+            let (share, label) = &tick;
+            let x = left + share * length;
+            let (from, until) = self.span(&tick, length);
             self.sheet.line(&[(x, y), (x, y + TICK)], MUTED, 1.0);
             let at = (left + f64::midpoint(from, until), y + TICK + LINE / 2.0);
-            self.sheet.text(at, &tick.1, TextAnchor::Middle, FAINT);
+            self.sheet.text(at, label, TextAnchor::Middle, FAINT);
         }
         if let Some(share) = scale.gap() {
             self.axis_break((left + share * length, y), (1.0, 0.0));
         }
     }
 
-    /// Draws the two slashes that interrupt an axis, which runs in the direction `along`.
-    pub(super) fn axis_break(&mut self, (x, y): Point, along: Point) {
+    /// Draws the two slashes that mark a break in an axis at (`x`, `y`). The last argument is the direction of the axis, as a unit vector.
+    pub(super) fn axis_break(&mut self, (x, y): Point, (along_x, along_y): Point) {
         let at = |ahead: f64, aside: f64| {
             (
-                x + ahead * along.0 + aside * along.1,
-                y + ahead * along.1 - aside * along.0,
+                x + ahead * along_x + aside * along_y,
+                y + ahead * along_y - aside * along_x,
             )
         };
         let gap = [at(-2.0, -1.5), at(2.0, -1.5), at(2.0, 1.5), at(-2.0, 1.5)];
@@ -156,7 +164,7 @@ impl<'a> Page<'a> {
         }
     }
 
-    /// Draws the interval of a value as a bar. `at` gives the point for a share of the scale.
+    /// Draws the interval of a value as an error bar. `at` converts a fraction of the scale (0 to 1) to a pixel.
     pub(super) fn bar(
         &mut self,
         style: Style,
@@ -173,6 +181,8 @@ impl<'a> Page<'a> {
         self.sheet.line(&ends, style.colour, 1.25);
         let is_upright = at(0.0).0 == at(1.0).0;
         let (across, down) = if is_upright { (CAP, 0.0) } else { (0.0, CAP) };
+
+        // An end beyond the axis gets an arrow instead of a cap.
         for (share, (x, y)) in shares.into_iter().zip(ends) {
             if (0.0..=1.0).contains(&share) && low < high {
                 let cap = [(x - across, y - down), (x + across, y + down)];
@@ -182,7 +192,7 @@ impl<'a> Page<'a> {
         self.arrows(style, scale, datum, at);
     }
 
-    /// Draws an arrow at each edge of the panel beyond which an interval goes on.
+    /// Draws an arrow at each edge of the panel that the datum's interval extends beyond.
     pub(super) fn arrows(
         &mut self,
         style: Style,
@@ -199,7 +209,7 @@ impl<'a> Page<'a> {
         }
     }
 
-    /// Draws the legend in the title's last line, after `beside`, if it fits there, and otherwise below it.
+    /// Draws the legend to the right of the title if it fits there, and otherwise below it. `beside` is the width of the title's last line.
     fn legend(&mut self, beside: Option<f64>) {
         let view = self.view;
         let has_lines = match view.mapping.geometry {
@@ -207,7 +217,7 @@ impl<'a> Page<'a> {
             Geometry::TradeOff { along, .. } => super::trade_off::numbers(view, along).is_some(),
             Geometry::Points(_) | Geometry::Dots(_) => false,
         };
-        let key = if has_lines { 42.0 } else { 12.0 };
+        let key_width = if has_lines { 42.0 } else { 12.0 };
         // Titles such as "W = 1" name their axis themselves.
         let heading = match view.mapping.series[..] {
             [axis] if !view.series[0].contains('=') => axis_title(view.axes(), axis) + ":",
@@ -215,9 +225,11 @@ impl<'a> Page<'a> {
         };
         let heading = self.wrap(&heading, FAINT, self.width());
         let names = view.series.iter();
-        let names = names.map(|name| self.wrap(name, TEXT, self.width() - key - 6.0));
+        let names = names.map(|name| self.wrap(name, TEXT, self.width() - key_width - 6.0));
         let names: Vec<_> = names.collect();
-        let rooms = names.iter().map(|name| key + 6.0 + self.widest(name, TEXT));
+        let rooms = names
+            .iter()
+            .map(|name| key_width + 6.0 + self.widest(name, TEXT));
         let rooms: Vec<_> = rooms.collect();
         let indent = self.widest(&heading, FAINT) + 8.0 * heading.len().min(1) as f64;
         let in_a_row = indent + rooms.iter().sum::<f64>() + SPACE * (rooms.len() - 1) as f64;
@@ -228,12 +240,14 @@ impl<'a> Page<'a> {
             self.lines((left, self.top), &heading, TextAnchor::Start, FAINT);
             left += indent;
             for (series, (name, room)) in names.iter().zip(rooms).enumerate() {
-                self.entry(series, left, key, name);
+                self.entry(series, left, key_width, name);
                 left += room + SPACE;
             }
             self.top += LINE + 8.0;
             return;
         }
+
+        // The entries do not fit in one row, so arrange them in columns.
         self.lines((MARGIN, self.top), &heading, TextAnchor::Start, FAINT);
         self.top += height(&heading);
         let room = rooms.into_iter().fold(0.0, f64::max) + SPACE;
@@ -241,39 +255,48 @@ impl<'a> Page<'a> {
         for (row, names) in names.chunks(columns).enumerate() {
             for (column, name) in names.iter().enumerate() {
                 let left = MARGIN + column as f64 * room;
-                self.entry(row * columns + column, left, key, name);
+                self.entry(row * columns + column, left, key_width, name);
             }
-            self.top += names.iter().map(|it| height(it)).fold(LINE, f64::max) + 2.0;
+            self.top += names.iter().map(|name| height(name)).fold(LINE, f64::max) + 2.0;
         }
         self.top += 6.0;
     }
 
-    fn entry(&mut self, series: usize, left: f64, key: f64, name: &[String]) {
-        let (style, y) = (self.style(series), self.top + LINE / 2.0);
-        if key > LINE {
-            style.line(&mut self.sheet, &[(left, y), (left + key, y)]);
+    /// Draws one entry of the legend: a sample of the series' style, `key_width` wide, and then its name.
+    fn entry(&mut self, series: usize, left: f64, key_width: f64, name: &[String]) {
+        let style = self.style(series);
+        let y = self.top + LINE / 2.0;
+        if key_width > LINE {
+            style.line(&mut self.sheet, &[(left, y), (left + key_width, y)]);
         }
-        style.marker(&mut self.sheet, (left + key / 2.0, y));
-        self.lines((left + key + 6.0, self.top), name, TextAnchor::Start, TEXT);
+        style.marker(&mut self.sheet, (left + key_width / 2.0, y));
+        self.lines(
+            (left + key_width + 6.0, self.top),
+            name,
+            TextAnchor::Start,
+            TEXT,
+        );
     }
 
+    /// The width to reserve for the widest of these lines.
     pub(super) fn widest(&self, lines: &[String], look: Font) -> f64 {
         let rooms = lines.iter().map(|line| self.sheet.room(line, look));
         rooms.fold(0.0, f64::max)
     }
 }
 
+/// The height of these lines of text.
 pub(super) fn height(lines: &[String]) -> f64 {
     LINE * lines.len() as f64
 }
 
-/// The number of columns that spreads `count` things over the fewest rows, and those evenly, if `most` fit side by side.
-pub(super) fn balanced(count: usize, most: f64) -> usize {
-    let rows = count.div_ceil((most as usize).max(1));
+/// The number of columns for `count` items if at most `max_columns` fit side by side: as few rows as possible, filled evenly.
+pub(super) fn balanced(count: usize, max_columns: f64) -> usize {
+    let rows = count.div_ceil((max_columns as usize).max(1));
     count.div_ceil(rows.max(1)).max(1)
 }
 
-/// In a PDF, this size is 7.3 pt.
+/// The font of ordinary text, which is 7.3 pt in a PDF.
 pub(super) const TEXT: Font = Font {
     size: 15.0,
     ..Font::label(INK)
@@ -283,14 +306,16 @@ pub(super) const FAINT: Font = Font {
     ..TEXT
 };
 const TITLE: Font = Font::label(INK).bold();
-/// From one line of text to the next.
+/// The distance from one line of text to the next.
 pub(super) const LINE: f64 = 16.0;
 pub(super) const MARGIN: f64 = 8.0;
-/// Between two panels.
+/// The gap between two panels.
 pub(super) const GAP: f64 = 20.0;
+/// The length of a tick mark.
 pub(super) const TICK: f64 = 4.0;
 /// How far the label of a tick may reach beyond its axis.
 const OVERHANG: f64 = 7.0;
-/// Between the entries of the legend.
+/// The gap between two entries of the legend.
 const SPACE: f64 = 14.0;
+/// Half the length of the cap at the end of an error bar.
 const CAP: f64 = 3.0;

@@ -1,17 +1,19 @@
-//! Maps values to places along an axis, and chooses ticks whose labels fit. Values decide on the range and the spacing, because an
-//! interval may be open or very wide.
+//! Maps values to positions along an axis, and chooses ticks whose labels fit.
+//!
+//! The range and the spacing depend mainly on the values, not on their intervals, because an interval may be open or very wide.
 
 use super::view::Datum;
 use tidemark_metrics::figure::Unit;
 use tidemark_stats::words::count;
 use tidemark_sweep::plot::AxisScale;
 
+/// Maps values to fractions of an axis's length.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Scale {
     kind: Kind,
-    /// The smallest and the largest value that it has room for, not counting a separate 0.
+    /// The smallest and the largest value on the axis, not counting a separate 0.
     ends: (f64, f64),
-    /// The values of the cases, which are the best ticks if they fit.
+    /// The values of the sweep's cases, which are used as ticks if their labels fit.
     cases: Vec<f64>,
     /// Whether ticks must be integers.
     is_whole: bool,
@@ -20,7 +22,7 @@ pub(super) struct Scale {
 #[derive(Clone, Debug, PartialEq)]
 enum Kind {
     Linear,
-    /// 0 has a place of its own before a break in the axis, if any value is 0.
+    /// A logarithmic axis. If `has_zero` is true, 0 has a place of its own before a break in the axis.
     Log {
         has_zero: bool,
     },
@@ -28,79 +30,90 @@ enum Kind {
     Categories(Vec<String>),
 }
 
-/// A tick, at a share of the axis.
+/// A tick: its position as a fraction of the axis, and its label.
 pub(super) type Tick = (f64, String);
 
 impl Scale {
-    /// The scale of a figure, whose values are in the unit of the plot.
+    /// Chooses the scale for a figure from its data. Without a `spacing`, it is logarithmic if the values are far apart.
     pub(super) fn of_figure(data: &[Datum], unit: Unit, spacing: Option<AxisScale>) -> Self {
         let values: Vec<_> = data.iter().map(|datum| datum.value).collect();
         let intervals = data.iter().filter_map(|datum| datum.interval);
         let ends = intervals.flat_map(|(low, high)| [low, high]);
         let ends = ends.filter(|end| end.is_finite());
-        let (least, most) = range(values.iter().copied()).unwrap_or_default();
+        let (min, max) = range(values.iter().copied()).unwrap_or_default();
         // A logarithm would squeeze the shares near 100%, which are the ones that matter for availability.
-        let is_wide = is_wide(&values) && (unit != Unit::Share || most <= 60.0);
-        if let Some(log) = Self::log(&values).filter(|_| is_log(spacing, is_wide)) {
-            let near = log.ends.0 / LOG_REACH..=log.ends.1 * LOG_REACH;
+        let is_wide = is_wide(&values) && (unit != Unit::Share || max <= 60.0);
+        if is_log(spacing, is_wide)
+            && let Some(log) = Self::log(&values)
+        {
+            let (log_from, log_until) = log.ends;
+            let near = log_from / LOG_REACH..=log_until * LOG_REACH;
             let ends = ends.filter(|end| near.contains(end));
-            let ends = range(ends.chain([log.ends.0, log.ends.1])).unwrap_or(log.ends);
+            let ends = range(ends.chain([log_from, log_until])).unwrap_or(log.ends);
             return Self { ends, ..log };
         }
-        let size = most.abs().max(least.abs());
-        let near = least - (most - least).max(size / 3.0)..=most + size;
+
+        // Make room only for the ends of intervals that are near the values.
+        let size = max.abs().max(min.abs());
+        let near = min - (max - min).max(size / 3.0)..=max + size;
         let ends = ends.filter(|end| size == 0.0 || near.contains(end));
-        let (from, until) = range(ends.chain([least, most])).unwrap_or_default();
+        let (from, until) = range(ends.chain([min, max])).unwrap_or_default();
         // The axis starts at 0, unless that would leave most of it empty.
         let is_far_from_zero = from > 0.6 * until && until - from > 1e-6 * until;
-        match is_far_from_zero {
-            true => Self::linear(from, until),
-            false => Self::linear(from.min(0.0), until.max(0.0)),
+        if is_far_from_zero {
+            Self::linear(from, until)
+        } else {
+            Self::linear(from.min(0.0), until.max(0.0))
         }
     }
 
-    /// The scale of an axis of the sweep. It is logarithmic if that spaces the cases more evenly.
+    /// Chooses the scale for a numeric axis of the sweep. Without a `spacing`, it is logarithmic if that spaces the cases more evenly.
     pub(super) fn of_cases(values: &[f64], spacing: Option<AxisScale>) -> Self {
         let mut cases = values.to_vec();
         cases.sort_by(f64::total_cmp);
         cases.dedup();
-        let (least, most) = range(values.iter().copied()).unwrap_or_default();
-        let linear = Self::linear(least, most);
+        let (min, max) = range(values.iter().copied()).unwrap_or_default();
+        let linear = Self::linear(min, max);
         let widest_gap = |scale: &Self| {
             let gaps = cases.windows(2);
             let gaps = gaps.map(|pair| scale.share(pair[1]) - scale.share(pair[0]));
             gaps.fold(0.0, f64::max)
         };
         let log = Self::log(values).filter(|log| {
-            let orders = if least > 0.0 { 8.0 } else { 20.0 };
+            let min_ratio = if min > 0.0 { 8.0 } else { 20.0 };
             let is_even = widest_gap(log) < 0.9 * widest_gap(&linear);
-            is_log(spacing, log.ends.1 >= orders * log.ends.0 && is_even)
+            is_log(spacing, log.ends.1 >= min_ratio * log.ends.0 && is_even)
         });
         let is_even = widest_gap(&linear) * (cases.len() as f64 - 1.0) < 1.0;
         Self {
             is_whole: values.iter().all(|value| value.fract() == 0.0),
-            cases: Some(cases)
-                .filter(|_| log.is_some() || is_even)
-                .unwrap_or_default(),
+            cases: if log.is_some() || is_even {
+                cases
+            } else {
+                Vec::new()
+            },
             ..log.unwrap_or(linear)
         }
     }
 
+    /// A scale with an equally wide slot for each name. The value of a category is its index.
     pub(super) fn of_categories(names: Vec<String>) -> Self {
         Self::new((-0.5, names.len() as f64 - 0.5), Kind::Categories(names))
     }
 
+    /// A linear scale from `from` to `until`. An empty range is widened to 1.
     pub(super) fn linear(from: f64, until: f64) -> Self {
         let until = if until > from { until } else { from + 1.0 };
         Self::new((from, until), Kind::Linear)
     }
 
-    /// `None` if a value is negative, or if none is positive.
+    /// A logarithmic scale that covers these values. `None` if a value is negative, or if none is positive.
     pub(super) fn log(values: &[f64]) -> Option<Self> {
-        let (least, most) = range(values.iter().copied().filter(|value| *value > 0.0))?;
-        let ends = match most > least {
-            true => (least, most),
-            false => (least / 2.0, most * 2.0),
+        let (min, max) = range(values.iter().copied().filter(|value| *value > 0.0))?;
+        let ends = if max > min {
+            (min, max)
+        } else {
+            (min / 2.0, max * 2.0)
         };
         let has_zero = values.contains(&0.0);
         let is_possible = values.iter().all(|value| *value >= 0.0);
@@ -127,12 +140,12 @@ impl Scale {
         }
     }
 
-    /// The share of the axis at which it breaks between 0 and the logarithms.
+    /// The position of the break between 0 and the logarithmic part, as a fraction of the axis. `None` if there is no break.
     pub(super) fn gap(&self) -> Option<f64> {
         (self.kind == Kind::Log { has_zero: true }).then_some(BREAK)
     }
 
-    /// The place of a value, from 0 to 1 if it is on the axis. It is below 0 or above 1, maybe infinite, if it is not.
+    /// The position of a value as a fraction of the axis. For a value beyond the axis, it is below 0 or above 1, and may be infinite.
     pub(super) fn share(&self, value: f64) -> f64 {
         let (from, until) = self.ends;
         let between = |share: f64, start: f64| start + share * (1.0 - PADDING - start);
@@ -146,8 +159,10 @@ impl Scale {
         }
     }
 
-    /// The most ticks for which `gap`, the smallest distance between two labels, is at least `wanted`. An axis that would get fewer
-    /// than three ticks may have them closer.
+    /// Chooses the densest set of round ticks whose labels are at least `wanted` pixels apart. `gap` measures the smallest distance between
+    /// the labels of a set.
+    ///
+    /// If that would leave fewer than three ticks, the labels may be closer.
     pub(super) fn ticks(&self, wanted: f64, gap: impl Fn(&[Tick]) -> f64) -> Vec<Tick> {
         let labelled = |values: &[f64]| -> Vec<Tick> {
             let zero = self
@@ -155,47 +170,56 @@ impl Scale {
                 .map(|_| 0.0)
                 .filter(|zero| !values.contains(zero));
             let first = self.gap().map_or(0.0, |gap| gap + 0.02);
-            let is_on = |it: &f64| *it == 0.0 || (first..=1.0).contains(&self.share(*it));
+            let is_on = |value: &f64| *value == 0.0 || (first..=1.0).contains(&self.share(*value));
             let values = zero.into_iter().chain(values.iter().copied().filter(is_on));
-            values.map(|it| (self.share(it), label(it))).collect()
+            values
+                .map(|value| (self.share(value), label(value)))
+                .collect()
         };
         let cases = labelled(&self.cases);
-        if !self.cases.is_empty() && gap(&cases) >= TIGHT {
+        if !self.cases.is_empty() && gap(&cases) >= MIN_LABEL_GAP {
             return cases;
         }
         let mut closer = Vec::new();
         for ticks in self.candidates().iter().map(|values| labelled(values)) {
             let zeros = usize::from(self.gap().is_some());
             let fewest = 3 + zeros;
-            if gap(&ticks[zeros..]) >= wanted && gap(&ticks) >= TIGHT {
+            if gap(&ticks[zeros..]) >= wanted && gap(&ticks) >= MIN_LABEL_GAP {
                 let is_sparse = ticks.len() < fewest && closer.len() > ticks.len();
                 return if is_sparse { closer } else { ticks };
             }
-            if gap(&ticks) >= TIGHT {
+            if gap(&ticks) >= MIN_LABEL_GAP {
                 closer = ticks;
             }
         }
         closer
     }
 
-    /// Sets of round values, the densest first.
+    /// The sets of round values that could serve as ticks, the densest first.
     fn candidates(&self) -> Vec<Vec<f64>> {
         let (from, until) = self.ends;
         let mut sets = Vec::new();
+
+        // A logarithmic axis over a short range has too few powers of ten, so it gets linear steps too.
         if !self.is_log() || until < 6.0 * from {
             let margin = PADDING * (until - from);
             let power = 10_f64.powf(((until - from) / 12.0).log10().floor());
-            let steps = [1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0].map(|it| it * power);
+            let steps =
+                [1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0].map(|factor| factor * power);
             let is_fit = |step: &f64| (until - from) / step <= 12.0;
             for step in steps.into_iter().filter(is_fit) {
                 let first = ((from - margin) / step).ceil() as i64;
                 let last = ((until + margin) / step).floor() as i64;
-                sets.push((first..=last).map(|it| it as f64 * step).collect());
+                sets.push((first..=last).map(|tick| tick as f64 * step).collect());
             }
         } else {
             let powers = || from.log10().floor() as i32 - 1..=until.log10().ceil() as i32;
             for factors in [&[1.0, 2.0, 5.0][..], &[1.0, 3.0]] {
-                let decade = |power| factors.iter().map(move |it| it * 10_f64.powi(power));
+                let decade = |power| {
+                    factors
+                        .iter()
+                        .map(move |factor| factor * 10_f64.powi(power))
+                };
                 sets.push(powers().flat_map(decade).collect());
             }
             for every in 1..=6 {
@@ -204,32 +228,40 @@ impl Scale {
             }
         }
         let is_whole = |value: &f64| (value - value.round()).abs() < 1e-9;
-        for set in sets.iter_mut().filter(|_| self.is_whole) {
-            Vec::retain(set, is_whole);
+        if self.is_whole {
+            for set in &mut sets {
+                Vec::retain(set, is_whole);
+            }
         }
         sets
     }
 }
 
-/// Whether a linear axis would crowd a third of the values near 0.
+/// True if the values span so wide a range that a linear axis would crowd a third of them near 0.
 pub(super) fn is_wide(values: &[f64]) -> bool {
-    let positive: Vec<_> = values.iter().copied().filter(|it| *it > 0.0).collect();
-    let (least, most) = range(positive.iter().copied()).unwrap_or_default();
-    let orders = if values.contains(&0.0) { 30.0 } else { 10.0 };
-    let crowded = positive.iter().filter(|it| **it < most / 5.0).count();
-    most >= orders * least && 3 * crowded >= positive.len()
+    let positive: Vec<_> = values
+        .iter()
+        .copied()
+        .filter(|value| *value > 0.0)
+        .collect();
+    let (min, max) = range(positive.iter().copied()).unwrap_or_default();
+    let min_ratio = if values.contains(&0.0) { 30.0 } else { 10.0 };
+    let crowded = positive.iter().filter(|value| **value < max / 5.0).count();
+    max >= min_ratio * min && 3 * crowded >= positive.len()
 }
 
+/// True if the user chose a logarithmic scale, or chose none and `by_default` is true.
 pub(super) fn is_log(spacing: Option<AxisScale>, by_default: bool) -> bool {
     spacing.map_or(by_default, |spacing| spacing == AxisScale::Log)
 }
 
+/// The minimum and the maximum. `None` without values.
 fn range(values: impl Iterator<Item = f64>) -> Option<(f64, f64)> {
     let each = values.map(|value| (value, value));
-    each.reduce(|(least, most), (value, _)| (least.min(value), most.max(value)))
+    each.reduce(|(min, max), (value, _)| (min.min(value), max.max(value)))
 }
 
-/// A number with all the digits that it needs.
+/// Formats a tick's value without trailing zeros, with M or G for large numbers.
 fn label(value: f64) -> String {
     let (size, unit) = match value.abs() {
         size if size >= 1e9 => (size / 1e9, "G"),
@@ -249,25 +281,30 @@ fn label(value: f64) -> String {
 
 /// The share of an axis that stays empty at each end.
 const PADDING: f64 = 0.04;
+/// The position of the break between 0 and a logarithmic scale, as a fraction of the axis.
 const BREAK: f64 = 0.11;
 /// A logarithmic axis makes room for intervals up to this factor beyond the values.
 const LOG_REACH: f64 = 4.0;
 /// The smallest gap between two labels, in logical pixels.
-const TIGHT: f64 = 5.0;
+const MIN_LABEL_GAP: f64 = 5.0;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// The labels on an axis of 400 pixels, each of which is 20 wide.
+    /// The tick labels of a scale on an axis of 400 pixels, if each label is 20 pixels wide.
     fn labels(scale: &Scale) -> String {
         let gap = |ticks: &[Tick]| {
             let gaps = ticks
                 .windows(2)
-                .map(|it| (it[1].0 - it[0].0) * 400.0 - 20.0);
+                .map(|pair| (pair[1].0 - pair[0].0) * 400.0 - 20.0);
             gaps.fold(f64::INFINITY, f64::min)
         };
-        let labels: Vec<_> = scale.ticks(40.0, gap).into_iter().map(|it| it.1).collect();
+        let labels: Vec<_> = scale
+            .ticks(40.0, gap)
+            .into_iter()
+            .map(|(_, label)| label)
+            .collect();
         labels.join(" ")
     }
 

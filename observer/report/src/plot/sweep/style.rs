@@ -4,6 +4,7 @@ use crate::plot::sheet::{Drawing, INK, MUTED, PAPER, Point, SERIES};
 use plotters::style::RGBColor;
 use std::f64::consts::TAU;
 
+/// How one series is drawn: its colour, its dash pattern and its marker.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Style {
     pub(super) colour: RGBColor,
@@ -15,17 +16,21 @@ pub(super) struct Style {
 #[derive(Clone, Copy, Debug)]
 enum MarkerShape {
     Circle,
-    /// A regular polygon: its corners, the turn of the first one clockwise from the top, and its radius compared with a circle's.
+    /// A regular polygon: the number of corners, the clockwise rotation as a fraction of a turn, and the radius relative to a circle
+    /// marker's.
     Polygon(u32, f64, f64),
 }
 
 impl Style {
+    /// The style of the series with this index. After six series the shapes repeat, with other dashes and filling.
     pub(super) fn of(series: usize, is_grey: bool) -> Self {
-        let (round, index) = (series / SHAPES.len(), series % SHAPES.len());
+        let round = series / SHAPES.len();
+        let index = series % SHAPES.len();
         Self {
-            colour: match is_grey {
-                true => [INK, MUTED][series / 2 % 2],
-                false => SERIES[index],
+            colour: if is_grey {
+                [INK, MUTED][series / 2 % 2]
+            } else {
+                SERIES[index]
             },
             dashes: DASHES[(index + round) % DASHES.len()],
             shape: SHAPES[index],
@@ -39,6 +44,7 @@ impl Style {
         }
     }
 
+    /// Draws the series' marker. A hollow one is a filled shape with a smaller white one on top.
     pub(super) fn marker(&self, sheet: &mut Drawing, at: Point) {
         let mut fill = |colour, inset: f64| match self.shape {
             MarkerShape::Circle => sheet.dot(at, colour, RADIUS - inset),
@@ -60,9 +66,18 @@ impl Style {
 
     /// Draws an arrowhead whose tip is at `tip`, pointing away from `from`.
     pub(super) fn arrow(&self, sheet: &mut Drawing, from: Point, tip: Point) {
-        let (x, y) = (tip.0 - from.0, tip.1 - from.1);
-        let (x, y) = (x / x.hypot(y), y / x.hypot(y));
-        let barb = |side: f64| (tip.0 - 5.5 * x + side * y, tip.1 - 5.5 * y - side * x);
+        let (from_x, from_y) = from;
+        let (tip_x, tip_y) = tip;
+        let dx = tip_x - from_x;
+        let dy = tip_y - from_y;
+        let unit_x = dx / dx.hypot(dy);
+        let unit_y = dy / dx.hypot(dy);
+        let barb = |side: f64| {
+            (
+                tip_x - 5.5 * unit_x + side * unit_y,
+                tip_y - 5.5 * unit_y - side * unit_x,
+            )
+        };
         sheet.line(&[barb(-3.5), tip, barb(3.5)], self.colour, 1.25);
     }
 }

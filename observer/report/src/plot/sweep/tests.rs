@@ -32,7 +32,7 @@ fn sweep(axes: &[(&str, &str)]) -> (SweepFigures, RunsByCell) {
         let run = |seed: u64| {
             let size = (cell * cell * (20 + seed)) as f64;
             let values = [("stale", size / 1e5), ("bytes_per_operation", 9e3 + size)];
-            let times: Vec<_> = (1..=400).map(|it| it * (cell + 1) + seed).collect();
+            let times: Vec<_> = (1..=400).map(|index| index * (cell + 1) + seed).collect();
             let stale = &times[..(cell as usize).min(1) * 400];
             let times = [("latency_get_ok", &times[..]), ("t_staleness", stale)];
             (seed, RunSummary::made(&values, &times))
@@ -43,6 +43,7 @@ fn sweep(axes: &[(&str, &str)]) -> (SweepFigures, RunsByCell) {
     (SweepFigures::new(facts, &samples), samples)
 }
 
+/// Parses plot options from the members of a JSON object, written with single quotes.
 fn options(json: &str) -> PlotOptions {
     serde_json::from_str(&format!("{{{json}}}").replace('\'', "\"")).unwrap()
 }
@@ -51,7 +52,7 @@ fn plot((figures, samples): &(SweepFigures, RunsByCell), json: &str) -> Plot {
     render_chosen(figures, samples, &options(json)).unwrap()
 }
 
-/// Each text with its size, and its left, top, right and bottom edge.
+/// Each text of a drawing, with its font size and its left, top, right and bottom edge.
 fn texts(sheet: &Drawing) -> Vec<(&str, f64, [f64; 4])> {
     let each = sheet.marks().iter().filter_map(|mark| match mark {
         Shape::Text {
@@ -60,7 +61,8 @@ fn texts(sheet: &Drawing) -> Vec<(&str, f64, [f64; 4])> {
             anchor,
             look,
         } => {
-            let (width, half) = (sheet.room(text, *look), 0.4 * look.size);
+            let width = sheet.room(text, *look);
+            let half = 0.4 * look.size;
             let left = match anchor {
                 TextAnchor::Start => *x,
                 TextAnchor::Middle => x - width / 2.0,
@@ -69,7 +71,8 @@ fn texts(sheet: &Drawing) -> Vec<(&str, f64, [f64; 4])> {
             Some((&**text, look.size, [left, y - half, left + width, y + half]))
         }
         Shape::Upright { at, text, look } => {
-            let (long, half) = (sheet.room(text, *look) / 2.0, 0.4 * look.size);
+            let long = sheet.room(text, *look) / 2.0;
+            let half = 0.4 * look.size;
             let edges = [at.0 - half, at.1 - long, at.0 + half, at.1 + long];
             Some((&**text, look.size, edges))
         }
@@ -79,7 +82,7 @@ fn texts(sheet: &Drawing) -> Vec<(&str, f64, [f64; 4])> {
 }
 
 fn has_text(plot: &Plot, text: &str) -> bool {
-    texts(&plot.sheet).iter().any(|(own, ..)| *own == text)
+    texts(&plot.sheet).iter().any(|(drawn, ..)| *drawn == text)
 }
 
 const LOSS: (&str, &str) = ("fault[0].loss", "loss = 0.01|loss = 0.1|loss = 0.4");
@@ -137,7 +140,8 @@ fn every_kind_of_plot_is_legible_at_every_width() {
             for width in ["55mm", "column", "page"] {
                 let sheet = plot(&sweep, &format!("{kind}, 'width': '{width}'")).sheet;
                 let case = format!("{axes:?} {kind} {width}");
-                let (wide, tall) = (f64::from(sheet.size.0), f64::from(sheet.size.1));
+                let wide = f64::from(sheet.size.0);
+                let tall = f64::from(sheet.size.1);
                 let mm = wide * sheet.scale * 25.4 / 72.0;
                 assert!(
                     (mm - width.parse::<PaperWidth>().unwrap().mm).abs() < 1e-6,
@@ -189,7 +193,7 @@ fn open_intervals_missing_values_and_unequal_seeds_are_told() {
     let mut sweep = sweep(&[LOSS, W]);
     let stale = sweep.0.figures[0]
         .iter()
-        .position(|it| it.metric == "stale");
+        .position(|estimate| estimate.metric == "stale");
     let stale = stale.unwrap();
     sweep.0.figures[1][stale].high = Some(f64::INFINITY);
     sweep.0.figures[1][stale].seeds = 40;
@@ -278,7 +282,7 @@ fn cases_whose_names_agree_up_to_a_comma_are_one_series_of_a_trade_off() {
     assert_eq!(view.series, ["mine", "Dynamo"]);
     assert_eq!(view.places, ["20ms", "", "1s"]);
     assert_eq!(
-        Vec::from_iter(view.cells.iter().map(|it| it.series)),
+        Vec::from_iter(view.cells.iter().map(|cell| cell.series)),
         [0, 1, 0]
     );
 }

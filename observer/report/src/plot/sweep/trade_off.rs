@@ -12,6 +12,7 @@ use std::f64::consts::TAU;
 use tidemark_metrics::figure::Unit;
 use tidemark_sweep::plot::NumericAxis;
 
+/// Draws the figures against the view's x figure. `along` is the axis of the sweep whose cases label the points.
 pub(super) fn draw(page: &mut Page<'_>, along: Option<usize>) {
     let view = page.view;
     let Some(figure) = &view.x else {
@@ -27,7 +28,7 @@ pub(super) fn draw(page: &mut Page<'_>, along: Option<usize>) {
     let case = |index: usize| along.map_or(0, |axis| view.mapping.kept[axis][index]);
     let mut order: Vec<_> = (0..view.places.len()).collect();
     if let Some(NumericAxis { values, .. }) = &numbers {
-        order.sort_by(|one, other| values[case(*one)].total_cmp(&values[case(*other)]));
+        order.sort_by(|left, right| values[case(*left)].total_cmp(&values[case(*right)]));
     }
     let name = |placed: &CellPosition| match &numbers {
         Some(numbers) if numbers.unit != Unit::Count => numbers.text(case(placed.place)),
@@ -35,16 +36,20 @@ pub(super) fn draw(page: &mut Page<'_>, along: Option<usize>) {
     };
     let y = figures(view);
     Facets::new(page, &x, &y, 0.8).draw(page, |page, panel| {
-        let (mut points, mut strokes) = (Vec::new(), Vec::new());
+        // `strokes` collects the lines that labels should not cross.
+        let mut points = Vec::new();
+        let mut strokes = Vec::new();
         for series in 0..view.series.len() {
-            let (style, cells) = (page.style(series), view.line(panel.number, series));
-            let is_own =
-                |index: &&usize| !view.is_grouped || cells.iter().any(|it| it.place == **index);
-            let line = order.iter().filter(is_own).map(|index| {
-                let placed = cells.iter().find(|it| it.place == *index)?;
+            let style = page.style(series);
+            let cells = view.line(panel.number, series);
+            let is_in_series =
+                |index: &&usize| !view.is_grouped || cells.iter().any(|cell| cell.place == **index);
+            let line = order.iter().filter(is_in_series).map(|index| {
+                let placed = cells.iter().find(|cell| cell.place == *index)?;
                 let x = view.datum(placed, figure)?;
                 let y = view.datum(placed, &view.y[panel.figure])?;
-                let (across, up) = (panel.x.share(x.value), panel.y.share(y.value));
+                let across = panel.x.share(x.value);
+                let up = panel.y.share(y.value);
                 page.bar(style, panel.x, x, |share| panel.at((share, up)));
                 page.bar(style, panel.y, y, |share| panel.at((across, share)));
                 let wide = x.interval.map(<[f64; 2]>::from);
@@ -56,13 +61,12 @@ pub(super) fn draw(page: &mut Page<'_>, along: Option<usize>) {
                 Some(at)
             });
             let line: Vec<_> = line.collect();
-            for stretch in line
-                .split(Option::is_none)
-                .filter(|_| numbers.is_some() || view.is_grouped)
-            {
-                let stretch: Vec<_> = stretch.iter().flatten().copied().collect();
-                style.line(&mut page.sheet, &stretch);
-                strokes.extend(stretch.windows(2).map(|pair| [pair[0], pair[1]]));
+            if numbers.is_some() || view.is_grouped {
+                for stretch in line.split(Option::is_none) {
+                    let stretch: Vec<_> = stretch.iter().flatten().copied().collect();
+                    style.line(&mut page.sheet, &stretch);
+                    strokes.extend(stretch.windows(2).map(|pair| [pair[0], pair[1]]));
+                }
             }
         }
         annotate(page, panel, &points, strokes);
@@ -72,95 +76,118 @@ pub(super) fn draw(page: &mut Page<'_>, along: Option<usize>) {
     });
 }
 
-/// The numbers along which points are joined; `None` if their cases are categories.
+/// The numeric values of the axis `along`, in whose order points are joined. `None` without such an axis, or if its cases are categories.
 pub(super) fn numbers(view: &PlotView<'_>, along: Option<usize>) -> Option<NumericAxis> {
     NumericAxis::of(&view.axes()[along?])
 }
 
-/// A rectangle: its middle, and half its width and height.
+/// The rectangle that a label or a marker covers.
 #[derive(Clone, Copy)]
 struct LabelBox {
-    middle: Point,
-    half: Point,
+    /// The centre.
+    x: f64,
+    y: f64,
+    half_width: f64,
+    half_height: f64,
 }
 
 impl LabelBox {
     fn overlaps(&self, other: &Self) -> bool {
-        (self.middle.0 - other.middle.0).abs() < self.half.0 + other.half.0
-            && (self.middle.1 - other.middle.1).abs() < self.half.1 + other.half.1
+        (self.x - other.x).abs() < self.half_width + other.half_width
+            && (self.y - other.y).abs() < self.half_height + other.half_height
     }
 
-    /// Its point that is nearest to another.
+    /// The point of the rectangle that is nearest to the given one.
     fn nearest(&self, (x, y): Point) -> Point {
-        let (middle, half) = (self.middle, self.half);
         (
-            x.clamp(middle.0 - half.0, middle.0 + half.0),
-            y.clamp(middle.1 - half.1, middle.1 + half.1),
+            x.clamp(self.x - self.half_width, self.x + self.half_width),
+            y.clamp(self.y - self.half_height, self.y + self.half_height),
         )
     }
 
-    fn distance(&self, to: Point) -> f64 {
-        let (x, y) = self.nearest(to);
-        (x - to.0).hypot(y - to.1)
+    /// The distance from a point to the rectangle, or 0 if the point is inside.
+    fn distance(&self, (x, y): Point) -> f64 {
+        let (nearest_x, nearest_y) = self.nearest((x, y));
+        (nearest_x - x).hypot(nearest_y - y)
     }
 
-    /// Whether a straight line passes through it.
-    fn is_crossed(&self, [from, to]: &[Point; 2]) -> bool {
-        let (x, y) = (to.0 - from.0, to.1 - from.1);
+    /// True if the line segment between two points passes through the rectangle.
+    fn is_crossed(&self, [(from_x, from_y), (to_x, to_y)]: &[Point; 2]) -> bool {
+        let dx = to_x - from_x;
+        let dy = to_y - from_y;
         let bounds = Self {
-            middle: (from.0 + x / 2.0, from.1 + y / 2.0),
-            half: (x.abs() / 2.0, y.abs() / 2.0),
+            x: from_x + dx / 2.0,
+            y: from_y + dy / 2.0,
+            half_width: dx.abs() / 2.0,
+            half_height: dy.abs() / 2.0,
         };
-        let aside = (self.middle.0 - from.0) * y - (self.middle.1 - from.1) * x;
-        self.overlaps(&bounds) && aside.abs() <= self.half.0 * y.abs() + self.half.1 * x.abs()
+        // The distance of the centre from the line, times the segment's length.
+        let aside = (self.x - from_x) * dy - (self.y - from_y) * dx;
+        self.overlaps(&bounds)
+            && aside.abs() <= self.half_width * dy.abs() + self.half_height * dx.abs()
     }
 }
 
-/// Puts each label where it covers no point and no other label, crosses few lines, and is near its point. A leader joins the two if
-/// the label could be taken for that of another point.
+/// Labels the points, each given as (pixel, series, name).
+///
+/// A label goes where it covers no point and no other label, crosses few `strokes`, and is near its point. A leader line joins the two if
+/// the label could be mistaken for another point's.
 fn annotate(
     page: &mut Page<'_>,
     panel: &Panel<'_>,
     points: &[(Point, usize, String)],
     mut strokes: Vec<[Point; 2]>,
 ) {
-    let half = (RADIUS + 2.0, RADIUS + 2.0);
-    let markers = points.iter().map(|(at, ..)| LabelBox { middle: *at, half });
+    let markers = points.iter().map(|((x, y), ..)| LabelBox {
+        x: *x,
+        y: *y,
+        half_width: RADIUS + 2.0,
+        half_height: RADIUS + 2.0,
+    });
+    let (panel_left, panel_top) = panel.corner;
+    let (panel_width, panel_height) = panel.size;
     let mut taken: Vec<_> = markers.collect();
     for (at, series, name) in points.iter().filter(|(.., name)| !name.is_empty()) {
-        let lines = page.wrap(name, TEXT, (panel.size.0 / 2.0).max(90.0));
+        let lines = page.wrap(name, TEXT, (panel_width / 2.0).max(90.0));
         let tall = super::page::height(&lines);
-        let half = (page.widest(&lines, TEXT) / 2.0 + 1.0, tall / 2.0 - 1.0);
+        let half_width = page.widest(&lines, TEXT) / 2.0 + 1.0;
+        let half_height = tall / 2.0 - 1.0;
+        let (point_x, point_y) = *at;
         let around = DISTANCES.into_iter().flat_map(|distance| {
             (0..DIRECTIONS).map(move |step| {
                 let angle = TAU * (f64::from(step) / f64::from(DIRECTIONS) - 0.125);
                 let reach =
                     |part: f64, half: f64| part * distance + (2.0 * part).clamp(-1.0, 1.0) * half;
-                let middle = (
-                    at.0 + reach(angle.cos(), half.0),
-                    at.1 + reach(angle.sin(), half.1),
-                );
-                LabelBox { middle, half }
+                LabelBox {
+                    x: point_x + reach(angle.cos(), half_width),
+                    y: point_y + reach(angle.sin(), half_height),
+                    half_width,
+                    half_height,
+                }
             })
         });
         let is_inside = |room: &LabelBox| {
-            let (x, y) = (
-                room.middle.0 - panel.corner.0,
-                room.middle.1 - panel.corner.1,
-            );
-            (half.0..=panel.size.0 - half.0).contains(&x)
-                && (half.1..=panel.size.1 - half.1).contains(&y)
+            (half_width..=panel_width - half_width).contains(&(room.x - panel_left))
+                && (half_height..=panel_height - half_height).contains(&(room.y - panel_top))
         };
+
+        // A place is unclear if it is far from its point, or about as near to another.
         let is_unclear = |room: &LabelBox| {
             let others = points.iter().filter(|(other, ..)| other != at);
             let mut others = others.map(|(other, ..)| room.distance(*other));
-            room.distance(*at) > 13.0 || others.any(|it| it < room.distance(*at) + 4.0)
+            room.distance(*at) > 13.0 || others.any(|distance| distance < room.distance(*at) + 4.0)
         };
         let cost = |room: &LabelBox| {
-            let crossings = strokes.iter().filter(|it| room.is_crossed(it)).count();
+            let crossings = strokes
+                .iter()
+                .filter(|stroke| room.is_crossed(stroke))
+                .count();
             let leader = [*at, room.nearest(*at)];
             let labels = &taken[points.len()..];
-            let covered = labels.iter().filter(|it| it.is_crossed(&leader)).count();
+            let covered = labels
+                .iter()
+                .filter(|label| label.is_crossed(&leader))
+                .count();
             let is_short = room.distance(*at) < 13.0;
             let doubt = if is_short && is_unclear(room) {
                 30.0
@@ -169,9 +196,9 @@ fn annotate(
             };
             room.distance(*at) + doubt + 50.0 * (crossings + covered) as f64
         };
-        let free =
-            around.filter(|it| is_inside(it) && !taken.iter().any(|other| it.overlaps(other)));
-        let Some(room) = free.min_by(|one, other| cost(one).total_cmp(&cost(other))) else {
+        let free = around
+            .filter(|room| is_inside(room) && !taken.iter().any(|other| room.overlaps(other)));
+        let Some(room) = free.min_by(|left, right| cost(left).total_cmp(&cost(right))) else {
             page.unlabelled += 1;
             continue;
         };
@@ -184,12 +211,12 @@ fn annotate(
             1 => INK,
             _ => page.style(*series).colour,
         };
-        let top = (room.middle.0, room.middle.1 - tall / 2.0);
+        let top = (room.x, room.y - tall / 2.0);
         page.lines(top, &lines, TextAnchor::Middle, Font { colour, ..TEXT });
         taken.push(room);
     }
 }
 
-/// The places that a label tries around its point.
+/// The distances from its point at which a label is tried, each in [`DIRECTIONS`] directions.
 const DISTANCES: [f64; 7] = [7.0, 10.0, 18.0, 28.0, 42.0, 60.0, 85.0];
 const DIRECTIONS: u32 = 16;

@@ -1,4 +1,6 @@
-//! The cells that a plot shows, each with its series, its panel and its place along the plot.
+//! Selects the cells that a plot shows, and assigns each to a series, a panel and a place.
+//!
+//! A *place* is a position along the plot: a row of a dot plot, or a case of the axis that runs along x.
 
 use std::collections::BTreeSet;
 use tidemark_core::event::DetailLevel;
@@ -11,36 +13,39 @@ use tidemark_sweep::plot::{
 };
 use tidemark_sweep::{Axis, RunsByCell, SweepFigures, cumulative};
 
+/// The data of one plot, arranged for drawing.
 pub(super) struct PlotView<'a> {
     pub(super) figures: &'a SweepFigures,
     pub(super) options: &'a PlotOptions,
     pub(super) mapping: AxisMapping,
     /// The figure along the x axis of a trade-off.
     pub(super) x: Option<FigureDefinition<'a>>,
-    /// Empty for a distribution.
+    /// The figures on the y axes. Empty for a distribution.
     pub(super) y: Vec<FigureDefinition<'a>>,
     /// The titles of the series, of the panels and of the places. Each list has one empty title if no axis has that role.
     pub(super) series: Vec<String>,
     pub(super) panels: Vec<String>,
     pub(super) places: Vec<String>,
     pub(super) cells: Vec<CellPosition>,
-    /// Whether the series come from the names of the places; see [`PlotView::grouped`].
+    /// True if the series were derived from the names of the places; see [`PlotView::grouped`].
     pub(super) is_grouped: bool,
 }
 
-/// A cell in a plot.
+/// Where a cell of the sweep appears in a plot, with the data that only some plots need.
 pub(super) struct CellPosition {
-    /// Its index in the sweep.
+    /// The cell's index in the sweep.
     pub(super) cell: usize,
     pub(super) series: usize,
     pub(super) panel: usize,
-    /// Its row in a dot plot, or else the index of its case among those kept of the axis that runs along the plot.
+    /// The cell's row in a dot plot. In other plots, the index of its case among the shown cases of the axis that runs along the plot.
     pub(super) place: usize,
-    /// Its [`cumulative`] distribution, if the plot shows one.
+    /// The cell's [`cumulative`] distribution, if the plot shows one.
     pub(super) steps: Vec<(f64, u64)>,
-    /// In a plot over time: the points of each figure, what is shaded, and whether that differs between seeds.
+    /// In a plot over time: the points of each figure.
     pub(super) over_time: Vec<Vec<TimePoint>>,
+    /// In a plot over time: the faults and named phases to shade.
     pub(super) spans: Vec<NamedSpan>,
+    /// True if the times of `spans` differ between seeds.
     pub(super) has_random_spans: bool,
 }
 
@@ -48,12 +53,13 @@ pub(super) struct CellPosition {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Datum {
     pub(super) value: f64,
-    /// An open side is infinite.
+    /// The 95% interval. An open side is infinite.
     pub(super) interval: Option<(f64, f64)>,
     pub(super) seeds: u64,
 }
 
 impl Datum {
+    /// Converts an estimate to the unit of the plot. `None` if it has no finite value.
     pub(super) fn of(estimate: &Estimate, figure: &FigureDefinition<'_>) -> Option<Self> {
         let factor = factor(figure.unit);
         let interval = estimate.low.zip(estimate.high);
@@ -67,6 +73,7 @@ impl Datum {
 }
 
 impl<'a> PlotView<'a> {
+    /// Arranges the cells of a sweep as the options ask. Fails if the options do not fit the sweep.
     pub(super) fn new(
         figures: &'a SweepFigures,
         samples: &RunsByCell,
@@ -83,18 +90,7 @@ impl<'a> PlotView<'a> {
             ),
             Geometry::Cdf(_) | Geometry::Time => (Vec::new(), None),
         };
-        let mut y: Vec<_> = options
-            .y
-            .iter()
-            .filter_map(|it| FigureDefinition::named(it))
-            .collect();
-        if y.is_empty() && options.distribution.is_none() {
-            y = usual(figures, x);
-            if mapping.geometry == Geometry::Time {
-                y.retain(timeline::has);
-                y.extend(FigureDefinition::named("stale").filter(|_| y.is_empty()));
-            }
-        }
+        let y = y_figures(figures, options, &mapping.geometry, x);
         if options.distribution.is_none() && ![0, y.len()].contains(&options.y_label.len()) {
             let count = y.len();
             let reason = format!("must be given once for each figure, and the plot has {count}");
@@ -102,24 +98,29 @@ impl<'a> PlotView<'a> {
         }
         let roles = [&mapping.series, &mapping.panels, &along];
         let cells = figures.facts.cells.iter().enumerate();
-        let cells = cells.filter_map(|(cell, own)| {
-            let kept = own.cases.iter().zip(&mapping.kept);
-            let kept = kept.map(|(case, kept)| kept.iter().position(|it| it == case));
+        let cells = cells.filter_map(|(cell, definition)| {
+            // Skip the cell if any of its cases is not shown.
+            let kept = definition.cases.iter().zip(&mapping.kept);
+            let kept = kept.map(|(case, kept)| kept.iter().position(|shown| shown == case));
             let kept: Vec<_> = kept.collect::<Option<_>>()?;
+
+            // The cases of a role's axes are the digits of one index, in the same order as in `titles`.
             let [series, panel, index] = roles.map(|role| {
                 let next = |before, axis: &usize| before * mapping.kept[*axis].len() + kept[*axis];
                 role.iter().fold(0, next)
             });
             let runs = options.distribution.zip(samples.get(cell));
             let steps = runs.map(|(times, runs)| cumulative(runs, times.histogram()));
-            let runs = samples
-                .get(cell)
-                .filter(|_| mapping.geometry == Geometry::Time);
+            let runs = if mapping.geometry == Geometry::Time {
+                samples.get(cell)
+            } else {
+                None
+            };
             let (spans, has_random_spans) = runs.map(over_time::spans).unwrap_or_default();
             Some(CellPosition {
                 over_time: y
                     .iter()
-                    .filter_map(|it| Some(over_time::points(it, runs?)))
+                    .filter_map(|figure| Some(over_time::points(figure, runs?)))
                     .collect(),
                 spans,
                 has_random_spans,
@@ -144,9 +145,19 @@ impl<'a> PlotView<'a> {
             cells,
             is_grouped: false,
         };
-        let is_count = |it: &&FigureDefinition<'_>| own::is_own(it.name) && it.is_total();
-        if let Some(count) = view.y.iter().find(is_count)
-            && view.time_steps().is_some_and(|(least, most)| least < most)
+
+        view.check_time_steps()?;
+        Ok(view.grouped())
+    }
+
+    /// Refuses to plot a strategy's counter over time if the cells use different time steps, because their counts would not be comparable.
+    fn check_time_steps(&self) -> Result<(), PlotError> {
+        let is_count =
+            |figure: &&FigureDefinition<'_>| own::is_own(figure.name) && figure.is_total();
+        if let Some(count) = self.y.iter().find(is_count)
+            && self
+                .time_steps()
+                .is_some_and(|(shortest, longest)| shortest < longest)
         {
             let name = count.name;
             let reason = format!(
@@ -154,24 +165,24 @@ impl<'a> PlotView<'a> {
             );
             return Err(PlotError::new("y", reason));
         }
-        Ok(view.grouped())
+        Ok(())
     }
 
-    /// The shortest and the longest step of the cells over time, in seconds.
+    /// The shortest and the longest time step among the cells, in seconds. `None` unless the plot is over time.
     pub(super) fn time_steps(&self) -> Option<(f64, f64)> {
         let steps = self.cells.iter().filter_map(|cell| {
             let lengths = cell
                 .over_time
                 .iter()
                 .flatten()
-                .map(|it| it.until_s - it.from_s);
+                .map(|point| point.until_s - point.from_s);
             Some((lengths.reduce(f64::max)? * 1e6).round() / 1e6)
         });
         steps.clone().reduce(f64::min).zip(steps.reduce(f64::max))
     }
 
-    /// Over categories, makes one series of the cases whose names agree up to a comma, such as "mine, 20ms" and
-    /// "mine, 1s". Stores that have different options can be curves of one plot that way.
+    /// Turns cases whose names agree up to a comma, such as "mine, 20ms" and "mine, 1s", into one series. This lets stores with different
+    /// options be curves in one plot. It applies only to an axis of categories.
     fn grouped(mut self) -> Self {
         let (Geometry::TradeOff {
             along: Some(along), ..
@@ -184,12 +195,14 @@ impl<'a> PlotView<'a> {
             .places
             .iter()
             .map(|name| name.split_once(", ").unwrap_or((name, "")));
-        let (mut groups, mut of_place, mut places) = (Vec::new(), Vec::new(), Vec::new());
+        let mut groups = Vec::new();
+        let mut of_place = Vec::new();
+        let mut places = Vec::new();
         for (group, rest) in parts {
-            if !groups.iter().any(|it| it == group) {
+            if !groups.iter().any(|known| known == group) {
                 groups.push(group.to_owned());
             }
-            of_place.extend(groups.iter().position(|it| it == group));
+            of_place.extend(groups.iter().position(|known| known == group));
             places.push(rest.to_owned());
         }
         let has_roles =
@@ -197,6 +210,8 @@ impl<'a> PlotView<'a> {
         if has_roles || groups.len() == places.len() || groups.len() > MOST_SERIES {
             return self;
         }
+
+        // If the parts after the comma are numbers, the points become curves over those numbers.
         if self.mapping.geometry == Geometry::Points(along) {
             let cases = Vec::from_iter(BTreeSet::from_iter(places.clone()));
             let axis = Axis {
@@ -208,15 +223,17 @@ impl<'a> PlotView<'a> {
             };
             let mut values = vec![0.0; self.axes()[along].cases.len()];
             for (case, place) in self.mapping.kept[along].iter().zip(&places) {
-                values[*case] = numbers.values[axis.cases.partition_point(|it| it < place)];
+                values[*case] = numbers.values[axis.cases.partition_point(|case| case < place)];
             }
             numbers.values = values;
             self.mapping.geometry = Geometry::Curves(along, numbers);
         }
-        self.cells
-            .iter_mut()
-            .for_each(|it| it.series = of_place[it.place]);
-        (self.series, self.places, self.is_grouped) = (groups, places, true);
+        for cell in &mut self.cells {
+            cell.series = of_place[cell.place];
+        }
+        self.series = groups;
+        self.places = places;
+        self.is_grouped = true;
         self
     }
 
@@ -224,12 +241,13 @@ impl<'a> PlotView<'a> {
         &self.figures.facts.axes
     }
 
+    /// The title that the options set, or else the plan's name.
     pub(super) fn title(&self) -> String {
         let plan = || self.figures.facts.plan.clone();
         self.options.title.clone().unwrap_or_else(plan)
     }
 
-    /// The figure of a cell; `None` if it has no finite value.
+    /// The value of a figure in a cell. `None` if it has no finite value.
     pub(super) fn datum(
         &self,
         placed: &CellPosition,
@@ -242,7 +260,7 @@ impl<'a> PlotView<'a> {
         self.mapping.geometry == Geometry::Time
     }
 
-    /// All points of a figure in a cell.
+    /// The data of a figure in a cell: a series of points in a plot over time, and otherwise at most one.
     pub(super) fn points(
         &self,
         placed: &CellPosition,
@@ -252,11 +270,11 @@ impl<'a> PlotView<'a> {
             .y
             .iter()
             .zip(&placed.over_time)
-            .find(|it| it.0 == figure)
+            .find(|(shown, _)| *shown == figure)
         {
             Some((_, points)) => points
                 .iter()
-                .filter_map(|it| Datum::of(&it.estimate, figure))
+                .filter_map(|point| Datum::of(&point.estimate, figure))
                 .collect(),
             None => self.datum(placed, figure).into_iter().collect(),
         }
@@ -265,31 +283,36 @@ impl<'a> PlotView<'a> {
     /// The values of a figure in all cells of the plot.
     pub(super) fn data(&self, figure: &FigureDefinition<'_>) -> Vec<Datum> {
         let cells = self.cells.iter();
-        cells.flat_map(|it| self.points(it, figure)).collect()
+        cells.flat_map(|cell| self.points(cell, figure)).collect()
     }
 
     /// The cells of one series in one panel.
     pub(super) fn line(&self, panel: usize, series: usize) -> Vec<&CellPosition> {
         let cells = self.cells.iter();
         cells
-            .filter(|it| (it.panel, it.series) == (panel, series))
+            .filter(|cell| (cell.panel, cell.series) == (panel, series))
             .collect()
     }
 
+    /// True if any cell has something to draw.
     pub(super) fn has_values(&self) -> bool {
         let mut cells = self.cells.iter();
-        cells.any(|it| !it.steps.is_empty()) || self.y.iter().any(|it| !self.data(it).is_empty())
+        cells.any(|cell| !cell.steps.is_empty())
+            || self.y.iter().any(|figure| !self.data(figure).is_empty())
     }
 
-    /// Refuses a plot in which something that the options name would be empty.
+    /// Returns an error if a figure or distribution that the options name has no value in any cell, or if the whole plot would be empty.
     pub(super) fn require_values(&self) -> Result<(), PlotError> {
         let empty = |key, name: &str| {
-            let cells = match self.options.only.is_empty() {
-                true => "no cell",
-                false => "none of the chosen cells",
+            let cells = if self.options.only.is_empty() {
+                "no cell"
+            } else {
+                "none of the chosen cells"
             };
             let mut reason = format!("is {name:?}, but {cells} has a value for it");
-            if let Some(figure) = FigureDefinition::named(name).filter(|_| self.is_over_time()) {
+            if self.is_over_time()
+                && let Some(figure) = FigureDefinition::named(name)
+            {
                 let events = crate::goals::events_setting(figure.detail());
                 reason += &match figure.detail() {
                     _ if own::is_own(name) => {
@@ -306,9 +329,14 @@ impl<'a> PlotView<'a> {
             }
             Err(PlotError::new(key, reason))
         };
-        let asked = self.y.iter().filter(|_| !self.options.y.is_empty());
+        // A default figure may be empty, because the user did not ask for it.
+        let asked = if self.options.y.is_empty() {
+            &[]
+        } else {
+            self.y.as_slice()
+        };
         let x = self.x.iter().map(|figure| ("x", figure));
-        let mut named = x.chain(asked.map(|figure| ("y", figure)));
+        let mut named = x.chain(asked.iter().map(|figure| ("y", figure)));
         if let Some((key, figure)) = named.find(|(_, figure)| self.data(figure).is_empty()) {
             return empty(key, figure.name);
         }
@@ -322,7 +350,7 @@ impl<'a> PlotView<'a> {
         }
     }
 
-    /// Whether this plot shows all that the other does, and in the same way.
+    /// True if this plot shows every figure that `other` shows, with the same layout.
     pub(super) fn covers(&self, other: &Self) -> bool {
         self.mapping == other.mapping && other.y.iter().all(|figure| self.y.contains(figure))
     }
@@ -336,7 +364,32 @@ pub(super) fn factor(unit: Unit) -> f64 {
     }
 }
 
-/// The figures that the plan asks about, or else the default ones that any cell has, apart from `x`.
+/// The figures for the y axes: those that the options name, or else the default ones. Empty for a distribution.
+fn y_figures<'a>(
+    figures: &'a SweepFigures,
+    options: &'a PlotOptions,
+    geometry: &Geometry,
+    x: Option<FigureDefinition<'a>>,
+) -> Vec<FigureDefinition<'a>> {
+    let mut y: Vec<_> = options
+        .y
+        .iter()
+        .filter_map(|name| FigureDefinition::named(name))
+        .collect();
+    if y.is_empty() && options.distribution.is_none() {
+        y = usual(figures, x);
+        if *geometry == Geometry::Time {
+            y.retain(timeline::has);
+            if y.is_empty() {
+                y.extend(FigureDefinition::named("stale"));
+            }
+        }
+    }
+    y
+}
+
+/// The figures to plot if the options name none: those that the plan asks about, or else default ones that some cell has. Never includes
+/// `x`.
 fn usual<'a>(
     figures: &'a SweepFigures,
     x: Option<FigureDefinition<'a>>,
@@ -357,7 +410,7 @@ fn usual<'a>(
     usual
 }
 
-/// The title of each combination of the kept cases of these axes. The last axis changes fastest.
+/// The title of each combination of the shown cases of the axes in `role`. The last axis changes fastest.
 fn titles(axes: &[Axis], mapping: &AxisMapping, role: &[usize]) -> Vec<String> {
     role.iter().fold(vec![String::new()], |before, axis| {
         let each = before.iter().flat_map(|before| {
@@ -373,5 +426,6 @@ fn titles(axes: &[Axis], mapping: &AxisMapping, role: &[usize]) -> Vec<String> {
     })
 }
 
+/// The default figures of a plot. `LOAD` replaces them in a sweep about load.
 const USUAL: &[&str] = &["stale", "latency_get_ok_p99_ms"];
 const LOAD: &[&str] = &["goodput", "latency_get_ok_p99_ms", "latency_put_ok_p99_ms"];

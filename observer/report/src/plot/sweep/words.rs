@@ -17,6 +17,7 @@ pub(super) fn label(title: &str, unit: &str, scale: &Scale) -> String {
     }
 }
 
+/// The label of a figure's axis, with its unit unless the name already says it.
 pub(super) fn figure_label(figure: &FigureDefinition<'_>, scale: &Scale) -> String {
     let title = figure.about();
     let unit = match figure.unit {
@@ -31,7 +32,7 @@ pub(super) fn figure_label(figure: &FigureDefinition<'_>, scale: &Scale) -> Stri
     label(&title, unit, scale)
 }
 
-/// The time that a distribution is about, and what has such a time.
+/// The words for a distribution: the name of the time, and of the operations that it is measured on.
 pub(super) fn of_distribution(distribution: Distribution) -> (&'static str, &'static str) {
     match distribution {
         Distribution::TStaleness => ("t-staleness", "stale reads"),
@@ -82,7 +83,7 @@ pub(super) fn subject(view: &PlotView<'_>) -> String {
     }
 }
 
-/// Says which cases a finished page shows, what its marks mean, and what it lacks.
+/// The note below a finished plot: which cases it shows, what its marks mean, and what it lacks.
 pub(super) fn remarks(page: &Page<'_>) -> String {
     let view = page.view;
     let labels = match view.mapping.geometry {
@@ -109,41 +110,43 @@ pub(super) fn remarks(page: &Page<'_>) -> String {
     sentences.join(" ")
 }
 
-/// Says what a point over time covers, and what is shaded.
+/// Says how much time each point covers, and what is shaded. `None` unless the plot is over time.
 fn bins(view: &PlotView<'_>) -> Option<String> {
-    let (least, step) = view.time_steps()?;
-    let spans = || view.cells.iter().flat_map(|it| &it.spans);
+    let (shortest, step) = view.time_steps()?;
+    let spans = || view.cells.iter().flat_map(|cell| &cell.spans);
     let kinds = [(true, "faults"), (false, "named phases")]
         .into_iter()
-        .filter(|kind| spans().any(|it| it.is_fault == kind.0));
-    let names = |cell: &CellPosition| {
+        .filter(|(is_fault, _)| spans().any(|span| span.is_fault == *is_fault));
+    let rounded_spans = |cell: &CellPosition| {
         Vec::from_iter(
             cell.spans
                 .iter()
-                .map(|it| ((it.until_s / step).round(), (it.from_s / step).round())),
+                .map(|span| ((span.until_s / step).round(), (span.from_s / step).round())),
         )
     };
-    let differ = view.cells.iter().any(|one| {
+    let differ = view.cells.iter().any(|cell| {
         view.cells
             .iter()
-            .any(|other| one.panel == other.panel && names(one) != names(other))
+            .any(|other| cell.panel == other.panel && rounded_spans(cell) != rounded_spans(other))
     });
     let whose = if differ { " of any series" } else { "" };
-    let shaded = match listed(kinds.map(|it| it.1.to_owned()).collect()) {
+    let shaded = match listed(kinds.map(|(_, name)| name.to_owned()).collect()) {
         kinds if kinds.is_empty() => kinds,
-        kinds if view.cells.iter().any(|it| it.has_random_spans) => {
+        kinds if view.cells.iter().any(|cell| cell.has_random_spans) => {
             format!(" Shaded: {kinds}{whose}, with the first seed.")
         }
         kinds => format!(" Shaded: {kinds}{whose}."),
     };
-    Some(match least == step {
-        true => format!("A point covers {step}\u{a0}s.{shaded}"),
-        false => format!(
-            "A point covers {least} to {step}\u{a0}s, depending on the run's length.{shaded}"
-        ),
+    Some(if shortest == step {
+        format!("A point covers {step}\u{a0}s.{shaded}")
+    } else {
+        format!(
+            "A point covers {shortest} to {step}\u{a0}s, depending on the run's length.{shaded}"
+        )
     })
 }
 
+/// Names the cases that the plot is limited to. `None` if it is not limited to a single case of any axis.
 fn only(view: &PlotView<'_>) -> Option<String> {
     let axes = view.axes();
     let each = view.mapping.kept.iter().enumerate();
@@ -154,9 +157,14 @@ fn only(view: &PlotView<'_>) -> Option<String> {
     (!cases.is_empty()).then(|| format!("Only the cells with {cases}."))
 }
 
+/// Says what the bands and bars mean, and how many seeds they come from.
 fn intervals(page: &Page<'_>) -> Option<String> {
     let view = page.view;
-    let data = view.x.iter().chain(&view.y).flat_map(|it| view.data(it));
+    let data = view
+        .x
+        .iter()
+        .chain(&view.y)
+        .flat_map(|figure| view.data(figure));
     let (with, without): (Vec<_>, Vec<_>) = data.partition(|datum| datum.interval.is_some());
     let marks = match (page.has_bands, page.has_bars) {
         (true, true) => "Bands and bars",
@@ -167,9 +175,13 @@ fn intervals(page: &Page<'_>) -> Option<String> {
             return Some(format!("Each value rests on {seeds}, and has no interval."));
         }
     };
-    let over = match with.iter().all(|datum| datum.seeds <= 1) {
-        true => "within one run".to_owned(),
-        false => format!("over {}", range(with.iter().map(|it| it.seeds), "seeds")?),
+    let over = if with.iter().all(|datum| datum.seeds <= 1) {
+        "within one run".to_owned()
+    } else {
+        format!(
+            "over {}",
+            range(with.iter().map(|datum| datum.seeds), "seeds")?
+        )
     };
     let lacking = match without.len() as u64 {
         0 => String::new(),
@@ -178,52 +190,57 @@ fn intervals(page: &Page<'_>) -> Option<String> {
     Some(format!("{marks}: 95% intervals {over}.{lacking}"))
 }
 
+/// Says how many observations and seeds each cumulative curve pools.
 fn observations(view: &PlotView<'_>, distribution: Distribution) -> Option<String> {
     let cells = || view.cells.iter().filter(|placed| !placed.steps.is_empty());
     let counts = cells().filter_map(|placed| Some(placed.steps.last()?.1));
     let counts = range(counts, of_distribution(distribution).1)?;
-    let seeds = range(cells().map(|it| view.figures.runs[it.cell]), "seeds")?;
+    let seeds = range(cells().map(|cell| view.figures.runs[cell.cell]), "seeds")?;
     Some(format!("Each curve pools {counts} from {seeds}."))
 }
 
 /// Names the cells that have nothing to show, or counts them if they are many.
 fn missing(view: &PlotView<'_>) -> Option<String> {
-    let told = |lacks: &dyn Fn(&CellPosition) -> bool| {
+    let name_cells = |lacks: &dyn Fn(&CellPosition) -> bool| {
         let cells = view.cells.iter().filter(|placed| lacks(placed));
-        let labels = cells.map(|it| format!("“{}”", view.figures.facts.cells[it.cell].label));
+        let labels =
+            cells.map(|placed| format!("“{}”", view.figures.facts.cells[placed.cell].label));
         match labels.collect::<Vec<_>>() {
             labels if labels.is_empty() => None,
             labels if labels.len() == view.cells.len() => Some("any cell".to_owned()),
-            labels if labels.len() <= MOST_NAMED => Some(listed(labels)),
+            labels if labels.len() <= MAX_NAMED => Some(listed(labels)),
             labels => Some(format!("{} of {} cells", labels.len(), view.cells.len())),
         }
     };
     if let Some(distribution) = view.options.distribution {
         let (_, observations) = of_distribution(distribution);
-        let cells = told(&|placed| placed.steps.is_empty())?;
+        let cells = name_cells(&|placed| placed.steps.is_empty())?;
         return Some(format!("No {observations} were recorded in {cells}."));
     }
     let each = view.x.iter().chain(&view.y).filter_map(|figure| {
-        let cells = told(&|placed| view.points(placed, figure).is_empty())?;
+        let cells = name_cells(&|placed| view.points(placed, figure).is_empty())?;
         Some(format!("No value for {} in {cells}.", figure.about()))
     });
     each.reduce(|before, sentence| format!("{before} {sentence}"))
 }
 
+/// The title of an axis of the sweep, as the plot shows it.
 fn title(view: &PlotView<'_>, axis: usize) -> String {
     let title = axis_title(view.axes(), axis);
     NumericAxis::of(&view.axes()[axis]).map_or(title.clone(), |numbers| numbers.title(&title))
 }
 
-/// "5 seeds", or "5 to 20 seeds"; `None` without numbers.
+/// Formats the range of some numbers, as in "5 seeds" or "5 to 20 seeds". `None` without numbers.
 fn range(numbers: impl Iterator<Item = u64> + Clone, nouns: &str) -> Option<String> {
-    let (least, most) = numbers.clone().min().zip(numbers.max())?;
-    Some(match least == most {
-        true => counted(most, nouns),
-        false => format!("{} to {}", count(least), counted(most, nouns)),
+    let (min, max) = numbers.clone().min().zip(numbers.max())?;
+    Some(if min == max {
+        counted(max, nouns)
+    } else {
+        format!("{} to {}", count(min), counted(max, nouns))
     })
 }
 
+/// Joins words as in a sentence, "a, b and c", with semicolons if the words contain commas.
 fn listed(mut words: Vec<String>) -> String {
     let has_commas = words.iter().any(|word| word.contains(','));
     let last = words.pop().unwrap_or_default();
@@ -234,4 +251,5 @@ fn listed(mut words: Vec<String>) -> String {
     }
 }
 
-const MOST_NAMED: usize = 2;
+/// How many cells without data are named. More are only counted.
+const MAX_NAMED: usize = 2;
