@@ -12,7 +12,7 @@ use tidemark_stats::rate::FEW;
 use tidemark_stats::words::{count, counted, percent};
 use tidemark_sweep::RunsByCell;
 
-/// One sentence about all runs of a sweep; `None` if every operation succeeded.
+/// A sentence on why operations failed in all runs of a sweep. `None` if every operation succeeded.
 #[must_use]
 pub fn of_sweep(samples: &RunsByCell) -> Option<String> {
     let total = |name: &str| {
@@ -31,14 +31,16 @@ pub fn of_sweep(samples: &RunsByCell) -> Option<String> {
     })
 }
 
-/// The same for a run.
+/// A sentence on why operations failed in one run. `None` if every operation succeeded.
 pub(crate) fn of_run(figures: &Figures) -> Option<String> {
     let rows = figures.failures.as_ref()?;
     let mut causes = BTreeMap::<String, u64>::new();
     for row in rows {
         let mut reason = row.reason.clone();
         // With many faults, their names would hide the causes. The table has them.
-        reason.fault.take_if(|_| rows.len() > NAMED);
+        if rows.len() > MAX_NAMED_CAUSES {
+            reason.fault = None;
+        }
         *causes.entry(reason.to_string()).or_default() += row.operations;
     }
     let scope = if figures.phases.len() > 1 {
@@ -55,7 +57,7 @@ pub(crate) fn of_run(figures: &Figures) -> Option<String> {
     )
 }
 
-/// Says that some operations may have failed unnoticed.
+/// A warning that some operations were timed by nodes, not by clients, and so may have failed unnoticed. `None` if there were none.
 pub(crate) fn timed_by_nodes(figures: &Figures) -> Option<String> {
     let operations = counted(figures.timed_by_nodes?.get(), "operations");
     Some(format!(
@@ -63,10 +65,10 @@ pub(crate) fn timed_by_nodes(figures: &Figures) -> Option<String> {
     ))
 }
 
-/// Empty if every operation succeeded.
+/// The report section with a table of why operations failed. Empty if every operation succeeded.
 pub(crate) fn section(figures: &Figures, manifest: &Manifest) -> Markup {
     let rows = figures.failures.as_deref().unwrap_or_default();
-    let all: u64 = rows.iter().map(|row| row.operations).sum();
+    let total: u64 = rows.iter().map(|row| row.operations).sum();
     let cells = rows.iter().map(|row| {
         let examples: Vec<_> = row
             .examples
@@ -76,7 +78,7 @@ pub(crate) fn section(figures: &Figures, manifest: &Manifest) -> Markup {
             .collect();
         [
             row.reason.to_string(),
-            percent(row.operations as f64 / all as f64),
+            percent(row.operations as f64 / total as f64),
             count(row.operations),
             examples.join(" "),
         ]
@@ -96,28 +98,34 @@ pub(crate) fn section(figures: &Figures, manifest: &Manifest) -> Markup {
     }
 }
 
+/// Names the most frequent causes of failures, given as (number of operations, cause). `scope` is text such as " in all runs".
 fn sentence(mut causes: Vec<(u64, String)>, scope: &str) -> Option<String> {
     causes.retain(|(operations, _)| *operations > 0);
     causes.sort_by_key(|(operations, _)| Reverse(*operations));
-    let all: u64 = causes.iter().map(|it| it.0).sum();
-    if causes.len() > NAMED {
-        let others = causes.drain(NAMED..).map(|it| it.0).sum();
+    let total: u64 = causes.iter().map(|(operations, _)| operations).sum();
+    if causes.len() > MAX_NAMED_CAUSES {
+        let others = causes
+            .drain(MAX_NAMED_CAUSES..)
+            .map(|(operations, _)| operations)
+            .sum();
         causes.push((others, "others".to_owned()));
     }
-    let part = |(operations, cause): &(u64, String)| match all {
+
+    // With few failures, percentages would suggest a precision that is not there.
+    let part = |(operations, cause): &(u64, String)| match total {
         _ if causes.len() == 1 => cause.clone(),
         0..FEW => format!("{operations} × {cause}"),
-        _ => format!("{} {cause}", percent(*operations as f64 / all as f64)),
+        _ => format!("{} {cause}", percent(*operations as f64 / total as f64)),
     };
     let parts: Vec<_> = causes.iter().map(part).collect();
-    (all > 0).then(|| {
+    (total > 0).then(|| {
         format!(
             "Why {} failed{scope}: {}.",
-            counted(all, "operations"),
+            counted(total, "operations"),
             parts.join(", ")
         )
     })
 }
 
 /// How many causes a sentence names.
-const NAMED: usize = 3;
+const MAX_NAMED_CAUSES: usize = 3;

@@ -5,13 +5,13 @@ use tidemark_metrics::figures::{Figures, LossEpisode};
 use tidemark_stats::words::{count, counted, seconds};
 use tidemark_verdict::{Chance, MissingValue, ObservationKind};
 
-/// A sentence for each of the largest episodes, and one that says where the rest is. Empty without any.
+/// Describes the largest episodes of lost writes, one sentence each, and says which file lists the rest. Empty without episodes.
 #[must_use]
 pub fn sentences(episodes: &[LossEpisode]) -> Vec<String> {
     with_table(episodes, TABLE)
 }
 
-/// The same for one run of a sweep, whose folder has this path within the sweep's.
+/// Like [`sentences`], for one run of a sweep. `folder` is the run's folder, relative to the sweep's.
 #[must_use]
 pub fn of_seed(episodes: &[LossEpisode], seed: u64, folder: &str) -> Vec<String> {
     let mut sentences = with_table(episodes, &format!("{folder}/{TABLE}"));
@@ -51,30 +51,38 @@ pub(crate) fn hidden(figures: &Figures) -> Option<String> {
     ))
 }
 
+/// Describes the first few episodes, and refers to the file `table` if they do not name every lost write.
 fn with_table(episodes: &[LossEpisode], table: &str) -> Vec<String> {
-    let mut sentences = Vec::from_iter(episodes.iter().take(MOST).map(sentence));
-    let (all, named) = (episodes.iter(), episodes.iter().take(MOST));
-    if all.map(|it| it.writes).sum::<u64>() > named.map(|it| it.examples.len() as u64).sum() {
+    let mut sentences = Vec::from_iter(episodes.iter().take(MAX_NAMED).map(sentence));
+    let lost: u64 = episodes.iter().map(|episode| episode.writes).sum();
+    let shown = episodes.iter().take(MAX_NAMED);
+    let named: u64 = shown.map(|episode| episode.examples.len() as u64).sum();
+    if lost > named {
         sentences.push(format!("All of them are in {table}."));
     }
     sentences
 }
 
+/// Says which writes were lost in an episode, when they were written, and around which faults.
 fn sentence(episode: &LossEpisode) -> String {
     let mut names = Vec::from_iter(
         episode
             .faults
             .iter()
-            .take(MOST)
+            .take(MAX_NAMED)
             .map(|name| format!("“{name}”")),
     );
     let others = (episode.faults.len() - names.len()) as u64;
-    names.extend((others > 0).then(|| counted(others, "other faults")));
-    let when = match names.is_empty() {
-        true => "while no fault was in force".to_owned(),
-        false => format!("around {}", names.join(" or ")),
+    if others > 0 {
+        names.push(counted(others, "other faults"));
+    }
+    let when = if names.is_empty() {
+        "while no fault was in force".to_owned()
+    } else {
+        format!("around {}", names.join(" or "))
     };
-    let (from, until) = (seconds(episode.from_s), seconds(episode.until_s));
+    let from = seconds(episode.from_s);
+    let until = seconds(episode.until_s);
     let begun = if from == until {
         format!("at {from}")
     } else {
@@ -92,4 +100,5 @@ fn sentence(episode: &LossEpisode) -> String {
 
 /// The file of a run that lists its lost writes.
 pub const TABLE: &str = "lost.csv";
-const MOST: usize = 3;
+/// How many episodes, and how many faults of each, are named.
+const MAX_NAMED: usize = 3;

@@ -6,23 +6,23 @@ use tidemark_sweep::SweepFigures;
 use tidemark_sweep::words::{adaptive_facts, facts};
 use tidemark_verdict::Verdict;
 
-/// What only the plans of a sweep can tell.
+/// The parts of a sweep's report that come from its plans and not from its figures.
 #[derive(Clone, Debug, Default)]
 pub struct PlanSummary {
     /// The store and its load, in one line; empty if they are not known.
     pub setup: String,
-    /// The network and the faults, with their amounts.
+    /// Sentences that describe the network and the faults, with their amounts.
     pub conditions: Vec<String>,
     /// Sentences about what the figures depend on, or lack.
     pub notes: Vec<String>,
-    /// Whether each cell has as many seeds as the plan's precision needs.
+    /// True if the number of seeds differs by cell, according to the precision that the plan asks for.
     pub is_adaptive: bool,
-    /// The incidents of its runs, and its claims.
+    /// The incidents of the sweep's runs, and its claims.
     pub verdict: Verdict,
 }
 
 impl PlanSummary {
-    /// What follows from the figures alone.
+    /// A summary with only the verdict, for a sweep whose plans are not at hand.
     pub fn of(figures: &SweepFigures) -> Self {
         let verdict = claims::of_sweep(&mut figures.clone(), Vec::new(), &[], &[]);
         Self {
@@ -31,11 +31,12 @@ impl PlanSummary {
         }
     }
 
-    /// The back-end, the cells, the seeds and the time.
+    /// One line with the back-end, the number of cells, the seeds and the start time.
     pub(crate) fn facts(&self, figures: &SweepFigures, manifest: &Manifest) -> String {
-        match self.is_adaptive {
-            true => adaptive_facts(figures, &manifest.started_utc),
-            false => facts(figures, &manifest.started_utc),
+        if self.is_adaptive {
+            adaptive_facts(figures, &manifest.started_utc)
+        } else {
+            facts(figures, &manifest.started_utc)
         }
     }
 }

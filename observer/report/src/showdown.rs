@@ -17,55 +17,55 @@ pub struct Showdown {
     pub conditions: String,
     /// The seeds that every cell ran with.
     pub seeds: Vec<u64>,
-    /// The columns.
+    /// The columns of the matrix.
     pub faults: Vec<FaultColumn>,
-    /// The rows.
+    /// The rows of the matrix.
     pub systems: Vec<SystemRow>,
-    /// What readers must know, such as which systems were left out.
+    /// Notes for readers, such as which systems were left out.
     pub notes: Vec<String>,
     /// What the systems' authors claimed.
     pub claims: Vec<Claim>,
-    /// How long it took, in words.
+    /// How long the showdown took, in words.
     pub took: String,
 }
 
-/// Where each preset departs from its original, by the name of its row.
+/// For each preset, by the name of its row: how it differs from the real system that it imitates.
 pub type PresetDifferences = BTreeMap<&'static str, Vec<String>>;
 
-/// A fault.
+/// A fault that all systems are tested under: one column of the matrix.
 #[derive(Clone, Debug)]
 pub struct FaultColumn {
-    /// Its name on the command line and in the terminal.
+    /// The fault's name on the command line and in the terminal.
     pub name: &'static str,
-    /// Its name in reports.
+    /// The fault's name in reports.
     pub label: &'static str,
-    /// What happens, and when.
+    /// A description of what the fault does, and when.
     pub about: String,
 }
 
-/// A system under every fault.
+/// One system with its results under every fault: one row of the matrix.
 #[derive(Clone, Debug)]
 pub struct SystemRow {
-    /// Its name.
+    /// The system's name.
     pub name: &'static str,
-    /// How it replicates, in a few words.
+    /// How the system replicates, in a few words.
     pub about: &'static str,
-    /// The back-end that ran it.
+    /// The back-end that ran the system.
     pub backend: String,
-    /// The report that compares its cells, relative to the showdown's folder.
+    /// The path of the report that compares the system's cells, relative to the showdown's folder.
     pub report: String,
     /// A cell for each fault; `None` if the system does not support that fault.
     pub cells: Vec<Option<Cell>>,
 }
 
-/// One system under one fault.
+/// The results of one system under one fault.
 #[derive(Clone, Debug)]
 pub struct Cell {
-    /// The figures in [`FIGURES`].
+    /// The cell's figures, in the order of [`FIGURES`].
     pub figures: [CountedEstimate; FIGURES.len()],
     /// The report of each seed's run, relative to the showdown's folder.
     pub reports: BTreeMap<u64, String>,
-    /// The command that repeats its runs.
+    /// The command that repeats the cell's runs.
     pub replay: String,
 }
 
@@ -83,9 +83,9 @@ pub struct CountedEstimate {
 pub struct Claim {
     /// The claim, as a sentence.
     pub text: String,
-    /// Whether the runs confirm or refute it.
+    /// Whether the runs confirm or refute the claim.
     pub verdict: Verdict,
-    /// Why, in a few sentences.
+    /// The reason for the verdict, in a few sentences.
     pub reason: String,
     /// The figures behind the verdict.
     pub table: Table,
@@ -96,11 +96,11 @@ pub struct Claim {
 /// A run that shows why a claim is confirmed or refuted.
 #[derive(Clone, Debug)]
 pub struct WitnessRun {
-    /// Its cell and seed, in words.
+    /// The run's cell and seed, in words.
     pub name: String,
-    /// Its report, relative to the showdown's folder.
+    /// The path of the run's report, relative to the showdown's folder.
     pub report: String,
-    /// The command that repeats it.
+    /// The command that repeats the run.
     pub replay: String,
 }
 
@@ -166,7 +166,7 @@ impl Showdown {
 }
 
 impl SystemRow {
-    /// Where it ran, in words.
+    /// How the system ran: "simulated" or "real processes".
     pub(crate) fn place(&self) -> &'static str {
         match self.backend.as_str() {
             "sim" => "simulated",
@@ -176,7 +176,7 @@ impl SystemRow {
 }
 
 impl CountedEstimate {
-    /// Adds the counts of these runs to their estimate.
+    /// Pairs an estimate with its numerator, summed over `runs`, if the figure is a share.
     #[must_use]
     pub fn new(estimate: Estimate, runs: &BTreeMap<u64, RunSummary>) -> Self {
         let share =
@@ -204,7 +204,7 @@ impl CountedEstimate {
         value(&self.estimate)
     }
 
-    /// Whether a share is above 0.
+    /// True if the figure is a share and its event happened at least once.
     pub(crate) fn is_seen(&self) -> bool {
         self.hits.is_some_and(|hits| hits > 0)
     }
@@ -221,7 +221,7 @@ impl Claim {
     }
 }
 
-/// The figures of a cell, each with its short name.
+/// The figures that every cell has, as (name in `summary.csv`, short name).
 pub const FIGURES: [(&str, &str); 6] = [
     ("availability", "available"),
     ("stale", "stale"),

@@ -10,6 +10,7 @@ pub enum ColourMode {
 }
 
 impl ColourMode {
+    /// Wraps a text in the ANSI style `code`, if colours are on.
     pub(crate) fn paint(self, code: &str, text: &str) -> String {
         match self {
             Self::Plain => text.to_owned(),
@@ -18,6 +19,7 @@ impl ColourMode {
     }
 }
 
+/// Shortens a text to `width` characters, ending in "…" if anything was cut off.
 pub(crate) fn clipped(text: &str, width: usize) -> String {
     if text.chars().count() <= width {
         return text.to_owned();
@@ -25,6 +27,7 @@ pub(crate) fn clipped(text: &str, width: usize) -> String {
     text.chars().take(width - 1).chain(['…']).collect()
 }
 
+/// The width of terminal output, in characters.
 pub(crate) const COLUMNS: usize = 100;
 
 pub(crate) const BOLD: &str = "1";

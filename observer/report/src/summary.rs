@@ -85,12 +85,11 @@ pub fn incidents(verdict: &Verdict, style: ColourMode) -> Vec<String> {
     lines.map(|line| style.paint(YELLOW, &line)).collect()
 }
 
-/// A few operations can break a promise while all figures look well.
+/// Lines about the promises that the run broke. A few operations can break one while all figures look fine.
 fn broken_promises(verdict: &Verdict, style: ColourMode) -> Vec<String> {
-    let broken = verdict
-        .claims()
-        .iter()
-        .filter(|it| it.topic == ClaimSource::Promise && it.outcome() == VerdictOutcome::Broken);
+    let broken = verdict.claims().iter().filter(|claim| {
+        claim.topic == ClaimSource::Promise && claim.outcome() == VerdictOutcome::Broken
+    });
     let text = match broken.count() as u64 {
         0 => return Vec::new(),
         broken => format!(
@@ -101,7 +100,7 @@ fn broken_promises(verdict: &Verdict, style: ColourMode) -> Vec<String> {
     vec![style.paint(YELLOW, &text)]
 }
 
-/// What is known about how a run was carried out, after an empty line. Empty without notes.
+/// Formats notes on how a run was carried out, after an empty line. Empty without notes.
 #[must_use]
 pub fn notes(notes: &[String]) -> String {
     let lines = notes.iter().flat_map(|note| wrapped(note, usize::MAX));
@@ -129,7 +128,7 @@ fn of_sites(figures: &Figures, style: ColourMode) -> Vec<String> {
     lines
 }
 
-/// The table of another store's nodes after an empty line. Of many nodes, it has those with the most failed requests.
+/// The table of an external store's nodes, after an empty line. If there are many, it shows those with the most failed requests.
 fn of_nodes(figures: &Figures, style: ColourMode) -> Vec<String> {
     let mut all = figures.nodes_of_other_store();
     if all.is_empty() {
@@ -198,7 +197,7 @@ fn cells(phase: &PhaseFigures) -> [String; 7] {
     ]
 }
 
-/// The age from which reads are fresh, by both estimates.
+/// The table of t-visibility: the age from which reads are fresh, estimated from reads and from arrivals.
 fn visibility(figures: &Figures) -> Table {
     let freshness = &figures.freshness;
     let arrivals = freshness.arrivals.known();
@@ -216,12 +215,12 @@ fn visibility(figures: &Figures) -> Table {
         let names = [name.to_owned(), zero].into_iter();
         names.chain(cells).collect::<Vec<_>>()
     };
-    let heads = row("fresh", "at 0".to_owned(), &|it| level(it.p));
+    let heads = row("fresh", "at 0".to_owned(), &|point| level(point.p));
     let rows = [
-        row("by reads", at_once(&freshness.at_zero), &|it| {
-            time(&it.from_reads_ms)
+        row("by reads", at_once(&freshness.at_zero), &|point| {
+            time(&point.from_reads_ms)
         }),
-        row("by arrivals", zero, &|it| time(&it.from_arrivals_ms)),
+        row("by arrivals", zero, &|point| time(&point.from_arrivals_ms)),
     ];
     table(heads, rows)
 }
@@ -264,7 +263,7 @@ fn heading(title: &str, style: ColourMode) -> String {
     style.paint(BOLD, &clipped(title, COLUMNS))
 }
 
-/// As many findings as fit, and how many more the report has.
+/// The lines of as many findings as fit, and a line that says how many more the report has.
 fn findings(all: &[String]) -> Vec<String> {
     let told = |told: usize| {
         let rest = match all.len() - told {

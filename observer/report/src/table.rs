@@ -56,10 +56,12 @@ impl Table {
         lines.map(|line| line + "\n").collect()
     }
 
-    /// Formats the table as lines for a terminal of this width, clipping names that do not fit.
+    /// Formats the table as lines for a terminal that is `columns` wide. Row names are clipped if the table does not fit.
     #[must_use]
     pub fn lines(&self, columns: usize, style: ColourMode) -> Vec<String> {
         let mut widths = self.widths();
+
+        // If the table is too wide, first narrow the gaps between columns, and then the column of names.
         let wide: usize = widths.iter().map(|width| width + 2).sum();
         let gap = if wide > columns.saturating_add(2) {
             1
@@ -80,30 +82,35 @@ impl Table {
             let line = cells.collect::<Vec<_>>().join(&" ".repeat(gap));
             line.trim_end().to_owned()
         };
-        let rows = self.rows.iter().map(|row| match row.is_marked {
-            true => style.paint(YELLOW, &line(&row.cells)),
-            false => line(&row.cells),
+        let rows = self.rows.iter().map(|row| {
+            if row.is_marked {
+                style.paint(YELLOW, &line(&row.cells))
+            } else {
+                line(&row.cells)
+            }
         });
         let heads = style.paint(DIM, &line(&self.heads));
         std::iter::once(heads).chain(rows).collect()
     }
 
-    /// Splits the table into several that each fit into this width and repeat the row names.
+    /// Splits the table by columns into tables that are each at most `columns` characters wide. Each repeats the row names.
     #[must_use]
     pub fn parts(&self, columns: usize) -> Vec<Self> {
         let widths = self.widths();
         let names = widths.first().copied().unwrap_or_default();
-        let (mut parts, mut used) = (vec![vec![0]], names);
+
+        // Each part is a list of column indices, and starts with column 0, the names.
+        let mut parts = vec![vec![0]];
+        let mut used = names;
         for (column, width) in widths.iter().enumerate().skip(1) {
             let is_full = used + 2 + width > columns && used > names;
             if is_full {
                 parts.push(vec![0]);
                 used = names;
             }
-            parts
-                .last_mut()
-                .into_iter()
-                .for_each(|part| part.push(column));
+            if let Some(part) = parts.last_mut() {
+                part.push(column);
+            }
             used += 2 + width;
         }
         let only = |cells: &[String], part: &[usize]| {
@@ -118,6 +125,7 @@ impl Table {
         parts.collect()
     }
 
+    /// The width of each column, in characters.
     fn widths(&self) -> Vec<usize> {
         // The last cell of a short row extends over the remaining columns, so it does not affect the width of its own.
         let is_alone =
@@ -138,7 +146,7 @@ impl Table {
         self.markdown_with(|cell| cell.replace('|', "\\|"))
     }
 
-    /// Formats the table as GitHub Markdown in which its cells stay plain text.
+    /// Formats the table as GitHub Markdown, escaping the cells so that they show as plain text.
     pub(crate) fn literal_markdown(&self) -> String {
         self.markdown_with(tidemark_stats::literal::markdown)
     }
@@ -148,6 +156,7 @@ impl Table {
         self.markdown_with(str::to_owned)
     }
 
+    /// Formats the table as GitHub Markdown with right-aligned numbers, passing each cell through `escaped`.
     fn markdown_with(&self, escaped: fn(&str) -> String) -> String {
         let line = |cells: &Vec<String>| {
             let cells: Vec<_> = cells.iter().map(|cell| escaped(cell)).collect();

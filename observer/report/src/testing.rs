@@ -1,4 +1,4 @@
-//! Reports and summaries of figures alone, for the tests of this crate.
+//! Shortcuts for this crate's tests, which render reports and summaries from figures alone.
 
 use crate::explain::StaleReadTrace;
 use crate::preface::PlanSummary;

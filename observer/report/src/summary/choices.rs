@@ -10,12 +10,15 @@ use tidemark_sweep::choice::{ChoiceTable, Condition};
 pub(super) fn within(choices: &ChoiceTable<'_>, style: ColourMode, room: usize) -> Vec<String> {
     let lines = |text: &String| wrapped(text, usize::MAX);
     let painted = |code, text: &String| -> Vec<_> {
-        lines(text).iter().map(|it| style.paint(code, it)).collect()
+        lines(text)
+            .iter()
+            .map(|line| style.paint(code, line))
+            .collect()
     };
     let mut all: Vec<_> = choices
         .headline()
         .iter()
-        .flat_map(|it| painted(BOLD, it))
+        .flat_map(|sentence| painted(BOLD, sentence))
         .collect();
     let (heads, standings) = goal_rows(choices);
     let has_goals = !standings.is_empty();
@@ -33,7 +36,8 @@ pub(super) fn within(choices: &ChoiceTable<'_>, style: ColourMode, room: usize) 
         true => results(choices, style, room),
         false => {
             let rows = standings.into_iter();
-            let rows = rows.map(|(it, cells)| (choices.names[it.choice].clone(), cells));
+            let rows =
+                rows.map(|(standing, cells)| (choices.names[standing.choice].clone(), cells));
             let rows: Vec<_> = rows.collect();
             (grid(&heads.iter().collect::<Vec<_>>(), &rows, style), false)
         }
@@ -59,7 +63,10 @@ pub(super) fn within(choices: &ChoiceTable<'_>, style: ColourMode, room: usize) 
     }
     findings.extend(foot);
     findings.extend((!is_whole).then(|| style.paint(DIM, MORE)));
-    for part in [table, findings].into_iter().filter(|it| !it.is_empty()) {
+    for part in [table, findings]
+        .into_iter()
+        .filter(|lines| !lines.is_empty())
+    {
         all.extend((!all.is_empty()).then(String::new));
         all.extend(part);
     }
@@ -69,7 +76,8 @@ pub(super) fn within(choices: &ChoiceTable<'_>, style: ColourMode, room: usize) 
 /// A name and its cells. A row without cells is the heading of a block.
 type Row = (String, Vec<String>);
 
-/// The table of all conditions and `true` if it fits. Otherwise, the first condition with as many figures as fit side by side.
+/// The lines of the results table, and true if it shows all conditions. If those do not fit, it shows only the first condition, with as
+/// many figures as fit side by side.
 fn results(choices: &ChoiceTable<'_>, style: ColourMode, room: usize) -> (Vec<String>, bool) {
     let mut columns = choices.columns();
     let whole = table(choices, &choices.conditions, &columns, style);
@@ -88,12 +96,14 @@ fn results(choices: &ChoiceTable<'_>, style: ColourMode, room: usize) -> (Vec<St
         // Further latencies go first, then the last figure that choices are not ranked by.
         let spare = |start: &str| {
             let mut columns = columns.iter();
-            columns.rposition(|it| it.name.starts_with(start) && !prices.contains(it))
+            columns.rposition(|figure| figure.name.starts_with(start) && !prices.contains(figure))
         };
         let is_split = lines.iter().any(String::is_empty);
         match (spare("latency_"), spare("")) {
             (Some(_), _) if is_split => {
-                columns.retain(|it| !it.name.starts_with("latency_") || prices.contains(it));
+                columns.retain(|figure| {
+                    !figure.name.starts_with("latency_") || prices.contains(figure)
+                });
             }
             (None, Some(last)) if is_split => {
                 columns.remove(last);
@@ -117,7 +127,7 @@ fn table(
         for (choice, name) in choices.names.iter().enumerate() {
             let cells = columns
                 .iter()
-                .map(|it| shown(choices, choice, condition, it));
+                .map(|figure| shown(choices, choice, condition, figure));
             rows.push((name.clone(), cells.collect()));
         }
     }
@@ -131,7 +141,7 @@ fn grid(names: &[&String], rows: &[Row], style: ColourMode) -> Vec<String> {
     let longest = named.map(|(name, _)| name.chars().count()).max();
     let longest = longest.unwrap_or_default();
     let whole = widths(names, rows, |name| vec![name]);
-    let widths = match longest + whole.iter().map(|it| it + 2).sum::<usize>() <= COLUMNS {
+    let widths = match longest + whole.iter().map(|width| width + 2).sum::<usize>() <= COLUMNS {
         true => whole,
         false => {
             let narrow = widths(names, rows, |name| name.split(' ').collect());
@@ -190,12 +200,12 @@ fn grid(names: &[&String], rows: &[Row], style: ColourMode) -> Vec<String> {
     tables.collect::<Vec<_>>().join(&String::new())
 }
 
-/// The width of each column, if its name is broken into these parts.
+/// The minimum width of each column, if its name may be broken into the pieces that `parts` returns.
 fn widths(names: &[&String], rows: &[Row], parts: fn(&str) -> Vec<&str>) -> Vec<usize> {
     let widths = names.iter().enumerate().map(|(column, name)| {
         let cells = rows.iter().filter_map(|(_, cells)| cells.get(column));
         let words = cells.map(String::as_str).chain(parts(name));
-        let widest = words.map(|it| it.chars().count()).max();
+        let widest = words.map(|word| word.chars().count()).max();
         widest.unwrap_or_default().clamp(1, MOST_COLUMN)
     });
     widths.collect()
@@ -209,7 +219,7 @@ fn widened(names: &[&String], narrow: Vec<usize>, room: usize) -> Vec<usize> {
             (*least..COLUMNS).find(|width| folded(name, *width).len() <= height)
         });
         let widths: Vec<_> = widths.collect::<Option<_>>()?;
-        (widths.iter().map(|it| it + 2).sum::<usize>() <= room).then_some(widths)
+        (widths.iter().map(|width| width + 2).sum::<usize>() <= room).then_some(widths)
     };
     (1..=MOST_HEAD_LINES)
         .find_map(with_height)
@@ -230,7 +240,7 @@ fn folded(text: &str, width: usize) -> Vec<String> {
     lines
 }
 
-/// Longer names of rows may wrap.
+/// Row names that are longer than this may wrap.
 const MOST_NAME: usize = 32;
 const MOST_COLUMN: usize = 18;
 const MOST_HEAD_LINES: usize = 4;
@@ -299,7 +309,9 @@ mod tests {
     /// If this fails, many choices or long names push values out of the terminal.
     #[test]
     fn a_wide_table_keeps_every_value_within_the_terminal() {
-        let names: Vec<_> = (0..20).map(|it| format!("choice number {it}")).collect();
+        let names: Vec<_> = (0..20)
+            .map(|number| format!("choice number {number}"))
+            .collect();
         let rows = [("a long name ".repeat(9), vec!["1,234".to_owned(); 20])];
         let lines = grid(&names.iter().collect::<Vec<_>>(), &rows, ColourMode::Plain);
         assert!(

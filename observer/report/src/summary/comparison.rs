@@ -24,7 +24,7 @@ pub fn plans(differences: &BTreeMap<String, Vec<Option<String>>>) -> String {
     ended(&head.chain(lines).collect::<Vec<_>>())
 }
 
-/// Returns a row for each result. For each but the first, a sentence follows, and the size of each change.
+/// Formats a table with a row for each result. Every result but the first also gets a sentence and the size of each change.
 #[must_use]
 pub fn comparison(figures: &SweepFigures, style: ColourMode) -> String {
     let mut lines = vec![String::new(), heading(&figures.facts.plan, style)];
@@ -39,8 +39,11 @@ pub fn comparison(figures: &SweepFigures, style: ColourMode) -> String {
     let sizes = cases.filter_map(|case| {
         let changes = shown.iter().filter_map(|figure| {
             let mut all = figures.differences.iter();
-            let found = all.find(|it| it.case == *case && it.difference.metric == figure.name);
-            found.filter(|it| it.difference.value.is_some()).map(phrase)
+            let found =
+                all.find(|effect| effect.case == *case && effect.difference.metric == figure.name);
+            found
+                .filter(|effect| effect.difference.value.is_some())
+                .map(phrase)
         });
         let changes: Vec<_> = changes.collect();
         (!changes.is_empty()).then(|| format!("“{case}”: {}.", changes.join("; ")))

@@ -14,12 +14,12 @@ use tidemark_sweep::words::{cell, spread, value};
 use tidemark_sweep::{SweepFigures, headline};
 use tidemark_verdict::{ClaimEntry, Outcome};
 
-/// How much a summary may say.
+/// How long the summary of a sweep may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verbosity {
     /// At most 40 lines.
     Screen,
-    /// Everything.
+    /// The whole summary, however long.
     Whole,
 }
 
@@ -117,8 +117,8 @@ impl SummarySections {
             .chain(&preface.conditions)
             .chain([&figures.facts.question]);
         let texts = texts
-            .filter(|it| !it.is_empty())
-            .flat_map(|it| wrapped(it, 2));
+            .filter(|text| !text.is_empty())
+            .flat_map(|text| wrapped(text, 2));
         let parts = Self {
             head: [heading(&title, style)].into_iter().chain(texts).collect(),
             incidents: incidents(&preface.verdict, style),
@@ -168,7 +168,7 @@ impl SummarySections {
         ];
         let parts: Vec<_> = parts
             .into_iter()
-            .filter(|it| !it.is_empty())
+            .filter(|part| !part.is_empty())
             .cloned()
             .collect();
         parts.join(&String::new())
@@ -179,7 +179,7 @@ impl SummarySections {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ShownClaims {
     All,
-    /// Those that did not hold.
+    /// Only the claims and oracles that did not hold.
     Open,
 }
 
@@ -190,15 +190,15 @@ fn checks(
     style: ColourMode,
 ) -> Vec<String> {
     let mut oracles = figures.oracles.clone();
-    oracles.retain(|it| shown == ShownClaims::All || it.verdict != Verdict::Holds);
-    let is_shown = |it: &ClaimEntry| {
-        it.decides && (shown == ShownClaims::All || it.outcome() != Outcome::Held)
+    oracles.retain(|result| shown == ShownClaims::All || result.verdict != Verdict::Holds);
+    let is_shown = |claim: &ClaimEntry| {
+        claim.decides && (shown == ShownClaims::All || claim.outcome() != Outcome::Held)
     };
     let text = claims(&preface.verdict, is_shown, style) + &theory(&oracles, style);
     text.trim_start().lines().map(str::to_owned).collect()
 }
 
-/// Takes this many lines off the end, and says so in their place.
+/// Removes `excess` lines from the end, and says in their place that lines were left out.
 fn shorten(excess: usize, lines: &mut Vec<String>) {
     if excess > 0 && lines.len() > 1 {
         lines.truncate(lines.len().saturating_sub(excess + 1).max(1));
@@ -208,7 +208,7 @@ fn shorten(excess: usize, lines: &mut Vec<String>) {
 
 pub(super) fn sentences(all: &[String]) -> Vec<String> {
     all.iter()
-        .flat_map(|it| wrapped(it, SENTENCE_LINES))
+        .flat_map(|sentence| wrapped(sentence, SENTENCE_LINES))
         .collect()
 }
 
@@ -269,14 +269,14 @@ fn interval(figures: &SweepFigures, shown: &[FigureDefinition<'_>]) -> &'static 
     let mut all = cells.flat_map(|cell| {
         shown
             .iter()
-            .filter_map(move |it| figures.figure(cell, it.name))
+            .filter_map(move |figure| figures.figure(cell, figure.name))
     });
     match figures.runs.iter().max() {
         Some(0 | 1) | None if figures.facts.independent => {
             "[ , ]: 95% interval within one run, which was divided into blocks of time"
         }
         Some(0 | 1) | None => "one seed gives no intervals; add --seeds 10 or --precision 10%",
-        _ if all.any(|it| it.high == Some(f64::INFINITY)) => {
+        _ if all.any(|estimate| estimate.high == Some(f64::INFINITY)) => {
             "[ , ]: 95% interval over seeds; [ , ∞] of 50: these 50 values cannot bound the figure"
         }
         Some(_) => "[ , ]: 95% interval over seeds",

@@ -114,7 +114,7 @@ fn meanings(servers: &MeasuredServers) -> impl Iterator<Item = String> {
         .chain(own)
 }
 
-/// How long to wait, the table of replicas, and what went wrong.
+/// The lines about replication lag: how long to wait after a write, the table of replicas, and what went wrong.
 fn lag(servers: &MeasuredServers, style: ColourMode) -> Vec<String> {
     // Servers choose these words.
     let tame = |line: String| line.replace(char::is_control, " ");
@@ -154,7 +154,7 @@ fn failed(figures: &Figures) -> Vec<String> {
     lines.collect()
 }
 
-/// The highest probability for which the age is known, like “A read 25 ms after a write was fresh in 99% of cases.”
+/// A sentence for the highest probability whose age is known, such as “A read 25 ms after a write was fresh in 99% of cases.”
 fn sentence(figures: &Figures) -> String {
     let levels = figures.freshness.t_visibility.iter().rev();
     let mut known = levels.filter_map(|level| Some((level.p, *level.from_reads_ms.known()?)));

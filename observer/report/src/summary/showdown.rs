@@ -65,7 +65,7 @@ fn lines(system: &SystemRow) -> Vec<(bool, Vec<String>)> {
         if *short == "siblings" && !figures.clone().flatten().any(|figure| figure.is_seen()) {
             continue;
         }
-        let values = figures.map(|figure| figure.map(|it| it.value()).unwrap_or_default());
+        let values = figures.map(|figure| figure.map(|figure| figure.value()).unwrap_or_default());
         let name = std::iter::once(format!("  {short}"));
         lines.push((false, name.chain(values).collect()));
     }

@@ -1,6 +1,6 @@
 //! Builds a timeline while a run goes on. Which keys are the stalest is known only at the end, so every key has bins until then.
 
-use super::{Bin, MOST_KEYS, Timeline, name};
+use super::{Bin, MAX_KEYS, Timeline, name};
 use bytes::Bytes;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -9,16 +9,19 @@ use tidemark_core::event::Operation;
 use tidemark_metrics::metric::MOST_KEPT;
 use tidemark_stats::lookup::FastMap;
 
-/// Builds what [`Timeline::read`] would read afterwards.
+/// Builds, during a run, the same timeline that [`Timeline::read`] would read from its files afterwards.
 pub struct RunningTimeline {
     timeline: Timeline,
     keys: FastMap<Bytes, KeyBins>,
+    /// The number of bins of all keys together. `usize::MAX` once a memory limit was exceeded.
     bins: usize,
+    /// The number of stale reads so far.
     stale: usize,
 }
 
+/// The bins of one key, and its number of stale reads.
 struct KeyBins {
-    /// How many keys were used before it.
+    /// The key's position in the order of first use.
     number: usize,
     stale: u64,
     bins: BTreeMap<u64, Bin>,
@@ -59,33 +62,39 @@ impl RunningTimeline {
             None => key.bins.entry(bin).or_default().add(operation, is_stale),
         }
         self.bins += key.bins.len() - before;
+
+        // Give up and free the memory. `end` then returns `None`.
         if self.keys.len() > KEYS_IN_MEMORY || self.is_full() {
-            (self.keys, self.bins) = (FastMap::default(), usize::MAX);
+            self.keys = FastMap::default();
+            self.bins = usize::MAX;
         }
     }
 
-    /// The timeline; `None` if the run had too many keys.
+    /// Returns the finished timeline. `None` if the run had too many keys or bins to keep in memory.
     #[must_use]
     pub fn end(mut self) -> Option<Timeline> {
         if self.is_full() {
             return None;
         }
         let keys = self.keys.into_iter();
-        let mut keys: Vec<_> = keys.map(|(key, own)| (name(&key), own)).collect();
-        keys.sort_by_cached_key(|(name, own)| {
-            let name = (own.stale > 0).then(|| name.clone());
-            (Reverse(own.stale), name, own.number)
+        let mut keys: Vec<_> = keys.map(|(key, key_bins)| (name(&key), key_bins)).collect();
+
+        // The same order as in `Timeline::of`: by stale reads and name, and keys without stale reads by first use.
+        keys.sort_by_cached_key(|(name, key_bins)| {
+            let name = (key_bins.stale > 0).then(|| name.clone());
+            (Reverse(key_bins.stale), name, key_bins.number)
         });
-        let keys = keys.into_iter().take(MOST_KEYS);
-        self.timeline.keys = keys.map(|(name, own)| (name, own.bins)).collect();
+        let keys = keys.into_iter().take(MAX_KEYS);
+        self.timeline.keys = keys.map(|(name, key_bins)| (name, key_bins.bins)).collect();
         Some(self.timeline.shortened())
     }
 
+    /// True if a memory limit was exceeded, so that the timeline was given up.
     fn is_full(&self) -> bool {
         self.bins > BINS_IN_MEMORY
     }
 }
 
-/// Each of these limits comes to about 60 MB.
+/// The limits on keys and on bins in memory. Each corresponds to about 60 MB.
 const KEYS_IN_MEMORY: usize = 1 << 16;
 const BINS_IN_MEMORY: usize = 1 << 19;
