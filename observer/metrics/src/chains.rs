@@ -16,7 +16,7 @@
 
 mod client;
 
-use crate::judge::{ConflictModel, StalenessJudge};
+use crate::judge::{ConflictModel, Moment, StalenessJudge};
 use client::{CausalPast, Client};
 use smallvec::SmallVec;
 use std::collections::VecDeque;
@@ -26,17 +26,18 @@ use tidemark_core::id::{NodeId, OperationId};
 use tidemark_stats::by_operation::ByOperation;
 use tidemark_stats::lookup::{FastMap, grown};
 
-/// The dependencies of the latest writes.
+/// Tracks the causal dependencies of recent writes across keys, to find reads that show an effect before its cause.
 pub struct DependencyTracker {
-    most_writes: usize,
-    places: FastMap<NodeId, u32>,
+    max_writes: usize,
+    /// The index of each client in `clients`, and in vector clocks.
+    client_indices: FastMap<NodeId, u32>,
     clients: Vec<Client>,
     writes: ByOperation<WriteDependencies>,
     /// The remembered writes, oldest first.
     order: VecDeque<OperationId>,
     /// Indexed by the judge's number of a key.
     keys: Vec<KeyWrites>,
-    /// Writes that began at `now`. Their pasts are open, because their clients may still learn something at the same time.
+    /// Writes that began at `now`. Their pasts are not fixed yet, because their clients may still learn something at the same time.
     starting: Vec<OperationId>,
     now: Duration,
     has_gap: bool,
@@ -45,9 +46,9 @@ pub struct DependencyTracker {
 /// Whether a read respects the dependencies of what its client had read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CausalityResult {
-    /// It misses no cause.
+    /// The read misses no write that its client's earlier reads depend on.
     Kept,
-    /// It misses this cause.
+    /// The read misses this write, although its client had read a write that depends on it.
     Misses(OperationId),
     /// The answer depends on operations that are unknown or forgotten.
     Unknown,
@@ -60,7 +61,7 @@ pub struct DependencyChain {
     pub cause: ChainLink,
     /// When a client first learned the cause.
     pub known_at: Duration,
-    /// Each write that depends on the one before, and the read that returned it.
+    /// The writes that lead from the cause to the reader, each with the read that returned it. Each depends on the one before.
     pub effects: Vec<ChainLink>,
 }
 
@@ -69,18 +70,20 @@ pub struct DependencyChain {
 pub struct ChainLink {
     /// The write.
     pub write: OperationId,
-    /// The index of its key in [`StalenessJudge::keys`].
+    /// The index of the write's key in [`StalenessJudge::keys`].
     pub key: usize,
     /// The write itself, or a read that returned it.
     pub learned_by: OperationId,
 }
 
+/// What a write depends on, and which clients have learned it.
 struct WriteDependencies {
     key: usize,
     begun: Duration,
-    /// `None` while it is among the starting writes.
+    /// The writes that this one depends on. `None` until the instant at which it began is over.
     past: Option<CausalPast>,
     has_failed: bool,
+    /// When a client first learned this write.
     known_at: Option<Duration>,
     witnesses: SmallVec<[Witness; 2]>,
 }
@@ -89,31 +92,33 @@ struct WriteDependencies {
 #[derive(Clone, Copy)]
 struct Witness {
     client: u32,
-    /// How many things the client had learned with this one.
+    /// The number of the client's step in which it learned the write, counted from 1.
     count: u32,
+    /// The operation by which the client learned the write: the write itself, or a read.
     by: OperationId,
 }
 
+/// The remembered writes of one key, and whether any write of it was a delete.
 #[derive(Default)]
 struct KeyWrites {
-    /// Its remembered writes, oldest first.
+    /// The remembered writes of the key, oldest first.
     writes: VecDeque<OperationId>,
     has_delete: bool,
 }
 
 impl Default for DependencyTracker {
     fn default() -> Self {
-        Self::new(MOST_WRITES)
+        Self::new(MAX_WRITES)
     }
 }
 
 impl DependencyTracker {
-    /// Remembers at most this many writes, and fewer if there are many clients.
+    /// Creates a tracker that remembers at most `max_writes` writes, and fewer if there are many clients.
     #[must_use]
-    pub fn new(most_writes: usize) -> Self {
+    pub fn new(max_writes: usize) -> Self {
         Self {
-            most_writes,
-            places: FastMap::default(),
+            max_writes,
+            client_indices: FastMap::default(),
             clients: Vec::new(),
             writes: ByOperation::default(),
             order: VecDeque::new(),
@@ -124,8 +129,8 @@ impl DependencyTracker {
         }
     }
 
-    /// Takes in an event that the judge has just seen. `key` is the judge's number for the key of an operation. Returns a finding for an
-    /// answered read of the load.
+    /// Processes an event that the judge has just seen. `key` is the judge's number for the key of an operation. Returns a finding if the
+    /// event is a successful, measured read.
     pub fn observe(
         &mut self,
         event: &Event,
@@ -137,7 +142,7 @@ impl DependencyTracker {
         if event.at() > self.now {
             self.now = event.at();
             while let Some(write) = self.starting.pop() {
-                self.settle(write);
+                self.fix_past(write);
             }
         }
         match event {
@@ -158,7 +163,8 @@ impl DependencyTracker {
         None
     }
 
-    /// The chain from a cause to the client of the read that has just missed it. `None` if part of it is forgotten.
+    /// Explains why the client of `read` should have seen `cause`: returns the writes and reads that lead from `cause` to that client.
+    /// `None` if part of the chain is forgotten.
     #[must_use]
     pub fn chain(&self, read: &Operation, cause: OperationId) -> Option<DependencyChain> {
         let missed = self.writes.get(cause)?;
@@ -171,15 +177,17 @@ impl DependencyTracker {
         };
         // Each step goes back in time, so no write comes twice.
         for _ in 0..self.order.len() {
+            // The candidates are the writes that the current client has read, and that have the cause in their past.
             let steps = self.order.iter().filter_map(|id| {
                 let write = self.writes.get(*id)?;
                 let mut reads = write.witnesses.iter().filter(|witness| witness.by != *id);
                 let witness = reads.find(|witness| past.is_own(witness.client, witness.count))?;
                 let before = write.past.as_ref().filter(|before| missed.is_in(before))?;
                 let mut learned = missed.witnesses.iter();
-                let direct = learned.find(|it| before.is_own(it.client, it.count));
+                let direct = learned.find(|learner| before.is_own(learner.client, learner.count));
                 Some((link(*id, write, *witness), before, direct, witness.count))
             });
+            // Prefer a write whose own client had learned the cause, because that ends the chain. Then prefer the earliest read.
             let (effect, before, direct, _) =
                 steps.min_by_key(|(_, _, direct, count)| (direct.is_none(), *count))?;
             effects.insert(0, effect);
@@ -195,14 +203,15 @@ impl DependencyTracker {
         None
     }
 
+    /// Records the start of a write unless it is known, and forgets the oldest writes if there are too many.
     fn begin(&mut self, id: OperationId, kind: OperationKind, key: usize, begun: Duration) {
         if self.writes.get(id).is_some() {
             return;
         }
-        let most = self
-            .most_writes
-            .min(MOST_ENTRIES / self.clients.len().max(1));
-        while self.order.len() >= most
+        let limit = self
+            .max_writes
+            .min(MAX_CLOCK_ENTRIES / self.clients.len().max(1));
+        while self.order.len() >= limit
             && let Some(oldest) = self.order.pop_front()
             && let Some(write) = self.writes.remove(oldest)
         {
@@ -223,7 +232,9 @@ impl DependencyTracker {
         key.has_delete |= kind == OperationKind::Delete;
     }
 
+    /// Records the outcome of a write. An acknowledgement makes its client learn the write.
     fn end(&mut self, operation: &Operation, key: usize) {
+        // The history may lack the start of the write.
         self.begin(operation.id, operation.kind, key, operation.invoked);
         match operation.outcome {
             // Initial values are written outside of any session.
@@ -239,8 +250,8 @@ impl DependencyTracker {
         }
     }
 
-    /// Fixes the past of a write.
-    fn settle(&mut self, id: OperationId) {
+    /// Computes and stores the causal past of a write, unless it has one.
+    fn fix_past(&mut self, id: OperationId) {
         let Some(write) = self.writes.get(id).filter(|write| write.past.is_none()) else {
             return;
         };
@@ -253,23 +264,25 @@ impl DependencyTracker {
     /// Records that the client of an operation has learned a write.
     fn learn(&mut self, id: OperationId, by: &Operation) {
         if !self.starting.is_empty() {
-            self.settle(id);
+            self.fix_past(id);
         }
         let Some(write) = self.writes.get_mut(id) else {
             return;
         };
         let next = self.clients.len() as u32;
-        let client = *self.places.entry(by.id.issuer()).or_insert(next);
+        let client = *self.client_indices.entry(by.id.issuer()).or_insert(next);
         let is_read = by.id != id;
         let is_same = |witness: &Witness| witness.client == client && witness.by != id;
         if is_read && write.witnesses.iter().any(is_same) {
             return;
         }
-        let most = MOST_ENTRIES / self.places.len().pow(2);
+        let limit = MAX_CLOCK_ENTRIES / self.client_indices.len().pow(2);
+        // Only reading a write brings its past along. The past of a client's own write is what the client knew already.
+        let read_past = if is_read { write.past.as_ref() } else { None };
         let count = grown(&mut self.clients, client as usize).learn(
-            (by.returned, by.id),
-            write.past.as_ref().filter(|_| is_read),
-            most.clamp(FEWEST_STEPS, MOST_STEPS),
+            Moment::end_of(by),
+            read_past,
+            limit.clamp(MIN_STEPS, MAX_STEPS),
         );
         write.known_at.get_or_insert(by.returned);
         write.witnesses.push(Witness {
@@ -279,14 +292,15 @@ impl DependencyTracker {
         });
     }
 
-    /// What the client of an operation had learned when that began. `None` if that is forgotten.
+    /// What the client of an operation had learned when the operation began. `None` if that is forgotten.
     fn past_of(&self, id: OperationId, begun: Duration) -> Option<CausalPast> {
-        match self.places.get(&id.issuer()) {
-            Some(index) => self.clients[*index as usize].before((begun, id), *index),
+        match self.client_indices.get(&id.issuer()) {
+            Some(index) => self.clients[*index as usize].before(Moment::new(begun, id), *index),
             None => Some(CausalPast::default()),
         }
     }
 
+    /// Checks whether a read misses a write that the earlier reads of its client depend on.
     fn judge(&self, read: &Operation, key: usize, judge: &StalenessJudge) -> CausalityResult {
         let Some(key) = self.keys.get(key) else {
             return CausalityResult::Kept;
@@ -296,6 +310,7 @@ impl DependencyTracker {
                 Some(lacked) => self.first_missed(read, lacked.iter().rev(), |_| true),
                 None => CausalityResult::Unknown,
             },
+            // A delete, even one hidden in a gap of the history, explains an empty answer.
             ConflictModel::OneValue
                 if read.versions.is_empty() && (key.has_delete || self.has_gap) =>
             {
@@ -304,11 +319,14 @@ impl DependencyTracker {
             ConflictModel::OneValue => {
                 let answer = read.versions.iter().map(|id| self.writes.get(*id));
                 let Some(answer) = answer.collect::<Option<SmallVec<[_; 2]>>>() else {
-                    return match key.writes.is_empty() {
-                        true => CausalityResult::Kept,
-                        false => CausalityResult::Unknown,
+                    return if key.writes.is_empty() {
+                        CausalityResult::Kept
+                    } else {
+                        CausalityResult::Unknown
                     };
                 };
+
+                // The store may keep either of two concurrent writes, so a write is missed only if the whole answer is in its past.
                 let later = key.writes.iter().rev();
                 let later = later.take_while(|id| !read.versions.contains(id));
                 self.first_missed(read, later, |write| {
@@ -319,7 +337,7 @@ impl DependencyTracker {
         }
     }
 
-    /// Looks for a write that the read depends on and misses.
+    /// Returns the first of `writes` that the read depends on and for which `is_missed` holds.
     fn first_missed<'a>(
         &self,
         read: &Operation,
@@ -339,7 +357,7 @@ impl DependencyTracker {
             let write = self.writes.get(**id).filter(|write| !write.has_failed);
             write.is_some_and(|write| write.is_in(&causes) && is_missed(write))
         };
-        match writes.by_ref().take(MOST_COMPARED).find(is_broken) {
+        match writes.by_ref().take(MAX_COMPARED).find(is_broken) {
             Some(cause) => CausalityResult::Misses(*cause),
             None if writes.next().is_some() => CausalityResult::Unknown,
             None => CausalityResult::Kept,
@@ -348,17 +366,20 @@ impl DependencyTracker {
 }
 
 impl WriteDependencies {
+    /// True if this write is part of the causal past `past`.
     fn is_in(&self, past: &CausalPast) -> bool {
         let mut witnesses = self.witnesses.iter();
         witnesses.any(|witness| past.has(witness.client, witness.count))
     }
 }
 
-const MOST_WRITES: usize = 1 << 17;
+/// The number of writes that are remembered by default.
+const MAX_WRITES: usize = 1 << 17;
 /// The most entries in the vector clocks of all writes, and in those of all clients.
-const MOST_ENTRIES: usize = 1 << 23;
-/// How many steps of a client are remembered. An operation is judged only if its client learned fewer things while it ran.
-const FEWEST_STEPS: usize = 8;
-const MOST_STEPS: usize = 1 << 10;
-/// The most writes of its key that a read is compared with, newest first.
-const MOST_COMPARED: usize = 1 << 10;
+const MAX_CLOCK_ENTRIES: usize = 1 << 23;
+/// The least number of steps that are remembered for each client. An operation is judged only if its client took fewer steps while it ran.
+const MIN_STEPS: usize = 8;
+/// The largest number of steps that are remembered for each client.
+const MAX_STEPS: usize = 1 << 10;
+/// A read is compared with at most this many writes of its key, newest first.
+const MAX_COMPARED: usize = 1 << 10;

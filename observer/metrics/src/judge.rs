@@ -1,33 +1,43 @@
-//! Judges every read when it returns: which writes were complete before it started, but are missing from its answer?
+//! Decides whether a read was stale: whether its answer misses a write that was complete before the read began.
 //!
-//! There are two views of an answer. *Single-value*: a write is newer than another if it started after the other had finished. A
-//! read is stale if some complete write is newer than every version it returned. *Multi-value*: a write supersedes its causal
-//! ancestors. A read is stale if some complete write is neither returned nor an ancestor of what was returned. A write's ancestors
-//! are the versions in the answer that its context came from, and their ancestors. Ancestry never comes from the store's clocks.
+//! # How a read is judged
 //!
-//! The store decides which view counts ([`ConflictModel`]). If it keeps one value per key, one of two concurrent writes rightly replaces
-//! the other, so only the single-value view is fair.
+//! 1. **Record the writes.** When a put or delete begins, it gets the next *index* among the writes of its key. Its *ancestors* are the
+//!    versions in the answer that its context came from, and their ancestors. An update, or a delete without a context, reads the key at
+//!    the store, so its ancestors are the versions that its reply lists. Ancestry never comes from the store's clocks, which are under
+//!    test. See `contexts.rs`.
+//! 2. **Look up the answer.** A version is named after the write that made it, so the versions that a read returns become indices of
+//!    writes. See `StalenessJudge::resolve_versions`.
+//! 3. **Find the newest write that was complete when the read began.** A write is *complete* once it is acknowledged. If there is none, the
+//!    read cannot be stale, and the verdict is [`Verdict::NothingWritten`].
+//! 4. **Find the complete writes that the answer misses.** There are two *views* of this, and [`ConflictModel`] says which one counts.
+//!    - *Multi-value*, for a store with siblings: a write is missed if it is neither returned nor an ancestor of a returned version. See
+//!      `writes/uncovered.rs`.
+//!    - *Single-value*, for a store that keeps one value: a write is missed if it began after every returned version had finished. Such a
+//!      store rightly replaces one of two concurrent writes with the other. See `writes/single_value.rs`.
+//! 5. **Measure the staleness.** The read is stale if it misses any write. [`Staleness`] says how many it misses, and how long the first of
+//!    them had been complete. Steps 3 to 5 are in `writes/judgement.rs`.
+//! 6. **Withdraw the verdict if the history lacks what it depends on.** [`UnjudgedReason`] lists the cases.
+//! 7. **Remember the read**, because a later write may carry its context, and the session guarantees depend on what a client has seen.
 //!
-//! A write that was not acknowledged is never *complete*: no read must return it, and it is never lost. But once a read has returned
-//! it, it has taken effect. In the single-value view it has therefore finished when the first such read ends, and later writes are newer.
-//! [`StalenessJudge::observe`] alone applies this only to writes that have returned; [`observe`](crate::observe::observe) looks ahead for the
-//! outcomes of those in flight.
+//! # Doubt counts in the store's favour
 //!
-//! A write that reads the key at the store, which is an update or a delete without a context, supersedes the versions that its reply lists.
+//! *Timing.* A write that finishes exactly when a read begins is concurrent with the read, unless the same client issued the write first.
 //!
-//! Doubt about timing counts in the store's favour. A write that finishes exactly when a read starts is concurrent with it, unless the
-//! same client issued the write first. A read that found nothing may have met any delete that could have taken effect. Such a delete
-//! excuses the writes that it may have removed, unless the read returns a version that one of them superseded. A delete without a context
-//! may have removed everything that began before it returned or, if it timed out, before a node stored it, unless its reply says
-//! otherwise. A delete itself is missed only if one of its ancestors is returned. In the single-value view, a delete that timed out is an
-//! excuse only once.
+//! *Unacknowledged writes.* They are never complete: no read must return one, and none is ever lost. But once a read has returned such a
+//! write, it has taken effect. In the single-value view it has therefore finished when the first such read ends, and later writes are
+//! newer. [`StalenessJudge::observe`] alone applies this only to writes that have returned; [`observe`](crate::observe::observe) looks
+//! ahead for the outcomes of writes in flight.
 //!
-//! If the history lacks what the verdict depends on, the read is not judged. [`UnjudgedReason`] lists the cases.
+//! *Deletes.* A read that found nothing may have met any delete that could have taken effect. Such a delete excuses the writes that it may
+//! have removed, unless the read returns a version that one of those writes superseded. A delete without a context may have removed every
+//! write that began before it returned or, if it timed out, before a node stored it, unless its reply says otherwise. A delete itself is
+//! missed only if one of its ancestors is returned. In the single-value view, a delete that timed out is an excuse only once.
 //!
-//! *Horizon*: only a limited number of recent operations is remembered. Of older writes that an acknowledged write has superseded
-//! or a delete has deleted, only a count is left. It is exact for every read that supersedes all such writes of its key, or none.
-//! Questions about forgotten operations are answered in the store's favour and counted: as reads that are at least as stale as
-//! stated ([`Judgement::is_at_least`]), or in [`StalenessJudge::forgotten`].
+//! *The horizon.* Only a limited number of recent operations is remembered. Of older writes that an acknowledged write has superseded or a
+//! delete has removed, only a count is left. That count is exact for every read that supersedes all such writes of its key, or none. Other
+//! questions about forgotten operations are answered in the store's favour and counted: as reads that are at least as stale as stated
+//! ([`Judgement::is_at_least`]), or in [`StalenessJudge::forgotten`].
 
 mod answers;
 mod behind;
@@ -39,12 +49,13 @@ mod lookahead;
 mod missing;
 mod order;
 mod past;
+mod queries;
 mod session;
 mod unjudged;
 mod verdict;
 mod writes;
 
-pub(crate) use behind::VersionLag;
+pub(crate) use behind::VersionsWithAncestors;
 pub use guarantees::{GuaranteeResult, SessionGuarantees};
 pub use known::WriteStatus;
 pub use lookahead::Lookahead;
@@ -57,42 +68,59 @@ use answers::{RecentAnswers, ReturnedVersions};
 use bytes::Bytes;
 use smallvec::SmallVec;
 use std::time::Duration;
-use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
+use tidemark_core::event::{Event, Operation, OperationKind, Outcome, StoreEvent};
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_stats::lookup::FastMap;
 use tidemark_stats::packed::PackedDuration;
-use writes::{AnswerVersions, KeyWrites, Write};
+use writes::{AnswerVersions, KeyWrites};
 
 /// What the store does with concurrent writes, which decides what a read must return.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ConflictModel {
-    /// It keeps all of them: reads are judged in the multi-value view.
+    /// The store keeps all concurrent writes as siblings. Reads are judged in the multi-value view.
     #[default]
     Siblings,
-    /// It keeps one of them: reads are judged in the single-value view.
+    /// The store keeps only one of several concurrent writes. Reads are judged in the single-value view.
     OneValue,
 }
 
-/// Judges reads by the writes seen so far, within the horizon.
+/// Follows the operations of a run, and decides for each read whether it was stale.
 pub struct StalenessJudge {
     view: ConflictModel,
-    keys: Vec<(Bytes, KeyWrites)>,
-    places: FastMap<Bytes, u32>,
+    /// The keys in order of first use. A key's position here is its *key number*.
+    keys: Vec<KeyHistory>,
+    key_numbers: FastMap<Bytes, u32>,
     answers: RecentAnswers,
+
+    /// The session guarantees that the last event kept or broke, if it was a read.
     guarantees: SessionGuarantees,
+    /// The complete writes that the last event missed if it was a read, each with the time of its completion.
     missed: Vec<(OperationId, Duration)>,
+    /// The writes that the last read neither returned nor superseded, whether or not they were complete.
     lacked: Vec<OperationId>,
     /// Why the last read was not judged.
     unjudged: Option<UnjudgedReason>,
-    is_unmatched: bool,
+    /// True if the last read returned a version whose write is not in the history.
+    read_unknown_version: bool,
+    /// Whether the last read needed a delete that timed out to explain an empty answer.
     excuse: EmptyReadExplanation,
+
+    /// How often an operation beyond the horizon was needed.
     forgotten: u64,
+    /// True if some operations were issued by hand, and not by the clients of a run.
     is_by_hand: bool,
-    /// Whether a gap may hold a delete, which may also affect keys not seen yet.
+    /// True if a gap in the history may hide a delete, which may also affect keys not seen yet.
     has_gap: bool,
-    has_unknown_delete: bool,
+    /// True if an attempt of some delete without a context got no answer, and may still take effect.
+    has_unanswered_delete: bool,
     /// For each client that names its own operations: the highest number of a write that a node stored, but that was not recorded.
     last_unrecorded: FastMap<NodeId, u64>,
+}
+
+/// A key, and the writes of it that the judge has seen.
+struct KeyHistory {
+    name: Bytes,
+    writes: KeyWrites,
 }
 
 impl Default for StalenessJudge {
@@ -102,35 +130,35 @@ impl Default for StalenessJudge {
 }
 
 impl StalenessJudge {
-    /// Judges reads in this view, and remembers [`HORIZON`] operations.
+    /// Creates a judge for a store with this conflict model. It remembers the last [`HORIZON`] operations.
     #[must_use]
     pub fn new(view: ConflictModel) -> Self {
         Self::with_horizon(view, HORIZON)
     }
 
-    /// Judges reads in this view, and remembers this many operations.
+    /// Creates a judge for a store with this conflict model. It remembers only the given number of recent operations.
     #[must_use]
     pub fn with_horizon(view: ConflictModel, operations: usize) -> Self {
         Self {
             view,
             keys: Vec::new(),
-            places: FastMap::default(),
+            key_numbers: FastMap::default(),
             answers: RecentAnswers::new(operations),
             guarantees: SessionGuarantees::default(),
             missed: Vec::new(),
             lacked: Vec::new(),
             unjudged: None,
-            is_unmatched: false,
+            read_unknown_version: false,
             excuse: EmptyReadExplanation::Needless,
             forgotten: 0,
             is_by_hand: false,
             has_gap: false,
-            has_unknown_delete: false,
+            has_unanswered_delete: false,
             last_unrecorded: FastMap::default(),
         }
     }
 
-    /// Takes in an event. Returns a verdict if it is an answered read of the load.
+    /// Processes the next event of the run. Returns a verdict if the event is a successful read by the measured workload.
     pub fn observe(&mut self, event: &Event) -> Option<Verdict> {
         self.guarantees = SessionGuarantees::default();
         self.missed.clear();
@@ -142,23 +170,18 @@ impl StalenessJudge {
                 None
             }
             Event::Returned(operation) if operation.kind == OperationKind::Get => {
-                self.read(operation)
+                self.end_read(operation)
             }
             Event::Returned(operation) => {
                 self.end_write(operation);
                 None
             }
             Event::Gap(gap) => {
-                self.doubt(gap);
+                self.allow_for_gap(gap);
                 None
             }
             Event::Stored(stored) => {
-                if self.has_unknown_delete
-                    && let Some(answer) = self.answers.get(stored.operation)
-                    && answer.is_write
-                {
-                    (self.keys[answer.place as usize].1).delete_late(answer.versions[0]);
-                }
+                self.note_if_late_delete(stored);
                 self.note_if_unrecorded(stored);
                 None
             }
@@ -174,242 +197,138 @@ impl StalenessJudge {
         }
     }
 
-    pub fn view(&self) -> ConflictModel {
-        self.view
-    }
-
-    /// What the last event says about session guarantees. Empty unless it is an answered read of the load.
-    #[must_use]
-    pub fn guarantees(&self) -> SessionGuarantees {
-        self.guarantees
-    }
-
-    /// The writes that the last event missed, and when each was complete. Empty unless it is a stale read of the load.
-    #[must_use]
-    pub fn missed(&self) -> &[(OperationId, Duration)] {
-        &self.missed
-    }
-
-    /// What deletes that timed out meant for the last answered read of the load.
-    pub fn last_excuse(&self) -> EmptyReadExplanation {
-        match self.view {
-            ConflictModel::Siblings => EmptyReadExplanation::Needless,
-            ConflictModel::OneValue => self.excuse,
-        }
-    }
-
-    /// The writes that the last read neither returned nor superseded, complete or not, oldest first. `None` if it returned an unknown one.
-    pub(crate) fn lacked(&self) -> Option<&[OperationId]> {
-        (!self.is_unmatched).then_some(&self.lacked)
-    }
-
-    /// Whether one write of a key supersedes another, according to the contexts that clients used. For an update, whether it may have.
-    #[must_use]
-    pub fn supersedes(&self, newer: OperationId, older: OperationId) -> bool {
-        let both = [newer, older].map(|id| self.answers.get(id).filter(|answer| answer.is_write));
-        let [Some(newer), Some(older)] = both else {
-            return false;
-        };
-        let writes = &self.keys[newer.place as usize].1;
-        let (own, other) = (newer.versions[0], older.versions[0]);
-        let covers = |write: &Write| write.ancestors.contains(other) || other < write.doubt;
-        newer.place == older.place && own != other && writes.get(own).is_some_and(covers)
-    }
-
-    /// Whether a replica that holds `version` no longer lacks `write`: it is that write or supersedes it. A write that began after
-    /// `write` was complete only counts if the store keeps one value, or if it deletes whatever there is; otherwise it is a sibling.
-    #[must_use]
-    pub fn brings(&self, version: OperationId, write: OperationId) -> bool {
-        let is_enough = || self.view == ConflictModel::OneValue || self.deletes_all(version);
-        version == write
-            || self.supersedes(version, write)
-            || is_enough() && self.precedes(write, version) == Some(true)
-    }
-
-    /// Whether the operation is a delete that may have removed whatever its coordinator found.
-    fn deletes_all(&self, id: OperationId) -> bool {
-        let answer = self.answers.get(id).filter(|answer| answer.is_write);
-        answer.is_some_and(|answer| {
-            let writes = &self.keys[answer.place as usize].1;
-            writes.is_blind_delete(answer.versions[0])
-        })
-    }
-
-    /// Whether the operation is a write that supersedes others.
-    #[must_use]
-    pub fn is_update(&self, id: OperationId) -> bool {
-        let answer = self.answers.get(id).filter(|answer| answer.is_write);
-        let write = answer.and_then(|answer| {
-            let writes = &self.keys[answer.place as usize].1;
-            writes.get(answer.versions[0])
-        });
-        write.is_some_and(|write| write.ancestors.end() > 0)
-    }
-
-    /// The keys of all operations, in order of first use.
-    pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
-        self.keys.iter().map(|(key, _)| key)
-    }
-
-    /// The index of a key in [`StalenessJudge::keys`].
-    pub fn number(&self, key: &Bytes) -> Option<usize> {
-        self.places.get(key).map(|index| *index as usize)
-    }
-
-    /// Whether this operation may have existed, but is beyond the horizon or in a gap.
-    pub(crate) fn is_forgotten(&self, id: OperationId) -> bool {
-        self.answers.is_forgotten(id) || self.answers.may_be_missing(id)
-    }
-
-    /// Whether nodes issued some of the operations, as they do for people who ask them by hand.
-    #[must_use]
-    pub fn is_by_hand(&self) -> bool {
-        self.is_by_hand
-    }
-
-    /// The number of writes that began and have not returned.
-    #[must_use]
-    pub fn unfinished(&self) -> u64 {
-        self.keys.iter().map(|(_, writes)| writes.open()).sum()
-    }
-
-    /// The number of acknowledged writes.
-    #[must_use]
-    pub fn acknowledged(&self) -> u64 {
-        let keys = self.keys.iter();
-        keys.map(|(_, writes)| writes.acknowledged()).sum()
-    }
-
-    /// How often something beyond the horizon was needed: a write's context, the operation that a return belongs to, or the
-    /// writes before a very long read.
-    #[must_use]
-    pub fn forgotten(&self) -> u64 {
-        self.forgotten
-    }
-
-    /// Returns the acknowledged writes of a key that are not in `held` and that neither `held` nor a delete has superseded, and
-    /// the number of further ones beyond the horizon. Returns none if `held` contains an unknown write, or if
-    /// a write of the key is missing from the history.
-    #[must_use]
-    pub fn lost(&self, key: &Bytes, held: &[OperationId]) -> (Vec<LostWrite>, u64) {
-        let Some(index) = self.places.get(key).copied() else {
-            return (Vec::new(), 0);
-        };
-        let held = self.versions(index, held);
-        if held.has_unmatched || self.unrecorded_write(index).is_some() {
-            return (Vec::new(), 0);
-        }
-        self.keys[index as usize].1.lost(&held.answer_versions())
-    }
-
-    /// Whether one write of a key had finished before another began. `None` if one of them is beyond the horizon.
-    #[must_use]
-    pub fn precedes(&self, first: OperationId, second: OperationId) -> Option<bool> {
-        let both = [first, second];
-        let [first, second] = both.map(|id| self.answers.get(id));
-        let Some((first, second)) = first.zip(second) else {
-            let is_forgotten = both.iter().any(|id| self.answers.is_forgotten(*id));
-            return (!is_forgotten).then_some(false);
-        };
-        if first.place != second.place || !first.is_write || !second.is_write {
-            return Some(false);
-        }
-        let writes = &self.keys[first.place as usize].1;
-        writes.precedes(first.versions[0], second.versions[0])
-    }
-
-    fn read(&mut self, operation: &Operation) -> Option<Verdict> {
-        if operation.outcome != Outcome::Ok {
+    /// Judges a read that has returned, and then records it. Returns `None` if the read failed or is not measured.
+    fn end_read(&mut self, read: &Operation) -> Option<Verdict> {
+        if read.outcome != Outcome::Ok {
             return None;
         }
-        let place = self.place(&operation.key);
-        let versions = self.versions(place, &operation.versions);
-        self.is_unmatched = versions.has_unmatched;
-        let needs_verdict = operation.purpose.is_measured() && operation.is_replica_read();
-        let verdict = needs_verdict.then(|| self.judge_read(place, operation, &versions));
+        let key = self.number_or_insert(&read.key);
+        let versions = self.resolve_versions(key, &read.versions);
+        self.read_unknown_version = versions.has_unmatched;
+
+        let needs_verdict = read.purpose.is_measured() && read.is_replica_read();
+        let verdict = needs_verdict.then(|| self.judge_read(key, read, &versions));
+
+        // The unknown write may have superseded anything, so the read cannot be said to have missed a write.
         if versions.has_unmatched {
             self.guarantees = SessionGuarantees::default();
             self.missed.clear();
         }
 
-        let writes = &mut self.keys[place as usize].1;
-        writes.read(
-            (operation.returned, operation.id),
-            &versions.answer_versions(),
-        );
-        // A read that returns an unrecorded write shows that it was no delete, and the usual rule for unknown versions takes over.
-        (writes.unrecorded).take_if(|write| operation.versions.contains(write));
-        let answer = ReturnedVersions {
-            place,
-            is_write: false,
-            read_at: Some(PackedDuration::of(operation.returned)),
-            has_forgotten: versions.has_forgotten,
-            has_unmatched: versions.has_unmatched,
-            versions: versions.indices,
-        };
-        self.remember(operation.id, answer);
+        self.record_read(key, read, versions);
         verdict
     }
 
-    fn judge_read(&mut self, place: u32, read: &Operation, versions: &ResolvedVersions) -> Verdict {
-        let returned = versions.answer_versions();
-        let writes = &mut self.keys[place as usize].1;
-        let (excuse, ended) = writes.spend(read, &returned);
-        let (missed, lacked) = (&mut self.missed, &mut self.lacked);
-        let (judgement, guarantees) =
-            writes.judge(read, &returned, (excuse, &ended), missed, lacked);
-        self.excuse = excuse;
-        self.guarantees = guarantees;
-        let Some(judgement) = judgement else {
-            self.forgotten += u64::from(writes.has_outlived((read.invoked, read.id)));
+    /// Compares a read's answer with the writes of its key, and withdraws the result if the history is too incomplete to trust it.
+    fn judge_read(&mut self, key: u32, read: &Operation, versions: &ResolvedVersions) -> Verdict {
+        let answer = versions.answer_versions();
+        let writes = &mut self.keys[key as usize].writes;
+
+        // This comes first because it changes the key's state: a delete that timed out can explain only one empty answer.
+        let excuse = writes.excuse_empty_read(read, &answer);
+        let findings = writes.judge(read, &answer, &excuse, &mut self.missed, &mut self.lacked);
+        self.excuse = excuse.explanation;
+        self.guarantees = findings.guarantees;
+
+        let Some(judgement) = findings.judgement else {
+            // If the read took very long, writes that were complete before it may have been forgotten in the meantime.
+            self.forgotten += u64::from(writes.forgot_writes_during(Moment::start_of(read)));
             return Verdict::NothingWritten;
         };
-        self.unjudged = self.why_not_judged(place, read, versions, &judgement);
+
+        self.unjudged = self.why_not_judged(key, read, versions, &judgement);
         if self.unjudged.is_none() {
             return Verdict::Judged(judgement);
         }
+
+        // The other findings rest on the same incomplete history as the verdict.
         self.guarantees = SessionGuarantees::default();
         self.missed.clear();
         self.excuse = EmptyReadExplanation::Needless;
         Verdict::Unmatched
     }
 
+    /// Records which versions a read returned, for the session guarantees and for later writes that carry the read's context.
+    fn record_read(&mut self, key: u32, read: &Operation, versions: ResolvedVersions) {
+        let writes = &mut self.keys[key as usize].writes;
+        writes.record_read(Moment::end_of(read), &versions.answer_versions());
+
+        // A read that returns an unrecorded write shows that it was no delete, and the usual rule for unknown versions takes over.
+        writes
+            .unrecorded
+            .take_if(|write| read.versions.contains(write));
+
+        let answer = ReturnedVersions {
+            key,
+            is_write: false,
+            read_at: Some(PackedDuration::of(read.returned)),
+            has_forgotten: versions.has_forgotten,
+            has_unmatched: versions.has_unmatched,
+            versions: versions.indices,
+        };
+        self.remember(read.id, answer);
+    }
+
+    /// If a node has stored a delete whose client had given up on it, extends the set of writes that the delete may have removed.
+    fn note_if_late_delete(&mut self, stored: &StoreEvent) {
+        // The flag saves a lookup for every stored write in the many runs without such a delete.
+        if self.has_unanswered_delete
+            && let Some(write) = self.answers.get_write(stored.operation)
+        {
+            self.keys[write.key as usize]
+                .writes
+                .apply_late_delete(write.own_index());
+        }
+    }
+
+    /// Stores the answer of an operation. If that exceeds the horizon, the oldest operation is retired.
     fn remember(&mut self, id: OperationId, answer: ReturnedVersions) {
         self.is_by_hand |= id.issuer().role() != Role::Client;
         let Some(oldest) = self.answers.insert(id, answer) else {
             return;
         };
-        match self.answers.get(oldest) {
-            Some(answer) if answer.is_write => {
-                for forgotten in self.keys[answer.place as usize].1.retire() {
+        match self.answers.get_write(oldest) {
+            // Reads can return a write of any age until something supersedes it, so its key decides when it can be forgotten.
+            Some(write) => {
+                for forgotten in self.keys[write.key as usize].writes.retire_oldest() {
                     self.answers.forget(forgotten);
                 }
             }
-            Some(_) | None => self.answers.forget(oldest),
+            None => self.answers.forget(oldest),
         }
     }
 
-    fn place(&mut self, key: &Bytes) -> u32 {
-        if let Some(index) = self.places.get(key) {
-            return *index;
+    /// Returns the number of a key, and adds the key if it is new.
+    fn number_or_insert(&mut self, key: &Bytes) -> u32 {
+        if let Some(number) = self.key_numbers.get(key) {
+            return *number;
         }
-        let index = u32::try_from(self.keys.len()).expect("fewer than 2^32 keys");
+        let number = u32::try_from(self.keys.len()).expect("fewer than 2^32 keys");
         let mut writes = KeyWrites::new(self.view);
         if self.has_gap {
-            writes.excuse();
+            writes.allow_for_unrecorded_delete();
         }
-        self.keys.push((key.clone(), writes));
-        self.places.insert(key.clone(), index);
-        index
+        self.keys.push(KeyHistory {
+            name: key.clone(),
+            writes,
+        });
+        self.key_numbers.insert(key.clone(), number);
+        number
     }
 
-    fn versions(&self, index: u32, ids: &[OperationId]) -> ResolvedVersions {
+    /// The writes of the key with this number.
+    fn writes_of(&self, key: u32) -> &KeyWrites {
+        &self.keys[key as usize].writes
+    }
+
+    /// Looks up the writes that made these versions of a key, and notes if any of them is forgotten or unknown.
+    fn resolve_versions(&self, key: u32, ids: &[OperationId]) -> ResolvedVersions {
         let mut versions = ResolvedVersions::default();
         for id in ids {
             match self.answers.get(*id) {
-                Some(answer) if answer.place == index && answer.is_write => {
-                    versions.indices.push(answer.versions[0]);
-                    // What this write supersedes is uncertain, so what the answer supersedes is too.
+                Some(answer) if answer.key == key && answer.is_write => {
+                    versions.indices.push(answer.own_index());
+                    // If it is uncertain what this write supersedes, the same goes for the whole answer.
                     versions.has_forgotten |= answer.has_forgotten;
                 }
                 None if self.answers.is_forgotten(*id) => versions.has_forgotten = true,
@@ -420,10 +339,14 @@ impl StalenessJudge {
     }
 }
 
+/// The versions in an answer, after the judge has looked up the writes that made them.
 #[derive(Default)]
 struct ResolvedVersions {
+    /// The writes that were found.
     indices: WriteIndices,
+    /// True if the write of a version, or the source of that write's context, is beyond the horizon.
     has_forgotten: bool,
+    /// True if a version matches no write of the key in the history.
     has_unmatched: bool,
 }
 

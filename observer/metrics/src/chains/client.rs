@@ -4,83 +4,99 @@ use crate::judge::{Moment, precedes};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+/// The recent steps in which one client learned writes, by having its own acknowledged or by reading those of others.
 #[derive(Default)]
 pub(super) struct Client {
-    /// When it learned something, and the join of the pasts of all that it had read by then. Oldest first.
-    steps: VecDeque<(Moment, Clock)>,
+    /// The remembered steps, oldest first.
+    steps: VecDeque<Step>,
     /// How many older steps are forgotten.
     forgotten: u32,
 }
 
-/// For each client, how many of the things that it learned are included.
+/// A moment at which a client learned a write.
+struct Step {
+    moment: Moment,
+    /// The join of the causal pasts of all writes that the client had read by then.
+    clock: Clock,
+}
+
+/// A vector clock: for each client, how many of its steps are included. `None` is the empty clock.
 type Clock = Option<Arc<[u32]>>;
 
-/// All that an operation depends on.
+/// The writes that an operation causally depends on, as a vector clock over the steps in which clients learned them.
 #[derive(Clone, Default)]
 pub(super) struct CausalPast {
+    /// The pasts of the writes that the operation's client had read.
     of_reads: Clock,
-    /// The operation's client, and how many things it had learned. It is kept apart so that operations can share the clock.
-    own: (u32, u32),
+    /// The index of the operation's client. Its own entry is kept outside the clock, so that operations can share the clock.
+    client: u32,
+    /// The number of steps that this client had taken.
+    own_steps: u32,
 }
 
 impl Client {
-    /// Adds a step, in which the client may have read a write with this past. Returns the number of steps so far.
-    pub(super) fn learn(
-        &mut self,
-        at: Moment,
-        read: Option<&CausalPast>,
-        most_steps: usize,
-    ) -> u32 {
-        let clock = self.steps.back().and_then(|(_, clock)| clock.clone());
+    /// Adds a step in which the client learned a write. If it learned the write by reading it, `read` is that write's past. Returns the
+    /// number of steps so far.
+    pub(super) fn learn(&mut self, at: Moment, read: Option<&CausalPast>, max_steps: usize) -> u32 {
+        let clock = self.steps.back().and_then(|step| step.clock.clone());
         let joined = read.and_then(|past| past.joined(entries(&clock)));
-        self.steps.push_back((at, joined.or(clock)));
-        while self.steps.len() > most_steps {
+        self.steps.push_back(Step {
+            moment: at,
+            clock: joined.or(clock),
+        });
+        while self.steps.len() > max_steps {
             self.steps.pop_front();
             self.forgotten += 1;
         }
         self.forgotten + self.steps.len() as u32
     }
 
-    /// The past of an operation that began at this moment; `None` if it is forgotten. `place` is the client's index in clocks.
+    /// The past of this client's operation that began at `begun`; `None` if it is forgotten. `index` is the client's index in clocks.
     pub(super) fn before(&self, begun: Moment, index: u32) -> Option<CausalPast> {
         let later = self.steps.iter().rev();
-        let later = later.take_while(|((at, _), _)| *at >= begun.0).count();
+        let later = later.take_while(|step| step.moment.at >= begun.at).count();
         let earlier = self.steps.len() - later;
+
+        // Steps at the same time as the start count only if their operations were issued earlier.
         let tied = self.steps.range(earlier..);
-        let steps = earlier + tied.take_while(|(at, _)| precedes(*at, begun)).count();
+        let steps = earlier + tied.take_while(|step| precedes(step.moment, begun)).count();
         let Some(last) = steps.checked_sub(1) else {
             return (self.forgotten == 0).then(CausalPast::default);
         };
         Some(CausalPast {
-            of_reads: self.steps[last].1.clone(),
-            own: (index, self.forgotten + steps as u32),
+            of_reads: self.steps[last].clock.clone(),
+            client: index,
+            own_steps: self.forgotten + steps as u32,
         })
     }
 }
 
 impl CausalPast {
-    /// Whether it includes what a client learned in this step.
+    /// True if this past includes the write that `client` learned in its step number `count`.
     pub(super) fn has(&self, client: u32, count: u32) -> bool {
         let entry = entries(&self.of_reads).get(client as usize);
         self.is_own(client, count) || entry.is_some_and(|entry| count <= *entry)
     }
 
-    /// Whether this is an earlier step of the operation's own client.
+    /// True if `client` issued the operation, and took its step number `count` before the operation began.
     pub(super) fn is_own(&self, client: u32, count: u32) -> bool {
-        client == self.own.0 && count <= self.own.1
+        client == self.client && count <= self.own_steps
     }
 
-    /// Only the pasts of the writes that the client had read.
+    /// Drops the client's own steps, which leaves only the pasts of the writes that the client had read.
     pub(super) fn of_reads(self) -> Self {
         Self {
-            own: (0, 0),
+            client: 0,
+            own_steps: 0,
             ..self
         }
     }
 
-    /// The join with a clock; `None` if the clock includes this past already.
+    /// Merges this past into a copy of `clock`. Returns `None` if `clock` includes this past already.
     fn joined(&self, clock: &[u32]) -> Clock {
-        let (others, (index, count)) = (entries(&self.of_reads), self.own);
+        let others = entries(&self.of_reads);
+        let index = self.client;
+        let count = self.own_steps;
         let entry = |clock: &[u32], index| clock.get(index).copied().unwrap_or_default();
         let is_included = count <= entry(clock, index as usize)
             && others.len() <= clock.len()
@@ -97,6 +113,7 @@ impl CausalPast {
     }
 }
 
+/// The entries of a clock, indexed by client.
 fn entries(clock: &Clock) -> &[u32] {
     clock.as_deref().unwrap_or_default()
 }

@@ -7,32 +7,41 @@ use tidemark_stats::by_operation::ByOperation;
 use tidemark_stats::lookup::FastMap;
 use tidemark_stats::packed::PackedDuration;
 
-/// The versions in an operation's answer.
+/// The versions that an operation's answer covers. A write that carries the context of this answer supersedes them.
 pub(super) struct ReturnedVersions {
-    pub(super) place: u32,
+    /// The judge's number for the operation's key.
+    pub(super) key: u32,
     pub(super) is_write: bool,
-    /// Whether some versions in it were already forgotten.
+    /// True if the writes of some versions were already beyond the horizon.
     pub(super) has_forgotten: bool,
-    /// Whether it had a version whose write is not in the history.
+    /// True if the answer had a version whose write is not in the history.
     pub(super) has_unmatched: bool,
-    /// When the latest read behind it returned: this operation, or the one that its context comes from.
+    /// For a read, when it returned. For a write, when the read returned that its context comes from.
     pub(super) read_at: Option<PackedDuration>,
-    /// A write's own version comes first.
+    /// The versions, as indices among the writes of the key. A write's own version comes first.
     pub(super) versions: WriteIndices,
+}
+
+impl ReturnedVersions {
+    /// The index of this write among the writes of its key. Must not be called for a read.
+    pub(super) fn own_index(&self) -> u32 {
+        self.versions[0]
+    }
 }
 
 /// The answers of the last `horizon` operations, and a record of which others were forgotten.
 pub(super) struct RecentAnswers {
     horizon: usize,
     answers: ByOperation<ReturnedVersions>,
+    /// The operations within the horizon, oldest first.
     order: VecDeque<OperationId>,
-    /// Each issuer's last forgotten operation.
+    /// For each issuer, the highest sequence number of an operation that was forgotten.
     forgotten: FastMap<NodeId, u64>,
-    /// Each issuer's last operation that may be in a gap.
+    /// For each issuer, the highest sequence number of an operation that may be in a gap of the history.
     missing: FastMap<NodeId, u64>,
-    /// Whether any client's operation may be in a gap.
+    /// True if any operation of any client may be in a gap of the history.
     clients_missing: bool,
-    /// Whether any operation by hand may be in a gap.
+    /// True if any operation that was sent by hand may be in a gap of the history.
     nodes_missing: bool,
 }
 
@@ -49,22 +58,24 @@ impl RecentAnswers {
         }
     }
 
-    /// The issuer's operations up to `last` may be in a gap.
-    pub(super) fn miss(&mut self, last: OperationId) {
+    /// Records that the operations of `last`'s issuer, up to and including `last`, may be in a gap of the history.
+    pub(super) fn note_gap_until(&mut self, last: OperationId) {
         let missing = self.missing.entry(last.issuer()).or_default();
         *missing = last.sequence().max(*missing);
     }
 
-    pub(super) fn miss_clients(&mut self) {
+    /// Records that operations of any client may be in a gap of the history.
+    pub(super) fn note_gap_of_clients(&mut self) {
         self.clients_missing = true;
     }
 
-    pub(super) fn miss_nodes(&mut self) {
+    /// Records that any operation that was sent by hand may be in a gap of the history.
+    pub(super) fn note_gap_of_nodes(&mut self) {
         self.nodes_missing = true;
     }
 
-    /// Whether this operation may have existed, but is in a gap.
-    pub(super) fn may_be_missing(&self, id: OperationId) -> bool {
+    /// True if this operation is not recorded, but may have happened during a gap in the history.
+    pub(super) fn may_be_in_gap(&self, id: OperationId) -> bool {
         let missing = self.missing.get(&id.issuer());
         let is_missing = match id.issuer().role() {
             Role::Client => self.clients_missing,
@@ -79,26 +90,35 @@ impl RecentAnswers {
         self.answers.get(id)
     }
 
+    /// The answer of an operation, if that operation is a write.
+    pub(super) fn get_write(&self, id: OperationId) -> Option<&ReturnedVersions> {
+        self.get(id).filter(|answer| answer.is_write)
+    }
+
     pub(super) fn get_mut(&mut self, id: OperationId) -> Option<&mut ReturnedVersions> {
         self.answers.get_mut(id)
     }
 
-    /// Adds an answer, unless the operation has one. Returns the oldest operation if there are too many.
+    /// Adds an operation's answer, unless it has one. If that exceeds the horizon, returns the oldest operation for the caller to retire.
     pub(super) fn insert(
         &mut self,
         id: OperationId,
         answer: ReturnedVersions,
     ) -> Option<OperationId> {
-        let before = self.answers.count();
+        let count_before = self.answers.count();
         self.answers.get_or_insert_with(id, || answer);
-        if self.answers.count() == before {
+        if self.answers.count() == count_before {
             return None;
         }
         self.order.push_back(id);
-        let is_full = self.order.len() > self.horizon;
-        is_full.then(|| self.order.pop_front()).flatten()
+        if self.order.len() > self.horizon {
+            self.order.pop_front()
+        } else {
+            None
+        }
     }
 
+    /// Drops an operation's answer. Its sequence number is kept, to tell forgotten operations from those that never existed.
     pub(super) fn forget(&mut self, id: OperationId) {
         self.answers.remove(id);
         let last = self.forgotten.entry(id.issuer()).or_default();

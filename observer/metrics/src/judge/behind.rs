@@ -6,65 +6,75 @@ use smallvec::SmallVec;
 use tidemark_core::id::OperationId;
 use tidemark_stats::ranges::Ranges;
 
+/// Some versions of one key, together with all writes that they supersede.
 #[derive(Default)]
-pub(crate) struct VersionLag {
+pub(crate) struct VersionsWithAncestors {
     /// Indices of the versions among the writes of the key, ascending.
     versions: SmallVec<[u32; 2]>,
-    superseded: Ranges,
+    ancestors: Ranges,
     /// Versions whose writes are unknown.
-    strange: Vec<OperationId>,
+    unknown: Vec<OperationId>,
 }
 
 impl StalenessJudge {
-    pub(crate) fn behind(&self, key: &Bytes, versions: &[OperationId]) -> VersionLag {
-        let mut behind = VersionLag::default();
-        let place = self.places.get(key).copied();
+    /// Looks up these versions of a key, and collects the writes that they supersede.
+    pub(crate) fn with_ancestors(
+        &self,
+        key: &Bytes,
+        versions: &[OperationId],
+    ) -> VersionsWithAncestors {
+        let mut resolved = VersionsWithAncestors::default();
+        let key = self.key_numbers.get(key).copied();
         for id in versions {
-            let answer = self.answers.get(*id);
-            match answer.filter(|answer| answer.is_write && Some(answer.place) == place) {
-                Some(answer) => behind.versions.push(answer.versions[0]),
-                None => behind.strange.push(*id),
+            match self.answers.get_write(*id) {
+                Some(write) if Some(write.key) == key => resolved.versions.push(write.own_index()),
+                Some(_) | None => resolved.unknown.push(*id),
             }
         }
-        behind.versions.sort_unstable();
-        if let Some(place) = place {
-            let writes = &self.keys[place as usize].1;
-            for write in behind
-                .versions
-                .iter()
-                .filter_map(|index| writes.get(*index))
-            {
-                behind.superseded.extend(&write.ancestors);
-            }
-        }
-        behind
-    }
-}
+        resolved.versions.sort_unstable();
 
-impl StalenessJudge {
-    /// The number of keys with a held version whose write is unknown.
+        if let Some(key) = key {
+            let writes = self.writes_of(key);
+            for index in &resolved.versions {
+                if let Some(write) = writes.get(*index) {
+                    resolved.ancestors.extend(&write.ancestors);
+                }
+            }
+        }
+        resolved
+    }
+
+    /// Counts the keys of which the store holds a version whose write is unknown. `held` returns the stored versions of a key.
     pub(crate) fn strange_keys(&self, held: impl Fn(&Bytes) -> Vec<OperationId>) -> u64 {
-        let places = self.keys().zip(0..);
-        let strange = places.filter(|(key, index)| self.versions(*index, &held(key)).has_unmatched);
-        strange.count() as u64
+        self.keys()
+            .zip(0..)
+            .filter(|(key, number)| self.resolve_versions(*number, &held(key)).has_unmatched)
+            .count() as u64
     }
 }
 
-impl VersionLag {
-    /// Whether one of the versions supersedes another.
+impl VersionsWithAncestors {
+    /// True if one of the versions supersedes another of them.
     pub(crate) fn has_superseded(&self) -> bool {
-        let mut versions = self.versions.iter();
-        versions.any(|index| self.superseded.contains(*index))
+        self.versions
+            .iter()
+            .any(|index| self.ancestors.contains(*index))
     }
 
-    /// Whether it has a version that `other` neither has nor supersedes.
+    /// True if `self` has a version that `other` neither has nor supersedes.
     pub(crate) fn has_unseen(&self, other: &Self) -> bool {
-        let mut others = other.versions.iter().peekable();
-        let is_unseen = |index: &u32| {
-            while others.next_if(|other| *other < index).is_some() {}
-            others.peek() != Some(&index) && !other.superseded.contains(*index)
-        };
-        self.versions.iter().any(is_unseen)
-            || (self.strange.iter()).any(|strange| !other.strange.contains(strange))
+        // Both lists are sorted, so one pass over each is enough.
+        let mut other_versions = other.versions.iter().peekable();
+        for index in &self.versions {
+            while other_versions
+                .next_if(|other_index| *other_index < index)
+                .is_some()
+            {}
+            let is_shared = other_versions.peek() == Some(&index);
+            if !is_shared && !other.ancestors.contains(*index) {
+                return true;
+            }
+        }
+        self.unknown.iter().any(|id| !other.unknown.contains(id))
     }
 }

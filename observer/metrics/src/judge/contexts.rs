@@ -5,39 +5,36 @@ use super::writes::{AnswerVersions, Write, WriteContext};
 use super::{ConflictModel, StalenessJudge, WriteIndices};
 use smallvec::smallvec;
 use tidemark_core::event::{Invocation, Operation, OperationKind, Outcome};
+use tidemark_core::id::OperationId;
 use tidemark_stats::packed::PackedDuration;
 
 impl StalenessJudge {
+    /// Records the start of a put or delete, and what its context supersedes. Does nothing for a read, or for a write that is known.
     pub(super) fn begin_write(&mut self, invocation: &Invocation) {
         if invocation.kind == OperationKind::Get || self.answers.get(invocation.id).is_some() {
             return;
         }
-        let place = self.place(&invocation.key);
-        let source = (invocation.context_from).filter(|source| *source != invocation.id);
-        let source_answer = source.and_then(|source| self.answers.get(source));
-        let source_answer = source_answer.filter(|answer| answer.place == place);
-        let context = match (source, source_answer) {
-            (None, _) if invocation.context_from.is_none() => WriteContext::Absent,
-            (None, _) => WriteContext::ReadByStore,
-            (Some(_), Some(answer)) => self.context_of(answer),
-            (Some(source), None) if !source.is_none() && self.is_forgotten(source) => {
-                WriteContext::Forgotten(WriteIndices::new())
-            }
-            // A context of another key is unknown too: the store accepts it, and it may cover versions of this key by chance.
-            (Some(_), None) => WriteContext::Unknown(WriteIndices::new()),
-        };
-        let read_at = match source_answer {
-            Some(answer) => answer.read_at,
-            None => source.map(|_| PackedDuration::of(invocation.invoked)),
+        let key = self.number_or_insert(&invocation.key);
+        let (context, read_at) = match invocation.context_from {
+            None => (WriteContext::Absent, None),
+            // An update names itself as the source of its context, because the store reads the key for it.
+            Some(source) if source == invocation.id => (WriteContext::ReadByStore, None),
+            Some(source) => match self.answers.get(source) {
+                Some(answer) if answer.key == key => (self.context_of(answer), answer.read_at),
+                Some(_) | None => (
+                    self.context_without_answer(source),
+                    Some(PackedDuration::of(invocation.invoked)),
+                ),
+            },
         };
         let has_forgotten = matches!(context, WriteContext::Forgotten(_));
         self.forgotten += u64::from(has_forgotten);
 
-        let writes = &mut self.keys[place as usize].1;
+        let writes = &mut self.keys[key as usize].writes;
         let index = writes.begin(invocation, &context);
-        writes.date_context(index, read_at);
+        writes.set_context_time(index, read_at);
         let answer = ReturnedVersions {
-            place,
+            key,
             is_write: true,
             has_forgotten,
             has_unmatched: false,
@@ -47,62 +44,83 @@ impl StalenessJudge {
         self.remember(invocation.id, answer);
     }
 
+    /// Records the outcome of a put or delete. If the store read the key for the write, also records what the write superseded.
     pub(super) fn end_write(&mut self, operation: &Operation) {
         if self.answers.is_forgotten(operation.id) {
             self.forgotten += 1;
             return;
         }
-        // The history may lack its start.
+
+        // The history may lack the start of the write.
         self.begin_write(&operation.invocation());
-        let place = self.place(&operation.key);
-        let mut listed = self.versions(place, &operation.versions);
+        let key = self.number_or_insert(&operation.key);
+        let mut listed = self.resolve_versions(key, &operation.versions);
         let answer = self.answers.get_mut(operation.id);
-        let Some(answer) = answer.filter(|answer| answer.is_write && answer.place == place) else {
+        let Some(answer) = answer.filter(|answer| answer.is_write && answer.key == key) else {
             return;
         };
-        let index = answer.versions[0];
+
+        // The context of the reply covers the write itself, and the other versions that the reply lists.
+        let index = answer.own_index();
         listed.indices.retain(|version| *version != index);
         answer.has_forgotten |= listed.has_forgotten;
         answer.has_unmatched = listed.has_unmatched;
-        // The context of the reply covers the write itself, and the versions that the reply lists.
         answer.versions.extend_from_slice(&listed.indices);
-
-        let found = AnswerVersions {
+        let found_by_store = AnswerVersions {
             versions: &listed.indices,
             has_forgotten: answer.has_forgotten,
         };
-        let writes = &mut self.keys[place as usize].1;
+
+        let writes = &mut self.keys[key as usize].writes;
         let is_update = operation.context_from == Some(operation.id);
         if is_update {
-            writes.resolve_update(index, &found, operation);
+            writes.resolve_update(index, &found_by_store, operation);
             answer.read_at = Some(PackedDuration::of(operation.returned));
-            writes.date_context(index, answer.read_at);
+            writes.set_context_time(index, answer.read_at);
         }
+
         // A store that keeps one value orders a delete like a put, whatever the delete had found.
         let is_resolved_delete =
             self.view == ConflictModel::Siblings && lists_what_it_deleted(operation);
         if is_resolved_delete {
-            // The reply is that of the last attempt, and an earlier one may have found other versions.
-            let is_exact = operation.attempts <= 1 && !found.has_forgotten && !listed.has_unmatched;
-            writes.resolve_delete(index, &found, is_exact);
+            // The reply is that of the last attempt, and an earlier attempt may have found other versions.
+            let is_exact =
+                operation.attempts <= 1 && !found_by_store.has_forgotten && !listed.has_unmatched;
+            writes.resolve_delete(index, &found_by_store, is_exact);
             self.forgotten += u64::from(listed.has_forgotten);
         }
         if listed.has_unmatched && (is_update || is_resolved_delete) {
             writes.note_unknown_ancestor(index);
         }
+
         writes.end(index, operation.returned, operation.outcome);
-        self.has_unknown_delete |= writes.expect_late_delete(index, operation);
+        self.has_unanswered_delete |= writes.expect_late_delete(index, operation);
     }
 
-    /// What the context of a recorded answer covers.
+    /// Classifies a context that comes from the operation `source`, for which no answer about the same key is remembered.
+    fn context_without_answer(&self, source: OperationId) -> WriteContext {
+        if !source.is_none() && self.is_forgotten(source) {
+            WriteContext::Forgotten(WriteIndices::new())
+        } else {
+            // A context of another key is unknown too: the store accepts it, and it may happen to cover versions of this key.
+            WriteContext::Unknown(WriteIndices::new())
+        }
+    }
+
+    /// Returns the versions that a write supersedes if it carries the context of this answer, and how certain that is.
     fn context_of(&self, answer: &ReturnedVersions) -> WriteContext {
-        let writes = &self.keys[answer.place as usize].1;
+        let writes = self.writes_of(answer.key);
         // An update that did not apply wrote no version, so its context covers only what it read.
         let wrote_nothing = answer.is_write
             && writes
-                .get(answer.versions[0])
+                .get(answer.own_index())
                 .is_some_and(Write::has_failed);
-        let versions = WriteIndices::from_slice(&answer.versions[usize::from(wrote_nothing)..]);
+        let versions = if wrote_nothing {
+            &answer.versions[1..]
+        } else {
+            &answer.versions[..]
+        };
+        let versions = WriteIndices::from_slice(versions);
         let is_forgotten = |version: &u32| writes.get(*version).is_none();
         if answer.has_forgotten || versions.iter().any(is_forgotten) {
             WriteContext::Forgotten(versions)

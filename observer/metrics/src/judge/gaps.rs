@@ -9,40 +9,47 @@ use tidemark_core::id::{Actor, OperationId};
 use tidemark_history::FILES;
 
 impl StalenessJudge {
-    pub(super) fn doubt(&mut self, gap: &EventGap) {
-        let is_missing = gap.count > 0;
-        match gap.source.parse::<Actor>() {
-            Ok(life) => {
-                self.answers.miss(OperationId::by_hand(life, u32::MAX));
-                if is_missing && self.is_by_hand {
-                    self.excuse();
-                }
+    /// Records which operations a gap may hide, depending on the source whose events are missing.
+    pub(super) fn allow_for_gap(&mut self, gap: &EventGap) {
+        let has_missing_events = gap.count > 0;
+
+        // A node reports only the operations that are sent to it by hand, and these are named after its current life.
+        if let Ok(life) = gap.source.parse::<Actor>() {
+            self.answers
+                .note_gap_until(OperationId::by_hand(life, u32::MAX));
+            if has_missing_events && self.is_by_hand {
+                self.allow_for_unrecorded_deletes();
             }
-            Err(_) if is_missing && tells_of_operations(&gap.source) => {
-                self.answers.miss_clients();
-                self.excuse();
-            }
+            return;
+        }
+
+        if !has_missing_events {
+            return;
+        }
+        if reports_client_operations(&gap.source) {
+            self.answers.note_gap_of_clients();
+            self.allow_for_unrecorded_deletes();
+        } else if self.is_by_hand && gap.source.starts_with(PROXY) {
             // The proxy reports the calls that are made by hand.
-            Err(_) if is_missing && self.is_by_hand && gap.source.starts_with(PROXY) => {
-                self.answers.miss_nodes();
-                self.excuse();
-            }
-            Err(_) => {}
+            self.answers.note_gap_of_nodes();
+            self.allow_for_unrecorded_deletes();
         }
     }
 
-    /// Everything that has begun may have been deleted.
-    fn excuse(&mut self) {
+    /// Assumes that a gap hides a delete of every key, which may have removed every write that has begun so far.
+    fn allow_for_unrecorded_deletes(&mut self) {
         self.has_gap = true;
-        for (_, writes) in &mut self.keys {
-            writes.excuse();
+        for key in &mut self.keys {
+            key.writes.allow_for_unrecorded_delete();
         }
     }
 }
 
-/// Whether a source that is not a node, or a file, reports client operations.
-fn tells_of_operations(source: &str) -> bool {
-    !source.starts_with(PROXY) && !FILES[2..].contains(&source)
+/// True if this source of events reports the operations of clients. `source` is a process other than a node, or a file of the history.
+fn reports_client_operations(source: &str) -> bool {
+    let files_without_operations = &FILES[2..];
+    !source.starts_with(PROXY) && !files_without_operations.contains(&source)
 }
 
+/// The start of the name under which the fault proxy reports its events.
 const PROXY: &str = "netfuzz";

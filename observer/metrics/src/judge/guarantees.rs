@@ -3,26 +3,25 @@
 //! Reference: D. Terry et al., “Session guarantees for weakly consistent replicated data”, PDIS 1994; F. Freitas et al.,
 //! “Characterizing the consistency of online services”, DSN 2016, for the part of them that a reader can see.
 
-use super::missing::staleness;
+use super::missing::{combined, staleness};
 use super::order::{Moment, precedes};
-use super::session::Session;
+use super::session::{Session, VersionRead};
 use super::writes::{KeyWrites, UncoveredWrites, Write};
 use super::{ConflictModel, Staleness};
 use smallvec::SmallVec;
-use std::time::Duration;
 use tidemark_core::id::OperationId;
 use tidemark_stats::ranges::Ranges;
 
-/// Whether a read kept each guarantee; `None` if it could not have broken it.
+/// Whether a read kept each session guarantee. A field is `None` if the read could not have broken that guarantee.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SessionGuarantees {
     /// Applies if the session had an acknowledged write of the key before the read.
     pub read_your_writes: Option<GuaranteeResult>,
-    /// The same in the single-value view.
+    /// Read-your-writes, judged as if the store kept only one value per key.
     pub read_your_writes_single_value: Option<GuaranteeResult>,
     /// Applies if the session had read a version of the key before.
     pub monotonic_reads: Option<GuaranteeResult>,
-    /// The same in the single-value view.
+    /// Monotonic reads, judged as if the store kept only one value per key.
     pub monotonic_reads_single_value: Option<GuaranteeResult>,
     /// Applies if the read returned a write whose session had an earlier acknowledged write of the key.
     pub monotonic_writes: Option<GuaranteeResult>,
@@ -33,9 +32,9 @@ pub struct SessionGuarantees {
 /// Whether a read kept a guarantee that it could have broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GuaranteeResult {
-    /// Nothing was missing.
+    /// The read missed no write that the guarantee requires.
     Kept,
-    /// Writes were missing: how many, and for how long.
+    /// The read missed writes that the guarantee requires. The value says how many, and for how long.
     Broken(Staleness),
 }
 
@@ -45,19 +44,22 @@ impl GuaranteeResult {
     }
 }
 
-/// An answered read, and what it lacks.
+/// A successful read, with everything that is needed to check its session guarantees.
 pub(super) struct CompletedRead<'a> {
+    /// All writes of the read's key.
     pub(super) writes: &'a KeyWrites,
     pub(super) begun: Moment,
+    /// The indices of the writes that the read returned.
     pub(super) returned: &'a [u32],
     pub(super) uncovered: &'a UncoveredWrites<'a>,
-    /// When the writes in the answer finished, in the single-value view.
-    pub(super) answer: &'a [Moment],
+    /// When the returned writes finished, in the single-value view.
+    pub(super) answer_ends: &'a [Moment],
 }
 
 impl<'a> CompletedRead<'a> {
+    /// Checks all session guarantees, in the view that fits the store.
     pub(super) fn guarantees(&self, view: ConflictModel) -> SessionGuarantees {
-        let guarantees = self.of_siblings();
+        let guarantees = self.guarantees_with_siblings();
         match view {
             ConflictModel::Siblings => guarantees,
             // In this view, a write that finished before a returned one began is never newer, so the last two cannot be broken.
@@ -73,129 +75,150 @@ impl<'a> CompletedRead<'a> {
         }
     }
 
-    fn of_siblings(&self) -> SessionGuarantees {
-        let own = self.writes.session(self.begun.1);
-        let wrote = own.and_then(|session| session.wrote);
-        let wrote = wrote.filter(|wrote| precedes(*wrote, self.begun));
-        let read_before = own.filter(|own| own.found_before(self.begun).next().is_some());
+    /// Checks all session guarantees for a store that keeps siblings.
+    fn guarantees_with_siblings(&self) -> SessionGuarantees {
+        let session = self.writes.session(self.begun.operation);
+        let has_written = session.is_some_and(|session| session.has_written_before(self.begun));
+        let session_with_reads = session.filter(|session| session.has_read_before(self.begun));
         SessionGuarantees {
-            read_your_writes: wrote.map(|_| {
-                let own = self
-                    .missed_before(self.begun)
-                    .filter(|write| is_of_one_session(write.id, self.begun.1));
-                GuaranteeResult::new(staleness(self.begun.0, own))
+            read_your_writes: has_written.then(|| self.read_your_writes(self.missed_writes())),
+            read_your_writes_single_value: has_written.then(|| {
+                self.read_your_writes(self.writes.newer_than_answer(self.begun, self.answer_ends))
             }),
-            read_your_writes_single_value: wrote.map(|_| {
-                let own = self
-                    .writes
-                    .newer(self.begun, self.answer)
-                    .filter(|write| is_of_one_session(write.id, self.begun.1));
-                GuaranteeResult::new(staleness(self.begun.0, own))
-            }),
-            monotonic_reads: read_before.map(|own| {
-                GuaranteeResult::new(
-                    self.forgot(own.found_outside(&self.uncovered.covered, self.begun)),
-                )
-            }),
-            monotonic_reads_single_value: read_before
-                .map(|own| GuaranteeResult::new(self.went_back(own))),
+            monotonic_reads: session_with_reads.map(|session| self.monotonic_reads(session)),
+            monotonic_reads_single_value: session_with_reads
+                .map(|session| self.monotonic_reads_single_value(session)),
             monotonic_writes: self.monotonic_writes(),
             writes_follow_reads: self.writes_follow_reads(),
         }
     }
 
+    /// Read-your-writes is broken if one of the `missed` writes comes from the reader's own session.
+    fn read_your_writes(&self, missed: impl Iterator<Item = &'a Write>) -> GuaranteeResult {
+        let own_writes = missed.filter(|write| is_same_session(write.id, self.begun.operation));
+        GuaranteeResult::new(staleness(self.begun.at, own_writes))
+    }
+
+    /// Monotonic reads is broken if the answer neither has nor supersedes a version that the session had read before.
+    fn monotonic_reads(&self, session: &Session) -> GuaranteeResult {
+        let read_before = session.versions_read_outside(&self.uncovered.covered, self.begun);
+        GuaranteeResult::new(self.staleness_against(read_before))
+    }
+
+    /// With one value per key, monotonic reads is broken if the session had read a version that is newer than all that it gets now.
+    fn monotonic_reads_single_value(&self, session: &Session) -> GuaranteeResult {
+        // A version that was read before the returned writes had finished cannot be newer than they are.
+        let last_end = self.answer_ends.iter().map(|end| end.at).max();
+        let mut total = None;
+        for version in session.versions_read_since(last_end.unwrap_or_default(), self.begun) {
+            let is_newer = self.writes.get(version.index).is_some_and(|write| {
+                !write.has_failed() && write.began_after_all(self.answer_ends)
+            });
+            if is_newer {
+                let t = self.begun.at.saturating_sub(version.known_at);
+                total = combined(total, Some(Staleness { t, k: 1 }));
+            }
+        }
+        GuaranteeResult::new(total)
+    }
+
+    /// Monotonic writes is broken if the read returns a write, but misses an earlier write of the same session. `None` if no returned write
+    /// has such a predecessor.
     fn monotonic_writes(&self) -> Option<GuaranteeResult> {
-        let returned = self
-            .returned
-            .iter()
-            .filter_map(|index| self.writes.get(*index));
-        let wrote_before = |write: &&Write| {
-            let session = self.writes.session(write.id);
-            let wrote = session.and_then(|session| session.wrote);
-            wrote.is_some_and(|wrote| precedes(wrote, (write.begun, write.id)))
+        let has_predecessor = |write: &&Write| {
+            self.writes
+                .session(write.id)
+                .is_some_and(|session| session.has_written_before(write.start()))
         };
-        let later: SmallVec<[&Write; 4]> = returned.filter(wrote_before).collect();
-        if later.is_empty() {
+        let successors: SmallVec<[&Write; 4]> =
+            self.returned_writes().filter(has_predecessor).collect();
+        if successors.is_empty() {
             return None;
         }
-        let missed = self.missed_before(self.begun).filter(|missed| {
-            later.iter().any(|write| {
-                is_of_one_session(write.id, missed.id)
-                    && precedes(missed.finish(), (write.begun, write.id))
+        let missed_predecessors = self.missed_writes().filter(|missed| {
+            successors.iter().any(|successor| {
+                is_same_session(successor.id, missed.id)
+                    && precedes(missed.finish(), successor.start())
             })
         });
-        Some(GuaranteeResult::new(staleness(self.begun.0, missed)))
+        Some(GuaranteeResult::new(staleness(
+            self.begun.at,
+            missed_predecessors,
+        )))
     }
 
+    /// Writes-follow-reads is broken if the read returns a write, but misses a version that the writer had read before. `None` if no
+    /// returned write came after a read.
     fn writes_follow_reads(&self) -> Option<GuaranteeResult> {
-        let returned = self
-            .returned
-            .iter()
-            .filter_map(|index| self.writes.get(*index));
-        let mut follows = returned.filter(|write| write.follows_reads).peekable();
-        follows.peek()?;
-        let read = follows.flat_map(|write| {
-            let apart = write.read_apart.iter().flat_map(|apart| apart.iter());
-            apart.map(|index| (*index, write.begun))
+        let mut writes_after_reads = self
+            .returned_writes()
+            .filter(|write| write.follows_reads)
+            .peekable();
+        writes_after_reads.peek()?;
+
+        // The answer covers the ancestors of a returned write, so only the other versions that its writer had read can be missing.
+        let read_by_writers = writes_after_reads.flat_map(|write| {
+            let indices = write
+                .read_but_not_superseded
+                .iter()
+                .flat_map(|indices| indices.iter());
+            indices.map(|index| VersionRead {
+                index: *index,
+                known_at: write.begun,
+            })
         });
-        Some(GuaranteeResult::new(self.forgot(read)))
+        Some(GuaranteeResult::new(
+            self.staleness_against(read_by_writers),
+        ))
     }
 
-    /// How many of these versions and their ancestors are missing, and since when.
-    fn forgot(&self, known: impl Iterator<Item = (u32, Duration)>) -> Option<Staleness> {
-        let mut since: Option<Duration> = None;
-        let mut lost = Ranges::default();
-        for (index, at) in known {
+    /// Measures how many of the `required` versions and their ancestors the answer lacks, and since when the first of them was known.
+    /// `None` if the answer lacks none of them.
+    fn staleness_against(&self, required: impl Iterator<Item = VersionRead>) -> Option<Staleness> {
+        let mut first_known = None;
+        let mut lacking = Ranges::default();
+        for VersionRead { index, known_at } in required {
             let write = self.writes.get(index);
             // A failed write did not happen, so it cannot be missing.
             if self.uncovered.covered.contains(index) || write.is_some_and(Write::has_failed) {
                 continue;
             }
-            since = Some(since.map_or(at, |since| since.min(at)));
-            lost.add(index);
+            first_known = Some(first_known.map_or(known_at, |first| known_at.min(first)));
+            lacking.add(index);
             if let Some(write) = write {
-                lost.extend(&write.ancestors);
+                lacking.extend(&write.ancestors);
             }
         }
-        let since = since?;
-        let missing = self.uncovered.writes.iter();
-        let missing = missing.filter(|(index, write)| lost.contains(*index) && !write.has_failed());
+        let first_known = first_known?;
+
+        let missing = self
+            .uncovered
+            .writes
+            .iter()
+            .filter(|(index, write)| lacking.contains(*index) && !write.has_failed());
         Some(Staleness {
-            t: self.begun.0.saturating_sub(since),
+            t: self.begun.at.saturating_sub(first_known),
+            // `uncovered` lists only remembered writes, but at least one version is known to be missing.
             k: (missing.count() as u64).max(1),
         })
     }
 
-    /// How many versions that the session had read are newer than everything in the answer.
-    fn went_back(&self, own: &Session) -> Option<Staleness> {
-        let mut back: Option<Staleness> = None;
-        // A version read before the answer's writes were complete cannot be newer than they are.
-        let complete = self.answer.iter().map(|(finish, _)| *finish).max();
-        for (index, at) in own.found_since(complete.unwrap_or_default(), self.begun) {
-            let write = self.writes.get(index).filter(|write| !write.has_failed());
-            let is_newer = write.is_some_and(|write| {
-                let started = (write.begun, write.id);
-                (self.answer.iter()).all(|answered| precedes(*answered, started))
-            });
-            if is_newer {
-                let t = self.begun.0.saturating_sub(at);
-                let before = back.unwrap_or(Staleness { t, k: 0 });
-                back = Some(Staleness {
-                    t: before.t.max(t),
-                    k: before.k + 1,
-                });
-            }
-        }
-        back
+    /// The remembered writes that the read returned.
+    fn returned_writes(&self) -> impl Iterator<Item = &Write> {
+        self.returned
+            .iter()
+            .filter_map(|index| self.writes.get(*index))
     }
 
-    /// The acknowledged writes that were complete at `moment` and are missing.
-    fn missed_before(&self, moment: Moment) -> impl Iterator<Item = &'a Write> + use<'a> {
-        let missed = self.writes.missed(self.uncovered, self.returned);
-        missed.filter(move |write| precedes(write.finish(), moment))
+    /// The writes that were complete when the read began, and that it neither returned nor superseded.
+    fn missed_writes(&self) -> impl Iterator<Item = &'a Write> + use<'a> {
+        let begun = self.begun;
+        self.writes
+            .missed(self.uncovered, self.returned)
+            .filter(move |write| precedes(write.finish(), begun))
     }
 }
 
-fn is_of_one_session(one: OperationId, other: OperationId) -> bool {
-    one.issuer() == other.issuer()
+fn is_same_session(first: OperationId, second: OperationId) -> bool {
+    first.issuer() == second.issuer()
 }

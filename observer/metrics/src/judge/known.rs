@@ -4,43 +4,43 @@ use super::StalenessJudge;
 use bytes::Bytes;
 use tidemark_core::id::OperationId;
 
-/// What is known about a possible write of a key.
+/// What the judge knows about an operation that may be a write of some key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteStatus {
-    /// It has not returned.
+    /// The write has begun, and has not returned.
     Open,
-    /// It was acknowledged.
+    /// The store acknowledged the write.
     Acknowledged,
-    /// It failed.
+    /// The store answered that the write did not take effect.
     Failed,
-    /// It may or may not have taken effect.
+    /// The write returned without a clear outcome, so it may or may not have taken effect.
     Unknown,
-    /// It may have been a write of the key, but is beyond the horizon, in a gap, or was not recorded.
+    /// The operation may have been a write of the key, but it is too old to be remembered, or is missing from the history.
     Forgotten,
     /// No such write has been seen.
     Nothing,
 }
 
 impl StalenessJudge {
-    /// Returns what is known about a possible write of `key`.
+    /// Returns the status of the operation `id` as a write of `key`.
     #[must_use]
     pub fn known(&self, key: &Bytes, id: OperationId) -> WriteStatus {
-        let place = self.places.get(key).copied();
-        match self.answers.get(id).zip(place) {
-            Some((answer, index)) if answer.place == index && answer.is_write => {
-                let write = self.keys[index as usize].1.get(answer.versions[0]);
-                write.map_or(WriteStatus::Forgotten, |write| write.known())
+        let key = self.key_numbers.get(key).copied();
+        match self.answers.get(id).zip(key) {
+            Some((answer, key)) if answer.key == key && answer.is_write => {
+                let write = self.writes_of(key).get(answer.own_index());
+                write.map_or(WriteStatus::Forgotten, |write| write.status())
             }
+            // The operation is known, but is a read or belongs to another key.
             Some(_) => WriteStatus::Nothing,
             None if self.is_forgotten(id) || self.may_be_unrecorded(id) => WriteStatus::Forgotten,
             None => WriteStatus::Nothing,
         }
     }
 
-    /// If a write was not acknowledged: the read by whose end it had taken effect.
+    /// For a write that was not acknowledged: the first read that returned it, which proves that it took effect.
     pub fn witness(&self, id: OperationId) -> Option<OperationId> {
-        let answer = self.answers.get(id).filter(|answer| answer.is_write)?;
-        let write = self.keys[answer.place as usize].1.get(answer.versions[0])?;
-        write.witness().map(|(_, read)| read)
+        let read = self.remembered_write(id)?.witness()?;
+        Some(read.operation)
     }
 }

@@ -7,14 +7,15 @@ use super::StalenessJudge;
 use std::borrow::Borrow;
 use std::collections::VecDeque;
 use std::time::Duration;
-use tidemark_core::event::{Event, OperationKind, Outcome};
+use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
 use tidemark_core::id::OperationId;
 use tidemark_stats::lookup::FastMap;
 
-/// A queue in front of a [`StalenessJudge`]. After each `push`, and after `end`, call `pop` until it returns `None`.
+/// A queue in front of a [`StalenessJudge`]. It holds a read back until the outcomes of the writes that it returned are known.
+/// After each `push`, and after `end`, call `pop` until it returns `None`.
 pub struct Lookahead<E = Event> {
-    held: VecDeque<E>,
-    /// The outcomes of the writes that return in `held`, behind its first event.
+    queue: VecDeque<E>,
+    /// The outcomes of the writes whose returns wait in the queue behind its first event.
     outcomes: FastMap<OperationId, Outcome>,
     longest_wait: Duration,
     has_ended: bool,
@@ -27,11 +28,11 @@ impl<E> Default for Lookahead<E> {
 }
 
 impl<E> Lookahead<E> {
-    /// Creates a queue in which a read waits for at most this much of the run's time.
+    /// Creates a queue that holds a read back for at most `longest_wait`, measured in the times of the events.
     #[must_use]
     pub fn within(longest_wait: Duration) -> Self {
         Self {
-            held: VecDeque::new(),
+            queue: VecDeque::new(),
             outcomes: FastMap::default(),
             longest_wait,
             has_ended: false,
@@ -42,32 +43,37 @@ impl<E> Lookahead<E> {
 impl<E: Borrow<Event>> Lookahead<E> {
     /// Adds the next event.
     pub fn push(&mut self, event: E) {
-        if !self.held.is_empty() {
-            self.outcomes.extend(outcome(event.borrow()));
+        if !self.queue.is_empty()
+            && let Some(write) = returned_write(event.borrow())
+        {
+            self.outcomes.insert(write.id, write.outcome);
         }
-        self.held.push_back(event);
+        self.queue.push_back(event);
     }
 
-    /// Whether `pop` would return this event right after its `push`. If so, neither needs to be called.
+    /// True if this event need not wait, so that the caller can hand it to the judge without `push` and `pop`.
     pub fn lets_pass(&self, judge: &StalenessJudge, event: &Event) -> bool {
-        self.held.is_empty() && judge.awaited(event).is_none()
+        self.queue.is_empty() && judge.awaited_write(event).is_none()
     }
 
-    /// Ends the history: the outcome of a write that is still in flight is unknown.
+    /// Declares that no more events follow. Writes that are still in flight then count as having an unknown outcome.
     pub fn end(&mut self) {
         self.has_ended = true;
     }
 
     /// Returns the event that the judge must observe next, or `None` if that depends on later events.
     pub fn pop(&mut self, judge: &mut StalenessJudge) -> Option<E> {
-        let first = self.held.front()?.borrow();
-        while let Some(write) = judge.awaited(first) {
-            let waited = self.held.back()?.borrow().at().saturating_sub(first.at());
+        let first = self.queue.front()?.borrow();
+        while let Some(write) = judge.awaited_write(first) {
+            let waited = self.queue.back()?.borrow().at().saturating_sub(first.at());
             let outcome = match self.outcomes.get(&write) {
                 Some(outcome) => *outcome,
                 None if self.has_ended => Outcome::Unknown,
-                None if self.held.len() < MOST_HELD && waited <= self.longest_wait => return None,
-                // Doubt counts in the store's favour.
+                None if self.queue.len() < MAX_QUEUED && waited <= self.longest_wait => {
+                    return None;
+                }
+                // The read cannot wait any longer. Assuming an acknowledgement favours the store: the write then ends later, so that fewer
+                // writes are newer than it.
                 None => {
                     judge.forgotten += 1;
                     Outcome::Ok
@@ -76,26 +82,27 @@ impl<E: Borrow<Event>> Lookahead<E> {
             judge.foresee(write, outcome);
         }
         if !self.outcomes.is_empty()
-            && let Some((write, _)) = outcome(first)
+            && let Some(write) = returned_write(first)
         {
-            self.outcomes.remove(&write);
+            self.outcomes.remove(&write.id);
         }
-        self.held.pop_front()
+        self.queue.pop_front()
     }
 
-    /// Like `pop`, but takes as many of `events` as it needs, and ends the history when they run out.
+    /// Returns the event that the judge must observe next, and takes as many of `events` as that needs. `None` after the last event.
     pub fn next(
         &mut self,
         judge: &mut StalenessJudge,
         events: &mut impl Iterator<Item = E>,
     ) -> Option<E> {
         loop {
-            match self.pop(judge) {
-                None if !self.has_ended => match events.next() {
-                    Some(event) => self.push(event),
-                    None => self.end(),
-                },
-                popped => return popped,
+            let popped = self.pop(judge);
+            if popped.is_some() || self.has_ended {
+                return popped;
+            }
+            match events.next() {
+                Some(event) => self.push(event),
+                None => self.end(),
             }
         }
     }
@@ -109,17 +116,23 @@ impl<E: Borrow<Event>> Lookahead<E> {
         judge: &mut StalenessJudge,
         events: &mut impl Iterator<Item = Result<E, F>>,
     ) -> Result<Option<E>, F> {
-        let mut failed = None;
-        let mut read = events.map_while(|event| event.map_err(|error| failed = Some(error)).ok());
-        let event = self.next(judge, &mut read);
-        failed.map_or(Ok(event), Err)
+        let mut first_error = None;
+        let mut until_error = events.map_while(|event| match event {
+            Ok(event) => Some(event),
+            Err(error) => {
+                first_error = Some(error);
+                None
+            }
+        });
+        let event = self.next(judge, &mut until_error);
+        first_error.map_or(Ok(event), Err)
     }
 }
 
 impl StalenessJudge {
-    /// A write in flight whose outcome may decide the verdict on this event.
+    /// If the event is a read: a write in flight that the read returned, and whose outcome may decide the verdict.
     #[inline]
-    fn awaited(&self, event: &Event) -> Option<OperationId> {
+    fn awaited_write(&self, event: &Event) -> Option<OperationId> {
         let Event::Returned(read) = event else {
             return None;
         };
@@ -127,28 +140,28 @@ impl StalenessJudge {
             return None;
         }
         read.versions.iter().copied().find(|id| {
-            let answer = self.answers.get(*id).filter(|answer| answer.is_write);
-            answer.is_some_and(|it| self.keys[it.place as usize].1.awaits(it.versions[0]))
+            self.answers
+                .get_write(*id)
+                .is_some_and(|write| self.writes_of(write.key).needs_outcome(write.own_index()))
         })
     }
 
+    /// Tells the judge the outcome of a write before the event in which that write returns.
     fn foresee(&mut self, write: OperationId, outcome: Outcome) {
         if let Some(answer) = self.answers.get(write) {
-            let writes = &mut self.keys[answer.place as usize].1;
-            writes.foresee(answer.versions[0], outcome);
+            let writes = &mut self.keys[answer.key as usize].writes;
+            writes.foresee(answer.own_index(), outcome);
         }
     }
 }
 
-/// The write that returns in this event, and its outcome.
-fn outcome(event: &Event) -> Option<(OperationId, Outcome)> {
+/// The put or delete that returns in this event, if any.
+fn returned_write(event: &Event) -> Option<&Operation> {
     match event {
-        Event::Returned(write) if write.kind != OperationKind::Get => {
-            Some((write.id, write.outcome))
-        }
+        Event::Returned(write) if write.kind != OperationKind::Get => Some(write),
         _ => None,
     }
 }
 
-/// How many events wait at most. A write that never returns would otherwise keep the rest of a run in memory.
-const MOST_HELD: usize = 2_000_000;
+/// The maximum number of events in the queue. A write that never returns would otherwise keep the rest of a run in memory.
+const MAX_QUEUED: usize = 2_000_000;

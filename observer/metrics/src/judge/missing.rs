@@ -4,23 +4,24 @@ use super::Staleness;
 use super::writes::Write;
 use std::time::Duration;
 
+/// The staleness of a read that began at `begun` and missed these complete writes. `None` if it missed none.
 pub(super) fn staleness<'a>(
     begun: Duration,
     missed: impl Iterator<Item = &'a Write>,
 ) -> Option<Staleness> {
-    missed.fold(None, |before, write| {
-        let t = begun - write.finish().0;
-        both(before, Some(Staleness { t, k: 1 }))
+    missed.fold(None, |total, write| {
+        let t = begun - write.finish().at;
+        combined(total, Some(Staleness { t, k: 1 }))
     })
 }
 
-/// Combines the staleness from two sets of missed writes.
-pub(super) fn both(one: Option<Staleness>, other: Option<Staleness>) -> Option<Staleness> {
-    match (one, other) {
-        (Some(one), Some(other)) => Some(Staleness {
-            t: one.t.max(other.t),
-            k: one.k + other.k,
+/// Combines the staleness from two separate sets of missed writes: the longer time counts, and the numbers of writes add up.
+pub(super) fn combined(first: Option<Staleness>, second: Option<Staleness>) -> Option<Staleness> {
+    match (first, second) {
+        (Some(first), Some(second)) => Some(Staleness {
+            t: first.t.max(second.t),
+            k: first.k + second.k,
         }),
-        (one, other) => one.or(other),
+        (first, second) => first.or(second),
     }
 }

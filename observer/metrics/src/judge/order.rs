@@ -2,29 +2,81 @@
 
 use std::collections::VecDeque;
 use std::time::Duration;
+use tidemark_core::event::Operation;
 use tidemark_core::id::OperationId;
+use tidemark_stats::packed::PackedDuration;
 
-/// When an operation began or finished, and its id.
-pub(crate) type Moment = (Duration, OperationId);
-
-/// Whether an operation had finished when another began. If both happened at the same time, only operations of one client are ordered.
-pub(crate) fn precedes(finished: Moment, begun: Moment) -> bool {
-    let (first, second) = (finished.1, begun.1);
-    finished.0 < begun.0
-        || finished.0 == begun.0
-            && first.issuer() == second.issuer()
-            && first.sequence() < second.sequence()
+/// The start or the end of an operation. The ID is included because it orders the operations of one client at equal times.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Moment {
+    pub(crate) at: Duration,
+    pub(crate) operation: OperationId,
 }
 
-/// How many operations had finished by `time`. `finishes` must be sorted.
-pub(super) fn finished_until(finishes: &VecDeque<(Duration, u32)>, time: Duration) -> usize {
+impl Moment {
+    /// A moment after the whole run.
+    pub(super) const NEVER: Self = Self::new(Duration::MAX, OperationId::NONE);
+
+    pub(crate) const fn new(at: Duration, operation: OperationId) -> Self {
+        Self { at, operation }
+    }
+
+    pub(crate) fn start_of(operation: &Operation) -> Self {
+        Self::new(operation.invoked, operation.id)
+    }
+
+    pub(crate) fn end_of(operation: &Operation) -> Self {
+        Self::new(operation.returned, operation.id)
+    }
+}
+
+/// A [`Moment`] in less memory, for values that are stored with every write.
+#[derive(Clone, Copy)]
+pub(super) struct PackedMoment {
+    at: PackedDuration,
+    operation: OperationId,
+}
+
+impl PackedMoment {
+    pub(super) fn of(moment: Moment) -> Self {
+        Self {
+            at: PackedDuration::of(moment.at),
+            operation: moment.operation,
+        }
+    }
+
+    pub(super) fn unpacked(self) -> Moment {
+        Moment::new(self.at.time(), self.operation)
+    }
+}
+
+/// When a write was acknowledged, and its index among the writes of its key.
+pub(super) struct Completion {
+    pub(super) at: Duration,
+    pub(super) index: u32,
+}
+
+/// True if one operation had finished when another began. At equal times, only operations of the same client are ordered.
+pub(crate) fn precedes(finished: Moment, begun: Moment) -> bool {
+    if finished.at != begun.at {
+        return finished.at < begun.at;
+    }
+    finished.operation.issuer() == begun.operation.issuer()
+        && finished.operation.sequence() < begun.operation.sequence()
+}
+
+/// Counts the writes that were acknowledged at or before `time`. `finishes` must be sorted by time.
+pub(super) fn finished_until(finishes: &VecDeque<Completion>, time: Duration) -> usize {
     // This is nearly always all but the last few, so look at those first, in steps that double.
-    let is_later = |index: usize| finishes[index].0 > time;
-    let (mut until, mut step) = (finishes.len(), 1);
+    let is_later = |index: usize| finishes[index].at > time;
+    let mut until = finishes.len();
+    let mut step = 1;
     while step <= until && is_later(until - step) {
         until -= step;
         step *= 2;
     }
+
+    // The boundary lies within the last step, where a binary search finds it.
     let mut from = until.saturating_sub(step);
     while from < until {
         let middle = from.midpoint(until);
@@ -45,11 +97,14 @@ mod tests {
     #[test]
     fn as_many_have_finished_as_finish_no_later() {
         let finishes: VecDeque<_> = [1, 2, 2, 5, 5, 5, 9, 10, 11, 30]
-            .map(|at| (Duration::from_millis(at), 0))
+            .map(|at| Completion {
+                at: Duration::from_millis(at),
+                index: 0,
+            })
             .into();
         for at in 0..32 {
             let at = Duration::from_millis(at);
-            let expected = finishes.iter().filter(|(finish, _)| *finish <= at).count();
+            let expected = finishes.iter().filter(|finish| finish.at <= at).count();
             assert_eq!(finished_until(&finishes, at), expected, "{at:?}");
         }
     }

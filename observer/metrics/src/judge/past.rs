@@ -6,97 +6,113 @@ use std::time::Duration;
 use tidemark_stats::packed::PackedDuration;
 use tidemark_stats::ranges::Ranges;
 
-/// The forgotten writes of a key. They began before all remembered writes but the kept ones.
+/// A summary of the writes of one key that the judge no longer remembers one by one.
 #[derive(Default)]
 pub(super) struct ForgottenWrites {
-    /// The first write that has never been considered for forgetting.
+    /// The index of the oldest write within the horizon. Every write below it is either forgotten, or kept because nothing superseded it.
     pub(super) base: u32,
-    /// The forgotten writes that no read can miss: deletes, deleted writes, and unacknowledged ones that no read returned.
-    pub(super) idle: Ranges,
-    /// The acknowledged ones, including deletes.
+    /// The forgotten writes that no read can miss: deletes, deleted writes, and unacknowledged writes that no read returned.
+    pub(super) unmissable: Ranges,
+    /// The forgotten writes that were acknowledged, including deletes.
     pub(super) complete: MissedWrites,
-    /// The acknowledged puts that were not deleted.
+    /// The forgotten puts that were acknowledged and not deleted.
     pub(super) lasting: MissedWrites,
-    /// The last finish of an acknowledged one.
-    pub(super) last: Option<Moment>,
-    /// The last beginning of one that was not acknowledged.
-    pub(super) unfinished: Option<PackedDuration>,
-    /// Whether writes of several sessions finished at that time.
+    /// The latest acknowledgement of a forgotten write.
+    pub(super) last_finish: Option<Moment>,
+    /// The latest start of a forgotten write that was not acknowledged.
+    pub(super) last_unacknowledged_start: Option<PackedDuration>,
+    /// True if writes of several sessions were acknowledged at the time of `last_finish`.
     is_tied: bool,
-    /// When a read first returned one that is not idle.
-    pub(super) seen: Option<Duration>,
-    /// Whether a read has returned a forgotten write, so that it is unknown what it saw.
-    pub(super) is_asked_for: bool,
-    /// Everything that forgotten deletes may have deleted.
+    /// When a read first returned one of the forgotten writes that a later read could miss.
+    pub(super) first_seen: Option<Duration>,
+    /// True if a read has returned a write that was already forgotten, so that it is unknown what that read saw.
+    pub(super) was_returned: bool,
+    /// The writes that forgotten deletes may have removed.
     pub(super) deleted: Ranges,
-    /// What acknowledged deletes have certainly deleted.
+    /// The writes that forgotten, acknowledged deletes have certainly removed. `None` if that is known of no such delete.
     pub(super) surely_deleted: Option<Ranges>,
 }
 
-/// Writes that a read misses together.
+/// A group of forgotten writes, reduced to what is needed for the staleness of a read that misses all of them.
 #[derive(Clone, Copy, Default)]
 pub(super) struct MissedWrites {
     pub(super) count: u64,
-    /// The first of their finishes.
+    /// When the first of the writes was acknowledged.
     pub(super) first: Option<Duration>,
 }
 
 impl MissedWrites {
+    /// Adds a write that was acknowledged at `finish`.
     pub(super) fn add(&mut self, finish: Duration) {
         self.count += 1;
         self.first = Some(self.first.map_or(finish, |first| first.min(finish)));
     }
 }
 
-/// How much of the past some versions do not supersede.
+/// How many of a key's forgotten writes an answer fails to supersede.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum UncoveredPast {
     Nothing,
     Everything,
-    /// Some of it, but nobody can tell how much.
+    /// The answer supersedes only some of the forgotten writes, so the number that it misses is unknown.
     Part,
 }
 
 impl ForgottenWrites {
-    /// Adds an acknowledged write.
-    pub(super) fn complete(&mut self, finish: Moment) {
-        self.complete.add(finish.0);
-        let last = self.last.unwrap_or(finish);
-        self.is_tied = match finish.0.cmp(&last.0) {
+    /// Adds an acknowledged write that is being forgotten.
+    pub(super) fn add_acknowledged(&mut self, finish: Moment) {
+        self.complete.add(finish.at);
+        let last = self.last_finish.unwrap_or(finish);
+        self.is_tied = match finish.at.cmp(&last.at) {
             Ordering::Less => self.is_tied,
-            Ordering::Equal => self.is_tied || finish.1.issuer() != last.1.issuer(),
+            Ordering::Equal => self.is_tied || finish.operation.issuer() != last.operation.issuer(),
             Ordering::Greater => false,
         };
-        self.last = Some(last.max(finish));
+        self.last_finish = Some(last.max(finish));
     }
 
-    /// Whether every acknowledged write was complete before a read began.
+    /// True if every forgotten write that was acknowledged was complete before this start of a read.
     pub(super) fn is_before(&self, read: Moment) -> bool {
-        self.last.is_none_or(|last| match self.is_tied {
-            true => last.0 < read.0,
-            false => precedes(last, read),
-        })
+        let Some(last) = self.last_finish else {
+            return true;
+        };
+        // A tie in time is broken only within one session, so it cannot be broken for writes of several sessions.
+        if self.is_tied {
+            last.at < read.at
+        } else {
+            precedes(last, read)
+        }
     }
 
-    /// How much of the past is not in `covered`. `kept` are old writes that are still remembered.
-    pub(super) fn gap(&self, covered: &Ranges, kept: impl Iterator<Item = u32>) -> UncoveredPast {
+    /// Tells whether none, all or some of the forgotten writes lie outside `covered`. `kept` lists the old writes that are not forgotten.
+    pub(super) fn uncovered_by(
+        &self,
+        covered: &Ranges,
+        kept: impl Iterator<Item = u32>,
+    ) -> UncoveredPast {
         let inside = u64::from(covered.count_below(self.base));
         let outside = u64::from(self.base) - inside;
         if outside == 0 {
             return UncoveredPast::Nothing;
         }
-        let (mut kept_inside, mut kept_outside) = (0, 0);
+
+        // Kept writes also lie below `base`, but they are judged one by one, so they do not count here.
+        let mut kept_inside = 0;
+        let mut kept_outside = 0;
         for index in kept {
-            match covered.contains(index) {
-                true => kept_inside += 1,
-                false => kept_outside += 1,
+            if covered.contains(index) {
+                kept_inside += 1;
+            } else {
+                kept_outside += 1;
             }
         }
         if outside == kept_outside {
             return UncoveredPast::Nothing;
         }
-        let idle_inside = self.idle.common(covered);
-        let idle_outside = u64::from(self.idle.count_below(self.base)) - idle_inside;
+
+        // Nor do the writes count that no read can miss.
+        let idle_inside = self.unmissable.common(covered);
+        let idle_outside = u64::from(self.unmissable.count_below(self.base)) - idle_inside;
         if outside == kept_outside + idle_outside {
             UncoveredPast::Nothing
         } else if inside == kept_inside + idle_inside {

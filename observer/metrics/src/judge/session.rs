@@ -1,109 +1,143 @@
 //! What one session knows of a key. A session belongs to one issuer of operations: a client, or a node if they are issued by hand.
 
-use super::order::{Moment, precedes};
+use super::order::{Moment, PackedMoment, precedes};
 use smallvec::SmallVec;
 use std::time::Duration;
-use tidemark_core::id::OperationId;
 use tidemark_stats::lookup::lacking;
 use tidemark_stats::packed::PackedDuration;
 use tidemark_stats::ranges::Ranges;
 
+/// What one session has written and read of one key.
 #[derive(Default)]
 pub(super) struct Session {
-    /// The first end of an acknowledged write of its own.
-    pub(super) wrote: Option<Moment>,
-    found: SmallVec<[ObservedVersion; 1]>,
-    /// No version in `found` has this index or a higher one, and none was read after this time. Most questions end here.
-    bounds: (u32, Duration),
+    /// When the first of the session's writes was acknowledged.
+    first_acknowledgement: Option<Moment>,
+    /// The versions that the session has read, in the order in which it first read them.
+    versions: SmallVec<[ObservedVersion; 1]>,
+    /// Every index in `versions` is below this bound. It lets most queries skip the list.
+    index_bound: u32,
+    /// No entry of `versions` was first read after this time. It lets most queries skip the list.
+    time_bound: Duration,
 }
 
-/// A version that one of its reads has returned.
+/// A version that a read of the session has returned.
 struct ObservedVersion {
     index: u32,
-    read: (PackedDuration, OperationId),
-    /// When a later read returned something that supersedes it instead.
+    /// The end of the session's first read that returned the version.
+    first_read: PackedMoment,
+    /// When a later read of the session returned a successor in its place.
     replaced: Option<PackedDuration>,
 }
 
+/// A version that a session has read: the index of its write, and a time by which the session knew it.
+pub(super) struct VersionRead {
+    pub(super) index: u32,
+    pub(super) known_at: Duration,
+}
+
 impl Session {
-    /// The versions that it had read before an operation of its own began, and when it first read each.
-    pub(super) fn found_before(&self, began: Moment) -> impl Iterator<Item = (u32, Duration)> {
-        before(&self.found, began)
+    /// Records that a write of this session was acknowledged.
+    pub(super) fn record_acknowledgement(&mut self, end: Moment) {
+        self.first_acknowledgement = Some(
+            self.first_acknowledgement
+                .map_or(end, |first| first.min(end)),
+        );
     }
 
-    /// Those of them that are not in `covered`.
-    pub(super) fn found_outside<'a>(
+    /// True if a write of this session was acknowledged before `start`.
+    pub(super) fn has_written_before(&self, start: Moment) -> bool {
+        self.first_acknowledgement
+            .is_some_and(|end| precedes(end, start))
+    }
+
+    /// True if a read of this session had returned a version before `start`.
+    pub(super) fn has_read_before(&self, start: Moment) -> bool {
+        read_before(&self.versions, start).next().is_some()
+    }
+
+    /// The versions that the session had read before `start`, and that are not in `covered`.
+    pub(super) fn versions_read_outside<'a>(
         &'a self,
         covered: &'a Ranges,
-        began: Moment,
-    ) -> impl Iterator<Item = (u32, Duration)> {
-        let end = self.bounds.0;
-        let found = if covered.count_below(end) == end {
-            &[]
-        } else {
-            &self.found[..]
-        };
-        before(found, began).filter(|(index, _)| !covered.contains(*index))
+        start: Moment,
+    ) -> impl Iterator<Item = VersionRead> {
+        let covers_all = covered.count_below(self.index_bound) == self.index_bound;
+        let candidates = if covers_all { &[] } else { &self.versions[..] };
+        read_before(candidates, start).filter(|version| !covered.contains(version.index))
     }
 
-    /// Those of them that it first read at this time or later.
-    pub(super) fn found_since(
+    /// The versions that the session first read at `since` or later, but before `start`.
+    pub(super) fn versions_read_since(
         &self,
         since: Duration,
-        began: Moment,
-    ) -> impl Iterator<Item = (u32, Duration)> {
-        let found = if self.bounds.1 < since {
+        start: Moment,
+    ) -> impl Iterator<Item = VersionRead> {
+        let candidates = if self.time_bound < since {
             &[]
         } else {
-            &self.found[..]
+            &self.versions[..]
         };
-        before(found, began).filter(move |(_, at)| *at >= since)
+        read_before(candidates, start).filter(move |version| version.known_at >= since)
     }
 
-    /// Records what a read returned. `covered` also has everything that this supersedes.
-    pub(super) fn read(&mut self, (at, read): Moment, returned: &[u32], covered: &Ranges) {
-        let (now, oldest) = (
-            PackedDuration::of(at),
-            PackedDuration::of(at.saturating_sub(LONGEST_OPERATION)),
-        );
-        self.found.retain(|found| {
-            if found.replaced.is_none()
-                && covered.contains(found.index)
-                && !returned.contains(&found.index)
-            {
-                found.replaced = Some(now);
-            }
-            // Only operations that began before the replacement still need the version: later ones that miss it miss the replacement
-            // too.
-            found.replaced.is_none_or(|at| at >= oldest)
-        });
-        let is_any_known = returned.iter().any(|index| *index < self.bounds.0);
-        let known = self.found.iter().take_while(|_| is_any_known);
-        let known: SmallVec<[u32; MOST_FOUND]> = known.map(|found| found.index).collect();
+    /// Records the versions that a read of this session returned. `covered` holds these versions and all that they supersede.
+    pub(super) fn record_read(&mut self, end: Moment, returned: &[u32], covered: &Ranges) {
+        self.drop_replaced_versions(end.at, returned, covered);
+
+        // If all returned versions lie above the bound, they are all new, and the list need not be copied.
+        let may_be_known = returned.iter().any(|index| *index < self.index_bound);
+        let known: SmallVec<[u32; MAX_VERSIONS]> = if may_be_known {
+            self.versions.iter().map(|version| version.index).collect()
+        } else {
+            SmallVec::new()
+        };
         for index in lacking(returned, &known) {
-            self.bounds = (self.bounds.0.max(index + 1), self.bounds.1.max(at));
-            self.found.push(ObservedVersion {
+            self.index_bound = self.index_bound.max(index + 1);
+            self.time_bound = self.time_bound.max(end.at);
+            self.versions.push(ObservedVersion {
                 index,
-                read: (now, read),
+                first_read: PackedMoment::of(end),
                 replaced: None,
             });
         }
-        if self.found.len() > MOST_FOUND {
-            self.found.drain(..self.found.len() - MOST_FOUND);
+
+        if self.versions.len() > MAX_VERSIONS {
+            self.versions.drain(..self.versions.len() - MAX_VERSIONS);
         }
+    }
+
+    /// Marks the versions that a read's answer has replaced, and drops those that were replaced long ago.
+    fn drop_replaced_versions(&mut self, now: Duration, returned: &[u32], covered: &Ranges) {
+        let oldest_needed = PackedDuration::of(now.saturating_sub(LONGEST_OPERATION));
+        let now = PackedDuration::of(now);
+        self.versions.retain(|version| {
+            if version.replaced.is_none()
+                && covered.contains(version.index)
+                && !returned.contains(&version.index)
+            {
+                version.replaced = Some(now);
+            }
+            // Only operations that began before the replacement still need the version. A later one that misses it also misses the
+            // replacement.
+            version
+                .replaced
+                .is_none_or(|replaced| replaced >= oldest_needed)
+        });
     }
 }
 
-fn before(found: &[ObservedVersion], began: Moment) -> impl Iterator<Item = (u32, Duration)> {
-    found
-        .iter()
-        .filter_map(move |ObservedVersion { index, read, .. }| {
-            let at = read.0.time();
-            precedes((at, read.1), began).then_some((*index, at))
+/// The entries of `versions` whose first read had returned before `start`.
+fn read_before(versions: &[ObservedVersion], start: Moment) -> impl Iterator<Item = VersionRead> {
+    versions.iter().filter_map(move |version| {
+        let read = version.first_read.unpacked();
+        precedes(read, start).then_some(VersionRead {
+            index: version.index,
+            known_at: read.at,
         })
+    })
 }
 
 /// How long a replaced version is remembered. The guarantees of a longer operation may be judged without it.
 const LONGEST_OPERATION: Duration = Duration::from_secs(60);
 /// The most versions of a key that a session remembers having read.
-const MOST_FOUND: usize = 64;
+const MAX_VERSIONS: usize = 64;

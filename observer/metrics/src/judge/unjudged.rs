@@ -1,6 +1,6 @@
 //! Reads that are not judged, because the history lacks what their verdict depends on.
 
-use super::{ConflictModel, Judgement, ResolvedVersions, StalenessJudge};
+use super::{ConflictModel, Judgement, Moment, ResolvedVersions, StalenessJudge};
 use bytes::Bytes;
 use tidemark_core::event::{Operation, StoreEvent};
 use tidemark_core::id::{OperationId, Role};
@@ -9,7 +9,7 @@ use tidemark_core::message::Method;
 /// Why a read was not judged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UnjudgedReason {
-    /// It returned a version whose write is not in the history. That write may have superseded anything.
+    /// The read returned a version whose write is not in the history. That write may have superseded anything.
     UnknownVersion,
     /// A node stored this write of the key, which is not in the history. It may have been a delete.
     UnrecordedWrite(OperationId),
@@ -36,10 +36,13 @@ impl StalenessJudge {
         held: impl Fn(&Bytes) -> Vec<OperationId>,
     ) -> u64 {
         let mut count = 0;
-        for ((key, writes), place) in self.keys.iter().zip(0..) {
-            let is_unknown = self.unrecorded_write(place).is_some()
-                || writes.has_unknown_context()
-                    && writes.may_have_lost(&self.versions(place, &held(key)).indices);
+        for (key, number) in self.keys.iter().zip(0..) {
+            let may_hide_loss = || {
+                key.writes
+                    .may_have_lost(&self.resolve_versions(number, &held(&key.name)).indices)
+            };
+            let is_unknown = self.unrecorded_write(number).is_some()
+                || (key.writes.has_unknown_context() && may_hide_loss());
             count += u64::from(is_unknown);
         }
         count
@@ -61,8 +64,8 @@ impl StalenessJudge {
         }
         let last = self.last_unrecorded.entry(write.issuer()).or_default();
         *last = write.sequence().max(*last);
-        if let Some(place) = self.places.get(&stored.key) {
-            self.keys[*place as usize].1.unrecorded = Some(write);
+        if let Some(key) = self.key_numbers.get(&stored.key) {
+            self.keys[*key as usize].writes.unrecorded = Some(write);
         }
     }
 
@@ -72,16 +75,17 @@ impl StalenessJudge {
         last.is_some_and(|last| write.sequence() <= *last)
     }
 
-    /// A stored write of this key that is still absent from the history. Its start may be reported after a node has stored it.
-    pub(super) fn unrecorded_write(&self, place: u32) -> Option<OperationId> {
-        let write = self.keys[place as usize].1.unrecorded?;
+    /// A write of this key that a node has stored, but that the history still lacks. This is checked anew each time, because the start of a
+    /// write may be reported after a node has stored it.
+    pub(super) fn unrecorded_write(&self, key: u32) -> Option<OperationId> {
+        let write = self.writes_of(key).unrecorded?;
         self.is_absent(write).then_some(write)
     }
 
     /// Returns why `judgement` cannot be trusted, or `None` if it can.
     pub(super) fn why_not_judged(
         &self,
-        place: u32,
+        key: u32,
         read: &Operation,
         versions: &ResolvedVersions,
         judgement: &Judgement,
@@ -89,17 +93,18 @@ impl StalenessJudge {
         if versions.has_unmatched {
             return Some(UnjudgedReason::UnknownVersion);
         }
-        if let Some(write) = self.unrecorded_write(place) {
+        if let Some(write) = self.unrecorded_write(key) {
             return Some(UnjudgedReason::UnrecordedWrite(write));
         }
         // Doubt never makes a read stale, so a stale one is certain. With one value, time orders the writes, whatever they superseded.
         if judgement.staleness.is_some() || self.view == ConflictModel::OneValue {
             return None;
         }
-        let writes = &self.keys[place as usize].1;
-        writes.unknown_replacement((read.invoked, read.id), &versions.indices)
+        let writes = self.writes_of(key);
+        writes.unknown_replacement(Moment::start_of(read), &versions.indices)
     }
 
+    /// True if the history has no trace of this write, and neither the horizon nor a gap explains that.
     fn is_absent(&self, write: OperationId) -> bool {
         self.answers.get(write).is_none() && !self.is_forgotten(write)
     }

@@ -6,12 +6,12 @@ use tidemark_core::id::OperationId;
 /// The verdict on a read's answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// No write of the key was complete when the read started, so it could not have been stale.
+    /// No write of the key was complete when the read started, so the read could not have been stale.
     NothingWritten,
-    /// It was not judged, because the history lacks what the verdict depends on: for example, it returned a version whose write is
-    /// unknown.
+    /// The read was not judged, because the history lacks what the verdict depends on. For example, the read returned a version whose write
+    /// is unknown.
     Unmatched,
-    /// It could have been stale.
+    /// The read could have been stale, and the judgement says whether it was.
     Judged(Judgement),
 }
 
@@ -20,43 +20,44 @@ pub enum Verdict {
 pub struct Judgement {
     /// The newest write of the key that was complete when the read started.
     pub newest: OperationId,
-    /// How long that write had been complete.
+    /// How long the `newest` write had been complete when the read started.
     pub age: Duration,
-    /// Whether a write of the key overlapped the read, so that it may or may not be in the answer.
+    /// True if a write of the key overlapped the read. The answer may or may not include such a write.
     pub concurrent: bool,
-    /// Staleness in the view that fits the store; `None` if the read was fresh.
+    /// How stale the read was, by the rule that fits the store: `multi_value` or `single_value`. `None` if the read was fresh.
     pub staleness: Option<Staleness>,
-    /// Staleness in the single-value view; `None` if the read was fresh.
+    /// How stale the read was if only real time orders the writes, as in a store with one value per key. `None` if the read was fresh.
     pub single_value: Option<Staleness>,
-    /// Staleness in the multi-value view; `None` if the read was fresh, or if the store keeps one value.
+    /// How stale the read was if only causality orders the writes, as in a store with siblings. `None` if the read was fresh, or if the
+    /// store keeps one value.
     pub multi_value: Option<Staleness>,
-    /// Whether it returned something that an earlier delete had removed. `None` if there was no delete of which that is known.
+    /// Whether the read returned a value that an earlier delete had removed. `None` if no earlier delete is known to have removed anything.
     pub resurrected: Option<bool>,
-    /// Whether it lacks something that an earlier read had returned and that nothing has superseded or may have deleted. `None`
-    /// if there was no earlier read.
+    /// Whether the read lacks a version that an earlier read had returned, although nothing superseded it or may have deleted it. `None` if
+    /// there was no earlier read.
     pub gone: Option<bool>,
-    /// Whether it returned a write that failed or may have failed. `None` if no such write had ended when the read started.
+    /// Whether the read returned a write that failed or may have failed. `None` if no such write had ended when the read started.
     pub unacknowledged: Option<bool>,
-    /// Whether it may be even staler, because something it depends on is beyond the horizon.
+    /// True if the staleness is only a lower bound, because it depends on operations that are too old to be remembered.
     pub is_at_least: bool,
 }
 
 /// How stale a read was.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Staleness {
-    /// How long the first write that it missed had been complete.
+    /// How long the oldest missed write had been complete when the read started.
     pub t: Duration,
-    /// The number of complete writes that it missed.
+    /// The number of complete writes that the read missed.
     pub k: u64,
 }
 
 /// An acknowledged write that is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LostWrite {
-    /// The write.
+    /// The ID of the lost write.
     pub write: OperationId,
-    /// When it began.
+    /// When the write began.
     pub begun: Duration,
-    /// Whether a write that had not seen it took its place.
+    /// True if the store holds another write in its place, whose client had not seen the lost one.
     pub overwritten: bool,
 }

@@ -1,9 +1,13 @@
-//! The writes of one key, and what an answer misses of them.
+//! The writes of one key: when each began and ended, and which others it supersedes.
+//!
+//! Writes are numbered in the order in which they begin, and a set of writes is a [`Ranges`] of these indices. This file records the
+//! writes. The child module `judgement` compares a read's answer with them.
 
 mod deletes;
 mod doubt;
 mod excuses;
 mod forgetting;
+mod judgement;
 mod lost;
 mod single_value;
 mod uncovered;
@@ -12,18 +16,16 @@ mod unknown_replacements;
 pub use excuses::EmptyReadExplanation;
 pub(super) use uncovered::UncoveredWrites;
 
-use super::guarantees::{CompletedRead, SessionGuarantees};
-use super::missing::{both, staleness};
-use super::order::{Moment, finished_until, precedes};
-use super::past::{ForgottenWrites, MissedWrites, UncoveredPast};
+use super::order::{Completion, Moment, PackedMoment, finished_until, precedes};
+use super::past::ForgottenWrites;
 use super::session::Session;
-use super::{ConflictModel, Judgement, Staleness, WriteIndices, WriteStatus};
+use super::{ConflictModel, WriteIndices, WriteStatus};
 use deletes::Delete;
 use excuses::PendingDeletes;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
-use tidemark_core::event::{Invocation, Operation, OperationKind, Outcome};
+use tidemark_core::event::{Invocation, OperationKind, Outcome};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_stats::packed::PackedDuration;
 use tidemark_stats::ranges::Ranges;
@@ -33,21 +35,23 @@ use unknown_replacements::UnknownContext;
 #[derive(Default)]
 pub(super) struct KeyWrites {
     view: ConflictModel,
-    /// All writes from `past.base` on.
+    /// The writes within the horizon. The first one has the index `past.base`.
     recent: VecDeque<Write>,
-    /// Older writes that nothing has superseded.
+    /// Writes beyond the horizon that cannot be forgotten yet, because nothing has superseded them. By index.
     kept: BTreeMap<u32, Box<Write>>,
-    /// The kept write to check next.
-    doubted: u32,
+    /// The index from which to look for the next kept write that may be ready to be forgotten.
+    next_kept_to_check: u32,
     past: ForgottenWrites,
-    /// Everything that acknowledged writes have superseded.
+    /// The writes that acknowledged writes have superseded.
     superseded: Ranges,
-    /// The most places by which an acknowledged write stands before one of its ancestors. A write that reads the key at the store can
-    /// supersede one that began after it.
+    /// The largest amount by which an ancestor's index exceeds that of the acknowledged write that superseded it. A write that reads the
+    /// key at the store can supersede a write that began later.
     longest_lead: u32,
-    /// The finish and the index of each remembered acknowledged write, sorted by finish.
-    complete: VecDeque<(Duration, u32)>,
+    /// The remembered writes that were acknowledged, in the order of their acknowledgements.
+    complete: VecDeque<Completion>,
+    /// The number of acknowledged writes, including forgotten ones.
     acknowledged: u64,
+    /// The number of puts and deletes that have begun and not returned.
     open: u32,
     open_deletes: u32,
     /// The number of open deletes that are [blind](Delete::is_blind).
@@ -56,85 +60,91 @@ pub(super) struct KeyWrites {
     last_return: Option<Moment>,
     /// The deletes that may have taken effect, sorted by index.
     deletes: VecDeque<Delete>,
-    /// The last finish of such a delete that has returned.
+    /// The latest finish of a delete that has returned and may have taken effect. A delete that timed out never finishes.
     last_delete: Option<Moment>,
-    /// `None` until a delete begins.
+    /// The deletes that can explain reads that found nothing. `None` until the first delete begins.
     excuses: Option<Box<PendingDeletes>>,
     /// The finish of the first acknowledged delete.
     first_delete: Option<Moment>,
-    /// Whether it is known of any delete what it removes.
+    /// True if the judge knows, for at least one delete, which versions it removes.
     has_known_delete: bool,
-    /// Everything that deletes may have deleted.
+    /// The writes that any delete may have removed.
     deleted: Ranges,
+    /// The writes that certainly did not take effect.
     failed: Ranges,
-    /// Ancestries may include writes below this index that are not true ancestors; see [`KeyWrites::close_gaps`].
-    closed: u32,
-    /// The first return of a read.
+    /// Sets of ancestors may include writes below this index that are not true ancestors; see [`KeyWrites::close_gaps`].
+    gaps_closed_below: u32,
+    /// When the first read of the key returned.
     first_read: Option<Moment>,
     /// The first return of a write that was not acknowledged.
     first_unacknowledged: Option<Moment>,
     sessions: BTreeMap<NodeId, Box<Session>>,
     /// The latest write with a context of unknown origin that may have taken effect.
     unknown_context: Option<UnknownContext>,
-    /// A write that a node has stored, but that was not in the history then.
+    /// A write that a node has stored, but that was not in the history at that time.
     pub(super) unrecorded: Option<OperationId>,
 }
 
 /// What is known, when a write begins, about the versions that it supersedes.
 pub(super) enum WriteContext {
-    /// It has no context. A put supersedes nothing, and a delete whatever its coordinator finds.
+    /// The write has no context. A put then supersedes nothing, and a delete supersedes whatever its coordinator finds.
     Absent,
-    /// It is an update, which supersedes whatever its coordinator finds.
+    /// The write is an update, which supersedes whatever its coordinator finds.
     ReadByStore,
-    /// Its context covers these versions.
+    /// The write's context covers exactly these versions.
     Known(WriteIndices),
-    /// Its context covers these versions, and further ones that are beyond the horizon or in a gap.
+    /// The write's context covers these versions, and further ones that are beyond the horizon or in a gap of the history.
     Forgotten(WriteIndices),
-    /// Its context covers these versions, and perhaps any earlier write: it comes from no recorded answer for its key, or from one with
-    /// a version whose write is not in the history.
+    /// The write's context covers these versions, and perhaps any earlier write. It comes from no recorded answer for the key, or from an
+    /// answer with a version whose write is not in the history.
     Unknown(WriteIndices),
 }
 
+/// A put or delete of a key.
 pub(super) struct Write {
     pub(super) id: OperationId,
     kind: OperationKind,
     pub(super) begun: Duration,
     state: WriteState,
+    /// The writes that this write supersedes, directly or through others.
     pub(super) ancestors: Ranges,
-    /// It may also have superseded every write with a lower index than this.
-    pub(super) doubt: u32,
-    /// The first return of a read that found it.
-    seen: Option<(PackedDuration, OperationId)>,
-    /// The outcome that it will have, if it is open and that is known.
+    /// Besides its ancestors, this write may have superseded every write whose index is below this bound.
+    pub(super) may_supersede_below: u32,
+    /// The end of the first read that returned this write.
+    seen: Option<PackedMoment>,
+    /// The outcome that this write will have, if it is still in flight and the lookahead has found its return.
     foreseen: Option<Outcome>,
-    /// Whether it became an ancestor of other writes before it was known to have taken effect.
+    /// True if [`KeyWrites::close_gaps`] made this write an ancestor of others before it was known to have taken effect.
     is_late: bool,
-    /// Whether `ancestors` has all earlier writes only because the true ones are forgotten.
+    /// True if `ancestors` holds all earlier writes only because the true ancestors are forgotten.
     has_assumed_ancestors: bool,
-    /// Whether its context is [unknown](WriteContext::Unknown), or it found a version whose write is not in the history.
+    /// True if this write's context is [unknown](WriteContext::Unknown), or if it found a version whose write is not in the history.
     has_unknown_context: bool,
-    /// When the read behind its context returned.
+    /// When the read returned from which this write has its context.
     read_at: Option<PackedDuration>,
-    /// Whether its session had read a version of the key before.
+    /// True if the writer's session had read a version of the key before.
     pub(super) follows_reads: bool,
-    /// The versions read before that are not among its ancestors.
-    pub(super) read_apart: Option<Box<ConcurrentWrites>>,
+    /// The versions that the writer's session had read before, but that are not among this write's ancestors.
+    pub(super) read_but_not_superseded: Option<Box<ConcurrentWrites>>,
 }
 
+/// The indices of writes that another write does not supersede.
 type ConcurrentWrites = SmallVec<[u32; 4]>;
 
+/// Whether a write is still in flight and, if not, how it ended.
 #[derive(Clone, Copy, PartialEq)]
 enum WriteState {
     Open,
+    /// The write was acknowledged at this time.
     Complete(Duration),
     Failed,
     Unknown,
 }
 
-/// The versions in an answer.
+/// The versions in an answer, as indices among the writes of the key.
 pub(super) struct AnswerVersions<'a> {
     pub(super) versions: &'a [u32],
-    /// Whether the answer also had versions that are forgotten.
+    /// True if the answer also had versions whose writes are forgotten.
     pub(super) has_forgotten: bool,
 }
 
@@ -146,12 +156,14 @@ impl KeyWrites {
         }
     }
 
+    /// The number of writes that have begun and not returned.
     pub(super) fn open(&self) -> u64 {
         u64::from(self.open)
     }
 
-    /// Whether a read took so long that some writes complete before it may be forgotten.
-    pub(super) fn has_outlived(&self, read: Moment) -> bool {
+    /// True if a write was forgotten that was not complete when this read began. The summary of forgotten writes then says nothing about
+    /// the read.
+    pub(super) fn forgot_writes_during(&self, read: Moment) -> bool {
         !self.past.is_before(read)
     }
 
@@ -159,68 +171,79 @@ impl KeyWrites {
         self.acknowledged
     }
 
+    /// The write with this index; `None` if it is forgotten.
     pub(super) fn get(&self, index: u32) -> Option<&Write> {
         match index.checked_sub(self.past.base) {
-            Some(place) => self.recent.get(place as usize),
+            Some(offset) => self.recent.get(offset as usize),
             None => self.kept.get(&index).map(|write| &**write),
         }
     }
 
     fn get_mut(&mut self, index: u32) -> Option<&mut Write> {
         match index.checked_sub(self.past.base) {
-            Some(place) => self.recent.get_mut(place as usize),
+            Some(offset) => self.recent.get_mut(offset as usize),
             None => self.kept.get_mut(&index).map(|write| &mut **write),
         }
     }
 
     /// The session that issued an operation.
-    pub(super) fn session(&self, of: OperationId) -> Option<&Session> {
-        self.sessions.get(&of.issuer()).map(|session| &**session)
+    pub(super) fn session(&self, operation: OperationId) -> Option<&Session> {
+        self.sessions
+            .get(&operation.issuer())
+            .map(|session| &**session)
     }
 
-    /// Adds a write, and returns its index.
+    /// Records the start of a write, and returns its index.
     pub(super) fn begin(&mut self, invocation: &Invocation, context: &WriteContext) -> u32 {
         let index = self.next_index();
         let is_delete = invocation.kind == OperationKind::Delete;
-        let doubt = match context {
+        let may_supersede_below = match context {
             WriteContext::Absent => 0,
-            WriteContext::ReadByStore => doubt::OPEN,
+            WriteContext::ReadByStore => doubt::UNBOUNDED,
             WriteContext::Known(versions) | WriteContext::Forgotten(versions) => {
-                self.doubt(versions)
+                self.possibly_superseded_below(versions)
             }
             WriteContext::Unknown(_) => index,
         };
         let mut ancestors = match context {
             WriteContext::Absent | WriteContext::ReadByStore => Ranges::default(),
             WriteContext::Known(versions) | WriteContext::Unknown(versions) => {
-                self.ancestors(versions)
+                self.with_ancestors(versions)
             }
             // Doubt counts in the store's favour. The ancestors of a delete make reads stale, so it gets only the certain ones. Those of
             // a put excuse reads, so it gets all that are possible.
-            WriteContext::Forgotten(versions) if is_delete => doubt::only(versions),
+            WriteContext::Forgotten(versions) if is_delete => doubt::without_ancestors(versions),
             WriteContext::Forgotten(_) => Ranges::below(index),
         };
         self.close_gaps(&mut ancestors, index);
+
         if is_delete {
+            // What a blind delete may have removed is only bounded when it returns.
             let is_blind = !matches!(context, WriteContext::Known(_));
-            let mut deletes = ancestors.clone();
+            let mut may_remove = ancestors.clone();
             if !is_blind {
-                deletes.extend(&Ranges::below(doubt));
+                may_remove.extend(&Ranges::below(may_supersede_below));
             }
             self.begin_delete(Delete {
                 index,
                 is_blind,
                 may_be_late: false,
-                deletes,
+                may_remove,
             });
         }
-        let begun = (invocation.invoked, invocation.id);
+
+        // To check writes-follow-reads later, note what the writer had read by now.
+        let start = Moment::new(invocation.invoked, invocation.id);
         let session = self.session(invocation.id);
-        let follows_reads = session.is_some_and(|own| own.found_before(begun).next().is_some());
-        let found = session
-            .into_iter()
-            .flat_map(|own| own.found_outside(&ancestors, begun));
-        let apart: ConcurrentWrites = found.map(|(index, _)| index).collect();
+        let follows_reads = session.is_some_and(|session| session.has_read_before(start));
+        let not_superseded: ConcurrentWrites = match session {
+            Some(session) => session
+                .versions_read_outside(&ancestors, start)
+                .map(|version| version.index)
+                .collect(),
+            None => ConcurrentWrites::new(),
+        };
+
         self.open += 1;
         self.recent.push_back(Write {
             id: invocation.id,
@@ -228,7 +251,7 @@ impl KeyWrites {
             begun: invocation.invoked,
             state: WriteState::Open,
             ancestors,
-            doubt,
+            may_supersede_below,
             seen: None,
             foreseen: None,
             read_at: None,
@@ -236,11 +259,12 @@ impl KeyWrites {
             has_assumed_ancestors: !is_delete && matches!(context, WriteContext::Forgotten(_)),
             has_unknown_context: matches!(context, WriteContext::Unknown(_)),
             follows_reads,
-            read_apart: (!apart.is_empty()).then(|| Box::new(apart)),
+            read_but_not_superseded: (!not_superseded.is_empty()).then(|| Box::new(not_superseded)),
         });
         index
     }
 
+    /// Records the outcome of a write. Does nothing if the write is forgotten or has already returned.
     pub(super) fn end(&mut self, index: u32, returned: Duration, outcome: Outcome) {
         let Some(write) = self.get_mut(index) else {
             return;
@@ -248,7 +272,8 @@ impl KeyWrites {
         if write.state != WriteState::Open {
             return;
         }
-        let (id, kind) = (write.id, write.kind);
+        let id = write.id;
+        let kind = write.kind;
         let has_unknown_context = write.has_unknown_context;
         write.state = match outcome {
             Outcome::Ok => WriteState::Complete(returned),
@@ -256,16 +281,18 @@ impl KeyWrites {
             Outcome::Unknown => WriteState::Unknown,
         };
         self.open -= 1;
+
+        let end = Moment::new(returned, id);
         match outcome {
-            Outcome::Ok => self.acknowledge(index, (returned, id)),
+            Outcome::Ok => self.acknowledge(index, end),
             Outcome::Failed => self.failed.add(index),
             Outcome::Unknown => {}
         }
         if outcome != Outcome::Ok {
-            self.first_unacknowledged.get_or_insert((returned, id));
+            self.first_unacknowledged.get_or_insert(end);
         }
         if outcome != Outcome::Failed {
-            self.last_return = self.last_return.max(Some((returned, id)));
+            self.last_return = self.last_return.max(Some(end));
             if has_unknown_context {
                 self.unknown_context = self.unknown_context.max(Some(UnknownContext { index, id }));
             }
@@ -275,6 +302,7 @@ impl KeyWrites {
         }
     }
 
+    /// Records that a write is complete, so that every later read must return or supersede it.
     fn acknowledge(&mut self, index: u32, end: Moment) {
         let superseded = match self.view {
             ConflictModel::Siblings => self.get(index).map(|write| write.ancestors.clone()),
@@ -286,142 +314,42 @@ impl KeyWrites {
             .longest_lead
             .max(superseded.end().saturating_sub(index));
         self.superseded.extend(&superseded);
-        let place = self.complete_until(end.0);
-        self.complete.insert(place, (end.0, index));
+
+        let position = self.complete_until(end.at);
+        self.complete
+            .insert(position, Completion { at: end.at, index });
         self.acknowledged += 1;
-        let wrote = &mut self.sessions.entry(end.1.issuer()).or_default().wrote;
-        *wrote = Some(wrote.map_or(end, |first| first.min(end)));
+        self.sessions
+            .entry(end.operation.issuer())
+            .or_default()
+            .record_acknowledgement(end);
     }
 
-    pub(super) fn read(&mut self, read: Moment, returned_versions: &AnswerVersions<'_>) {
-        let returned = returned_versions.versions;
-        self.past.is_asked_for |= returned_versions.has_forgotten;
-        self.first_read.get_or_insert(read);
-        for index in returned {
-            self.see(*index, read);
+    /// Records that a read, which ended at `end`, returned these versions.
+    pub(super) fn record_read(&mut self, end: Moment, answer: &AnswerVersions<'_>) {
+        self.past.was_returned |= answer.has_forgotten;
+        self.first_read.get_or_insert(end);
+        for index in answer.versions {
+            self.mark_seen(*index, end);
         }
-        let covered = self.covered(returned);
-        let session = self.sessions.entry(read.1.issuer()).or_default();
-        session.read(read, returned, &covered);
-    }
-
-    /// Judges a read that returned these versions, unless no write was complete when it began. Adds the writes it missed to `missing`,
-    /// and to `lacked` all that it lacks in the multi-value view, even if they were not complete.
-    pub(super) fn judge(
-        &self,
-        read: &Operation,
-        returned_versions: &AnswerVersions<'_>,
-        (excuse, deletes_ended): (EmptyReadExplanation, &[Moment]),
-        missing: &mut Vec<(OperationId, Duration)>,
-        lacked: &mut Vec<OperationId>,
-    ) -> (Option<Judgement>, SessionGuarantees) {
-        let (begun, read) = (read.invoked, (read.invoked, read.id));
-        let answer = self.single_value_answer(returned_versions);
-        let uncovered = self.uncovered_by_read(returned_versions);
-        lacked.extend(
-            self.lacked(&uncovered, returned_versions.versions)
-                .map(|write| write.id),
-        );
-        let reading = CompletedRead {
-            writes: self,
-            begun: read,
-            returned: returned_versions.versions,
-            uncovered: &uncovered,
-            answer: &answer,
-        };
-        let guarantees = reading.guarantees(self.view);
-        let is_settled = self.past.is_before(read);
-        let forgotten = self.past.last.filter(|_| is_settled);
-        let remembered = self.complete_before(read).next().map(Write::finish);
-        let Some((finished, newest)) = remembered.max(forgotten) else {
-            return (None, guarantees);
-        };
-        let returned = returned_versions.versions;
-        let before = |other: &Moment| precedes(*other, read);
-        let ended = match excuse {
-            EmptyReadExplanation::UsedUp => deletes_ended,
-            EmptyReadExplanation::Needless
-            | EmptyReadExplanation::Granted
-            | EmptyReadExplanation::Forgotten => &answer,
-        };
-        let newer: SmallVec<[&Write; 4]> = self.newer(read, ended).collect();
-        let missed = self.missed(&uncovered, returned);
-        let missed = missed.filter(|write| precedes(write.finish(), read));
-        let missed: SmallVec<[&Write; 4]> = missed.collect();
-        // If everything in the answer is older than the last forgotten write, the read may have missed forgotten ones, too.
-        let is_older =
-            |last: Duration| !answer.is_empty() && answer.iter().all(|(at, _)| *at <= last);
-        let last = self.past.last.map(|(at, _)| at);
-        let is_old = last
-            .max(self.past.unfinished.map(PackedDuration::time))
-            .is_some_and(is_older);
-        let past = |is_missed: bool, past: MissedWrites| {
-            let first = past.first.filter(|_| is_missed && is_settled);
-            first.map(|first| Staleness {
-                t: begun.saturating_sub(first),
-                k: past.count,
-            })
-        };
-        let is_all = uncovered.past == UncoveredPast::Everything;
-        let single_value = both(
-            staleness(begun, newer.iter().copied()),
-            past(answer.is_empty(), self.past.complete),
-        );
-        let multi_value = both(
-            staleness(begun, missed.iter().copied()),
-            past(is_all, self.past.lasting),
-        );
-        let resurrected = self.resurrected(read, returned, &newer);
-        let (staleness, absent) = match self.view {
-            ConflictModel::Siblings => (multi_value, missed),
-            ConflictModel::OneValue => (single_value, newer),
-        };
-        missing.extend(absent.iter().map(|write| (write.id, write.finish().0)));
-        let judgement = Judgement {
-            newest,
-            age: begun - finished,
-            concurrent: self.open > 0 || self.last_return.is_some_and(|last| !precedes(last, read)),
-            staleness,
-            single_value,
-            multi_value,
-            resurrected,
-            gone: self.first_read.filter(before).map(|_| match self.view {
-                ConflictModel::Siblings => {
-                    let seen = uncovered.writes.iter().map(|(_, write)| write.seen_at());
-                    let seen = seen.chain([self.past.seen.filter(|_| is_all)]);
-                    seen.flatten().any(|seen| seen < begun)
-                }
-                ConflictModel::OneValue => {
-                    let seen = self.begun_after(&answer).map(Write::seen_at);
-                    let seen = seen.chain([self.past.seen.filter(|_| answer.is_empty())]);
-                    seen.flatten().any(|seen| seen < begun)
-                }
-            }),
-            unacknowledged: self.first_unacknowledged.filter(before).map(|_| {
-                let mut states = returned.iter().filter_map(|index| self.get(*index));
-                states.any(|write| matches!(write.state, WriteState::Failed | WriteState::Unknown))
-            }),
-            is_at_least: returned_versions.has_forgotten
-                || self.past.is_asked_for
-                || uncovered.past == UncoveredPast::Part
-                || is_old
-                || self.may_have_forgotten_deletion(returned)
-                || excuse == EmptyReadExplanation::Forgotten
-                || !is_settled,
-        };
-        (Some(judgement), guarantees)
+        let covered = self.possibly_covered(answer.versions);
+        let session = self.sessions.entry(end.operation.issuer()).or_default();
+        session.record_read(end, answer.versions, &covered);
     }
 
     /// Whether one write had finished before another began; `None` if either is forgotten.
     pub(super) fn precedes(&self, first: u32, second: u32) -> Option<bool> {
-        let [first, second] = [self.get(first)?, self.get(second)?];
-        Some(precedes(first.end(), (second.begun, second.id)))
+        let first = self.get(first)?;
+        let second = self.get(second)?;
+        Some(precedes(first.end(), second.start()))
     }
 
+    /// The number of remembered writes that were acknowledged at or before `time`.
     fn complete_until(&self, time: Duration) -> usize {
         finished_until(&self.complete, time)
     }
 
+    /// The index that the next write of the key will get.
     fn next_index(&self) -> u32 {
         let recent = u32::try_from(self.recent.len()).expect("fewer than 2^32 writes of a key");
         self.past.base + recent
@@ -429,23 +357,40 @@ impl KeyWrites {
 }
 
 impl Write {
-    /// When it was complete, and its id. A write that was not acknowledged never is.
-    pub(super) fn finish(&self) -> Moment {
-        match self.state {
-            WriteState::Complete(finish) => (finish, self.id),
-            WriteState::Open | WriteState::Failed | WriteState::Unknown => (Duration::MAX, self.id),
-        }
+    /// When the write began.
+    pub(super) fn start(&self) -> Moment {
+        Moment::new(self.begun, self.id)
     }
 
+    /// When the write was acknowledged. For a write without an acknowledgement, the time is `Duration::MAX`.
+    pub(super) fn finish(&self) -> Moment {
+        let at = match self.state {
+            WriteState::Complete(finish) => finish,
+            WriteState::Open | WriteState::Failed | WriteState::Unknown => Duration::MAX,
+        };
+        Moment::new(at, self.id)
+    }
+
+    /// True if the write was acknowledged.
+    fn is_complete(&self) -> bool {
+        matches!(self.state, WriteState::Complete(_))
+    }
+
+    /// True if the write is known to supersede another write.
+    pub(super) fn has_ancestors(&self) -> bool {
+        self.ancestors.end() > 0
+    }
+
+    /// When the first read that returned this write ended.
     fn seen_at(&self) -> Option<Duration> {
-        self.seen.map(|(at, _)| at.time())
+        self.seen.map(|read| read.unpacked().at)
     }
 
     pub(super) fn has_failed(&self) -> bool {
         self.state == WriteState::Failed
     }
 
-    pub(super) fn known(&self) -> WriteStatus {
+    pub(super) fn status(&self) -> WriteStatus {
         match self.state {
             WriteState::Open => WriteStatus::Open,
             WriteState::Complete(_) => WriteStatus::Acknowledged,

@@ -10,7 +10,7 @@
 //! Reference: F. Freitas et al., “Characterizing the consistency of online services”, DSN 2016, §III (ConProbe).
 
 use super::{Metric, ObservedEvent, RunContext};
-use crate::judge::VersionLag;
+use crate::judge::VersionsWithAncestors;
 use crate::replica_contents::restarted;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, VecDeque};
@@ -22,7 +22,7 @@ use tidemark_stats::spread::Distribution;
 
 #[derive(Default)]
 pub(crate) struct Divergence {
-    /// Indexed like the keys of the holdings.
+    /// The state of each key, indexed like the keys of the replica contents.
     keys: Vec<KeyDivergence>,
     content: Distribution,
     order: Distribution,
@@ -35,21 +35,25 @@ struct KeyDivergence {
     order: OpenWindows,
 }
 
-/// By pair of replicas, the lesser id first.
+/// The divergences that have not ended, by pair of replicas. The lesser ID comes first.
 type OpenWindows = BTreeMap<(NodeId, NodeId), Window>;
 
+/// A period in which two replicas of a key have diverged.
 struct Window {
     since: Duration,
-    /// When one of the two restarted, until it reports what it still holds.
+    /// When one of the two replicas restarted, if it has not reported its contents since. The window may have ended then.
     restarted: Option<Duration>,
 }
 
+/// What one replica holds of a key, and what it has replaced.
 #[derive(Default)]
 struct Replica {
-    behind: VersionLag,
+    versions: VersionsWithAncestors,
+    /// The versions that this replica has most recently replaced.
     replaced: VecDeque<OperationId>,
 }
 
+/// For each kind of divergence: the lengths of the windows that have closed, and the number that are still open.
 pub(crate) struct DivergenceWindows {
     pub(crate) content: Distribution,
     pub(crate) content_open: u64,
@@ -81,16 +85,20 @@ impl Metric for Divergence {
             key.replicas.push((stored.node, Replica::default()));
             key.replicas.len() - 1
         });
-        key.replicas[index].1.on_stored(stored, seen);
-        let own = &key.replicas[index].1;
+        let (_, replica) = &mut key.replicas[index];
+        replica.on_stored(stored, seen);
+
+        let (_, replica) = &key.replicas[index];
         for (node, other) in &key.replicas {
             if *node == stored.node {
                 continue;
             }
             let pair = (stored.node.min(*node), stored.node.max(*node));
-            let content =
-                own.behind.has_unseen(&other.behind) && other.behind.has_unseen(&own.behind);
-            turn(
+
+            // Content divergence is mutual. A replica that is merely behind has not diverged.
+            let content = replica.versions.has_unseen(&other.versions)
+                && other.versions.has_unseen(&replica.versions);
+            update_window(
                 &mut key.content,
                 &mut self.content,
                 pair,
@@ -98,8 +106,8 @@ impl Metric for Divergence {
                 content,
             );
             let others = placed.held(*node).map_or(&[][..], |held| &held.versions);
-            let order = in_another_order((&stored.versions, own), (others, other));
-            turn(&mut key.order, &mut self.order, pair, stored.at, order);
+            let order = applied_in_opposite_orders(replica, &stored.versions, other, others);
+            update_window(&mut key.order, &mut self.order, pair, stored.at, order);
         }
     }
 
@@ -116,14 +124,16 @@ impl Metric for Divergence {
 }
 
 impl Divergence {
-    /// The closed windows, including those of restarted replicas that have reported nothing since, and the number of open ones.
+    /// Returns the lengths of the closed windows of one kind, and the number of open ones. A window counts as closed at a restart if the
+    /// replica has reported nothing since.
     fn ended(
         &self,
         ended: &Distribution,
-        of: fn(&KeyDivergence) -> &OpenWindows,
+        windows_of: fn(&KeyDivergence) -> &OpenWindows,
     ) -> (Distribution, u64) {
-        let (mut ended, mut open) = (ended.clone(), 0);
-        for window in self.keys.iter().flat_map(|key| of(key).values()) {
+        let mut ended = ended.clone();
+        let mut open = 0;
+        for window in self.keys.iter().flat_map(|key| windows_of(key).values()) {
             match window.restarted {
                 Some(at) => ended.add_time(at.saturating_sub(window.since)),
                 None => open += 1,
@@ -134,14 +144,14 @@ impl Divergence {
 }
 
 impl KeyDivergence {
-    /// A restarted node holds nothing until it reports what it does.
+    /// Records that a node has restarted. It counts as holding nothing until it reports its contents.
     fn forget(&mut self, node: NodeId, at: Duration) {
         let mut replicas = self.replicas.iter_mut();
         if let Some((_, replica)) = replicas.find(|(other, _)| *other == node) {
-            replica.behind = VersionLag::default();
+            replica.versions = VersionsWithAncestors::default();
         }
-        for ((one, other), window) in self.content.iter_mut().chain(&mut self.order) {
-            if [*one, *other].contains(&node) {
+        for ((first, other), window) in self.content.iter_mut().chain(&mut self.order) {
+            if [*first, *other].contains(&node) {
                 window.restarted.get_or_insert(at);
             }
         }
@@ -149,29 +159,35 @@ impl KeyDivergence {
 }
 
 impl Replica {
+    /// Records the replica's new versions, and those that they replaced.
     fn on_stored(&mut self, stored: &StoreEvent, seen: &ObservedEvent<'_>) {
         let replaced = lacking(seen.holdings.before(), &stored.versions);
         for version in replaced {
-            if self.replaced.len() == MOST_REPLACED {
+            if self.replaced.len() == MAX_REPLACED {
                 self.replaced.pop_front();
             }
             self.replaced.push_back(version);
         }
-        self.behind = seen.judge.behind(&stored.key, &stored.versions);
+        self.versions = seen.judge.with_ancestors(&stored.key, &stored.versions);
     }
 }
 
-/// Whether each of two replicas, given with what they hold, holds a write that the other has replaced, and the two writes differ.
-fn in_another_order(one: (&[OperationId], &Replica), other: (&[OperationId], &Replica)) -> bool {
-    let replaced_by = |held: &[OperationId], other: &Replica| {
-        let mut held = held.iter();
-        held.find(|id| other.replaced.contains(id)).copied()
-    };
-    let (own, others) = (replaced_by(one.0, other.1), replaced_by(other.0, one.1));
-    own.is_some() && others.is_some() && own != others
+/// True if each of two replicas holds a write that the other has replaced, and these two writes differ.
+fn applied_in_opposite_orders(
+    first: &Replica,
+    first_holds: &[OperationId],
+    second: &Replica,
+    second_holds: &[OperationId],
+) -> bool {
+    let only_first_keeps = first_holds.iter().find(|id| second.replaced.contains(id));
+    let only_second_keeps = second_holds.iter().find(|id| first.replaced.contains(id));
+    only_first_keeps.is_some()
+        && only_second_keeps.is_some()
+        && only_first_keeps != only_second_keeps
 }
 
-fn turn(
+/// Opens a window for a pair of replicas that have `diverged`, or closes theirs and adds its length to `ended`.
+fn update_window(
     open: &mut OpenWindows,
     ended: &mut Distribution,
     pair: (NodeId, NodeId),
@@ -179,8 +195,10 @@ fn turn(
     diverged: bool,
 ) {
     if diverged {
-        let (since, restarted) = (at, None);
-        let window = open.entry(pair).or_insert(Window { since, restarted });
+        let window = open.entry(pair).or_insert(Window {
+            since: at,
+            restarted: None,
+        });
         window.restarted = None;
     } else if let Some(window) = open.remove(&pair) {
         let end = window.restarted.unwrap_or(at);
@@ -188,4 +206,5 @@ fn turn(
     }
 }
 
-const MOST_REPLACED: usize = 16;
+/// How many replaced versions are remembered for each replica of a key.
+const MAX_REPLACED: usize = 16;

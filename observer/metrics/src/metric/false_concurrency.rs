@@ -37,8 +37,8 @@ impl Metric for FalseConcurrency {
         if read.versions.len() < 2 {
             return;
         }
-        let behind = seen.judge.behind(&read.key, &read.versions);
-        let is_false = behind.has_superseded();
+        let siblings = seen.judge.with_ancestors(&read.key, &read.versions);
+        let is_false = siblings.has_superseded();
         self.reads.at(place.phase).add(place.block, is_false);
         if !is_false || self.examples.len() >= EXAMPLES {
             return;
@@ -47,8 +47,9 @@ impl Metric for FalseConcurrency {
             let others = read.versions.iter();
             others.map(move |older| (*newer, *older))
         });
-        let mut found = pairs.filter(|(newer, older)| seen.judge.supersedes(*newer, *older));
-        if let Some((newer, older)) = found.next() {
+        let mut superseding_pairs =
+            pairs.filter(|(newer, older)| seen.judge.supersedes(*newer, *older));
+        if let Some((newer, older)) = superseding_pairs.next() {
             let read = read.id;
             self.examples
                 .push(format!("{read} returned {newer} beside {older}"));

@@ -3,34 +3,40 @@
 use super::{AnswerVersions, KeyWrites, Write, WriteState, doubt};
 use crate::judge::ConflictModel;
 use crate::judge::order::{Moment, precedes};
-use std::time::Duration;
 use tidemark_core::event::{Operation, OperationKind, Outcome};
-use tidemark_core::id::OperationId;
 use tidemark_stats::ranges::Ranges;
 
-/// A delete that may have taken effect. What it has certainly removed are the ancestors of its [`Write`].
+/// A delete that may have taken effect. The writes that it has certainly removed are the ancestors of its [`Write`].
 pub(super) struct Delete {
     pub(super) index: u32,
-    /// Whether it may remove any write that begins before it returns, because neither its context nor its reply says which.
+    /// True if neither the delete's context nor its reply says what it removes. It may then remove any write that begins before it returns.
     pub(super) is_blind: bool,
-    /// Whether it is blind, and an attempt may take effect after it has returned.
+    /// True if the delete is blind and one of its attempts got no answer. That attempt may take effect after the delete has returned.
     pub(super) may_be_late: bool,
-    /// Everything that it may have removed.
-    pub(super) deletes: Ranges,
+    /// The writes that the delete may have removed.
+    pub(super) may_remove: Ranges,
+}
+
+impl Delete {
+    /// True if the delete has a known context, or is otherwise known to remove some version. `write` is the same delete as a write.
+    pub(super) fn has_known_targets(&self, write: &Write) -> bool {
+        !self.is_blind || write.has_ancestors()
+    }
 }
 
 impl KeyWrites {
+    /// Records the start of a delete. From now on it can excuse reads, because it may take effect before it returns.
     pub(super) fn begin_delete(&mut self, delete: Delete) {
         self.open_deletes += 1;
         self.excuses.get_or_insert_default();
         self.open_blind_deletes += u32::from(delete.is_blind);
-        self.has_known_delete |= !delete.is_blind || delete.deletes.end() > 0;
-        self.deleted.extend(&delete.deletes);
+        self.has_known_delete |= !delete.is_blind || delete.may_remove.end() > 0;
+        self.deleted.extend(&delete.may_remove);
         self.deletes.push_back(delete);
     }
 
-    /// Records the versions that a delete without a context found, according to its reply. Unless that list `is_exact`, the delete
-    /// stays blind. Call it before [`KeyWrites::end`].
+    /// Records the versions that a delete without a context found, according to its reply. If that list may be incomplete (`is_exact` is
+    /// false), the delete may still have removed other writes. Call this before [`KeyWrites::end`].
     pub(in crate::judge) fn resolve_delete(
         &mut self,
         index: u32,
@@ -40,50 +46,62 @@ impl KeyWrites {
         let is_open = self
             .get(index)
             .is_some_and(|write| write.state == WriteState::Open);
-        let Some(place) = self.place_of_delete(index).filter(|_| is_open) else {
+        if !is_open {
+            return;
+        }
+        let Some(position) = self.position_of_delete(index) else {
             return;
         };
+
+        // The ancestors of a delete make reads stale, so it gets only those that are certain.
         let mut ancestors = if found.has_forgotten {
-            doubt::only(found.versions)
+            doubt::without_ancestors(found.versions)
         } else {
-            self.ancestors(found.versions)
+            self.with_ancestors(found.versions)
         };
         self.close_gaps(&mut ancestors, index);
-        let doubt = self.doubt(found.versions);
+        let may_supersede_below = self.possibly_superseded_below(found.versions);
         self.has_known_delete = true;
 
         if is_exact {
-            let delete = &mut self.deletes[place];
+            let delete = &mut self.deletes[position];
             self.open_blind_deletes -= u32::from(delete.is_blind);
             delete.is_blind = false;
-            delete.deletes = ancestors.clone();
-            delete.deletes.extend(&Ranges::below(doubt));
-            self.deleted.extend(&delete.deletes);
+            delete.may_remove = ancestors.clone();
+            delete
+                .may_remove
+                .extend(&Ranges::below(may_supersede_below));
+            self.deleted.extend(&delete.may_remove);
         }
         if let Some(write) = self.get_mut(index) {
             write.ancestors = ancestors;
-            write.doubt = doubt;
+            write.may_supersede_below = may_supersede_below;
         }
     }
 
+    /// True if the write with this index is a delete that may have removed whatever its coordinator found.
     pub(in crate::judge) fn is_blind_delete(&self, index: u32) -> bool {
-        (self.place_of_delete(index)).is_some_and(|place| self.deletes[place].is_blind)
+        self.position_of_delete(index)
+            .is_some_and(|position| self.deletes[position].is_blind)
     }
 
+    /// Records the outcome of a delete, and updates the set of writes that may have been deleted.
     pub(super) fn end_delete(&mut self, index: u32, outcome: Outcome) {
-        let before = self.next_index();
-        let place = self.place_of_delete(index);
-        let place = place.expect("an open delete is among the deletes");
+        let next_index = self.next_index();
+        let position = self.position_of_delete(index);
+        let position = position.expect("an open delete is among the deletes");
         self.open_deletes -= 1;
-        self.open_blind_deletes -= u32::from(self.deletes[place].is_blind);
+        self.open_blind_deletes -= u32::from(self.deletes[position].is_blind);
         let finish = self.get(index).map(Write::finish);
         let excuses = self.excuses.get_or_insert_default();
         excuses.end(finish, outcome, self.open_deletes);
+
+        // A failed delete removed nothing. Other deletes may cover the same writes, so the set is rebuilt from them.
         if outcome == Outcome::Failed {
-            self.deletes.remove(place);
+            self.deletes.remove(position);
             self.deleted = self.past.deleted.clone();
             for delete in &self.deletes {
-                self.deleted.extend(&delete.deletes);
+                self.deleted.extend(&delete.may_remove);
             }
             return;
         }
@@ -91,50 +109,56 @@ impl KeyWrites {
         if outcome == Outcome::Ok {
             self.first_delete = self.first_delete.or(finish);
         }
-        if self.deletes[place].is_blind {
-            self.deletes[place].deletes = Ranges::below(before);
-            self.deleted.extend(&self.deletes[place].deletes);
+
+        // A blind delete may have found any write that began before it returned.
+        if self.deletes[position].is_blind {
+            self.deletes[position].may_remove = Ranges::below(next_index);
+            self.deleted.extend(&self.deletes[position].may_remove);
         }
     }
 
-    /// Takes in a write that has returned. Returns whether it is a delete without a context of which an attempt got no answer.
+    /// Checks whether a write that has returned is a delete that may still take effect later, and marks it if so. That is the case if it is
+    /// unknown what it removes, and one of its attempts got no answer.
     pub(in crate::judge) fn expect_late_delete(&mut self, index: u32, write: &Operation) -> bool {
-        let is_unanswered = write.outcome == Outcome::Unknown || write.attempts > 1;
-        self.place_of_delete(index).is_some_and(|place| {
-            let delete = &mut self.deletes[place];
-            delete.may_be_late = delete.is_blind && is_unanswered;
-            delete.may_be_late
-        })
+        let Some(position) = self.position_of_delete(index) else {
+            return false;
+        };
+        let has_unanswered_attempt = write.outcome == Outcome::Unknown || write.attempts > 1;
+        let delete = &mut self.deletes[position];
+        delete.may_be_late = delete.is_blind && has_unanswered_attempt;
+        delete.may_be_late
     }
 
-    /// Takes in that a node has stored a write. A late attempt of a delete without a context may have found all that has begun since.
-    pub(in crate::judge) fn delete_late(&mut self, index: u32) {
-        let before = self.next_index();
-        if let Some(place) = self.place_of_delete(index)
-            && self.deletes[place].may_be_late
+    /// Called when a node has stored the write with this index. If that is a late attempt of a delete, it may have removed every write that
+    /// has begun by now.
+    pub(in crate::judge) fn apply_late_delete(&mut self, index: u32) {
+        let next_index = self.next_index();
+        if let Some(position) = self.position_of_delete(index)
+            && self.deletes[position].may_be_late
         {
-            self.deletes[place].deletes = Ranges::below(before);
-            self.deleted.extend(&self.deletes[place].deletes);
+            self.deletes[position].may_remove = Ranges::below(next_index);
+            self.deleted.extend(&self.deletes[position].may_remove);
         }
     }
 
-    pub(super) fn place_of_delete(&self, index: u32) -> Option<usize> {
+    /// The position in `deletes` of the write with this index; `None` if that write is not a delete that may have taken effect.
+    pub(super) fn position_of_delete(&self, index: u32) -> Option<usize> {
         self.deletes
             .binary_search_by_key(&index, |delete| delete.index)
             .ok()
     }
 
-    /// Allows for an unrecorded delete of everything that has begun, which may take effect at any time from now on.
-    pub(in crate::judge) fn excuse(&mut self) {
-        let all = Ranges::below(self.next_index());
-        self.deleted.extend(&all);
-        self.past.deleted.extend(&all);
-        self.last_delete = Some((Duration::MAX, OperationId::NONE));
+    /// Assumes a delete that is missing from the history. It may remove every write that has begun, and take effect at any later time.
+    pub(in crate::judge) fn allow_for_unrecorded_delete(&mut self) {
+        let all_writes = Ranges::below(self.next_index());
+        self.deleted.extend(&all_writes);
+        self.past.deleted.extend(&all_writes);
+        self.last_delete = Some(Moment::NEVER);
         self.excuses.get_or_insert_default().acknowledged = self.last_delete;
     }
 
-    /// Whether a read returned something that was deleted before; `None` if nothing is known to have been deleted. `newer` are the
-    /// writes that it misses in the single-value view.
+    /// Whether a read returned a value that had been deleted before it began; `None` if nothing is known to have been deleted. `newer` are
+    /// the writes that the read misses in the single-value view.
     pub(super) fn resurrected(
         &self,
         read: Moment,
@@ -152,7 +176,7 @@ impl KeyWrites {
         let misses_delete = newer
             .iter()
             .any(|write| write.kind == OperationKind::Delete);
-        Some(by_ancestry == Some(true) || misses_delete && !returned.is_empty())
+        Some(by_ancestry == Some(true) || (misses_delete && !returned.is_empty()))
     }
 
     /// Whether a read returned an ancestor of a delete that was complete; `None` if there is no such delete whose ancestors are known.
@@ -160,19 +184,26 @@ impl KeyWrites {
         if !self.has_known_delete {
             return None;
         }
-        let recent = self.deletes.iter().filter_map(|delete| {
+
+        // For each delete that was complete before the read: the writes that it has certainly removed.
+        let of_remembered_deletes = self.deletes.iter().filter_map(|delete| {
             let write = self.get(delete.index)?;
-            let is_known = !delete.is_blind || write.ancestors.end() > 0;
-            (is_known && precedes(write.finish(), read)).then_some(&write.ancestors)
+            let counts = delete.has_known_targets(write) && precedes(write.finish(), read);
+            counts.then_some(&write.ancestors)
         });
-        let deletes = || recent.clone().chain(&self.past.surely_deleted);
-        deletes().next()?;
+        let removed_sets = || {
+            of_remembered_deletes
+                .clone()
+                .chain(&self.past.surely_deleted)
+        };
+        // Without any such delete, the read could not have returned a deleted value.
+        removed_sets().next()?;
         // The first test spares nearly all reads the search through the deletes.
-        let is_back = |version: &u32| {
+        let was_deleted = |version: &u32| {
             self.deleted.contains(*version)
                 && !self.get(*version).is_some_and(|write| write.is_late)
-                && deletes().any(|deleted| deleted.contains(*version))
+                && removed_sets().any(|deleted| deleted.contains(*version))
         };
-        Some(returned.iter().any(is_back))
+        Some(returned.iter().any(was_deleted))
     }
 }

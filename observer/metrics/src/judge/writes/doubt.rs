@@ -1,81 +1,83 @@
 //! Tracks which writes an update may have superseded.
 //!
 //! An update reads its context at the store, so only its answer says what it superseded. Without an answer, it may have superseded every
-//! write that began before a read first returned the update. This uncertainty is its *doubt*, and a write that supersedes the update
+//! write that began before a read first returned the update. `Write::may_supersede_below` holds this bound, and a write that supersedes the
+//! update
 //! inherits it. Doubt can excuse a read, but never makes one stale.
 
 use super::{AnswerVersions, KeyWrites, WriteState};
 use crate::judge::ConflictModel;
-use crate::judge::order::Moment;
+use crate::judge::order::{Moment, PackedMoment};
 use tidemark_core::event::{Operation, Outcome};
-use tidemark_stats::packed::PackedDuration;
 use tidemark_stats::ranges::Ranges;
 
 impl KeyWrites {
-    /// Records what an update had read. Call it before [`KeyWrites::end`].
+    /// Records what an update superseded, now that it has returned. `listed` are the versions that its reply lists. Call this before
+    /// [`KeyWrites::end`].
     pub(in crate::judge) fn resolve_update(
         &mut self,
         index: u32,
-        read: &AnswerVersions<'_>,
+        listed: &AnswerVersions<'_>,
         update: &Operation,
     ) {
         // Another store's reply has neither a context nor a list of versions. With one value, an update that found nothing may have
         // followed a delete, and must not count as a lost update then.
         let is_list_complete = update.context_bytes > 0 && self.view == ConflictModel::Siblings;
-        let (ancestors, doubt) = match update.outcome {
-            Outcome::Ok if read.versions.is_empty() && !read.has_forgotten && !is_list_complete => {
-                (Ranges::default(), index)
-            }
-            Outcome::Ok if !read.has_forgotten => {
-                let mut ancestors = self.ancestors(read.versions);
+        let lists_nothing = listed.versions.is_empty() && !listed.has_forgotten;
+
+        let mut ancestors = Ranges::default();
+        let may_supersede_below = match update.outcome {
+            Outcome::Ok if lists_nothing && !is_list_complete => index,
+            Outcome::Ok if !listed.has_forgotten => {
+                ancestors = self.with_ancestors(listed.versions);
                 self.close_gaps(&mut ancestors, index);
-                (ancestors, self.doubt(read.versions))
+                self.possibly_superseded_below(listed.versions)
             }
-            // Its request may still be on its way.
+            // The request may still be on its way, so there is no bound until a read returns the update.
             Outcome::Unknown if self.get(index).is_some_and(|write| write.seen.is_none()) => return,
-            Outcome::Ok | Outcome::Failed | Outcome::Unknown => {
-                (Ranges::default(), self.next_index())
-            }
+            Outcome::Ok | Outcome::Failed | Outcome::Unknown => self.next_index(),
         };
-        if let Some(write) = self.get_mut(index).filter(|write| write.doubt == OPEN) {
-            (write.ancestors, write.doubt) = (ancestors, doubt);
+
+        if let Some(write) = self.get_mut(index)
+            && write.may_supersede_below == UNBOUNDED
+        {
+            write.ancestors = ancestors;
+            write.may_supersede_below = may_supersede_below;
         }
     }
 
     /// Records that a read returned a write. If that write is an unanswered update, it cannot supersede writes that begin after this point.
-    pub(super) fn see(&mut self, index: u32, read: Moment) {
+    pub(super) fn mark_seen(&mut self, index: u32, read: Moment) {
         let next = self.next_index();
         if let Some(write) = self.get_mut(index) {
-            write
-                .seen
-                .get_or_insert((PackedDuration::of(read.0), read.1));
+            write.seen.get_or_insert(PackedMoment::of(read));
             if matches!(write.state, WriteState::Unknown) {
-                write.doubt = write.doubt.min(next);
+                write.may_supersede_below = write.may_supersede_below.min(next);
             }
         }
     }
 
     /// Returns an index such that these versions may have superseded every write below it.
-    pub(super) fn doubt(&self, versions: &[u32]) -> u32 {
+    pub(super) fn possibly_superseded_below(&self, versions: &[u32]) -> u32 {
         let writes = versions.iter().filter_map(|version| self.get(*version));
-        let doubt = writes.map(|write| write.doubt).max();
-        doubt.unwrap_or_default().min(self.next_index())
+        let bound = writes.map(|write| write.may_supersede_below).max();
+        bound.unwrap_or_default().min(self.next_index())
     }
 
     /// These versions and everything that they may have superseded.
-    pub(super) fn covered(&self, versions: &[u32]) -> Ranges {
-        let mut covered = self.ancestors(versions);
-        covered.extend(&Ranges::below(self.doubt(versions)));
+    pub(super) fn possibly_covered(&self, versions: &[u32]) -> Ranges {
+        let mut covered = self.with_ancestors(versions);
+        covered.extend(&Ranges::below(self.possibly_superseded_below(versions)));
         covered
     }
 
     /// These versions and all their known ancestors.
-    pub(super) fn ancestors(&self, versions: &[u32]) -> Ranges {
+    pub(super) fn with_ancestors(&self, versions: &[u32]) -> Ranges {
         let mut covered = Ranges::default();
         for version in versions {
             match self.get(*version) {
                 Some(write) => covered.extend(&write.ancestors),
-                // Doubt counts in the store's favour.
+                // The ancestors of a forgotten write are unknown. Assuming all earlier writes favours the store.
                 None => covered.extend(&Ranges::below(*version)),
             }
             covered.add(*version);
@@ -83,30 +85,32 @@ impl KeyWrites {
         covered
     }
 
-    /// Keeps the ranges of a write's ancestors few, because every operation copies them.
+    /// Adds writes to a set of ancestors so that it consists of few ranges. Every operation copies such a set, so judging a long run would
+    /// otherwise take quadratic time.
     ///
-    /// Failed writes count as ancestors, since nothing asks about them. In a store that keeps one value, every overwritten rival would
-    /// leave a gap for good. Once there are many, all writes that are [`LINEAGE`] older than the newest ancestor count as ancestors.
+    /// Failed writes are added, since no read can miss them. In a store that keeps one value, every overwritten concurrent write would
+    /// leave a gap for good. Once there are many gaps, all writes at least [`EXACT_ANCESTRY`] indices below the newest ancestor are added.
     pub(super) fn close_gaps(&mut self, ancestors: &mut Ranges, index: u32) {
         let end = ancestors.end().min(index);
         ancestors.extend_below(&self.failed, end);
-        if self.view == ConflictModel::Siblings || ancestors.len() <= LINEAGE as usize {
+        if self.view == ConflictModel::Siblings || ancestors.len() <= EXACT_ANCESTRY as usize {
             return;
         }
-        let until = end.saturating_sub(LINEAGE);
+        let until = end.saturating_sub(EXACT_ANCESTRY);
         ancestors.extend(&Ranges::below(until));
-        for index in self.closed..until {
+
+        // A write that has not taken effect yet may still do so after a delete. It must not count as a deleted value that came back.
+        for index in self.gaps_closed_below..until {
             if let Some(write) = self.get_mut(index) {
-                write.is_late =
-                    write.seen.is_none() && !matches!(write.state, WriteState::Complete(_));
+                write.is_late = write.seen.is_none() && !write.is_complete();
             }
         }
-        self.closed = self.closed.max(until);
+        self.gaps_closed_below = self.gaps_closed_below.max(until);
     }
 }
 
-/// These versions without their ancestors.
-pub(super) fn only(versions: &[u32]) -> Ranges {
+/// The set of exactly these versions.
+pub(super) fn without_ancestors(versions: &[u32]) -> Ranges {
     let mut set = Ranges::default();
     for version in versions {
         set.add(*version);
@@ -114,9 +118,10 @@ pub(super) fn only(versions: &[u32]) -> Ranges {
     set
 }
 
-/// The doubt of an update that may not have taken effect yet.
-pub(super) const OPEN: u32 = u32::MAX;
-const LINEAGE: u32 = 64;
+/// The value of `Write::may_supersede_below` for an update that may not have taken effect yet, and so may supersede any future write.
+pub(super) const UNBOUNDED: u32 = u32::MAX;
+/// In a store that keeps one value, gaps are left open only among this many writes, up to a write's newest ancestor.
+const EXACT_ANCESTRY: u32 = 64;
 
 #[cfg(test)]
 mod tests {
@@ -132,7 +137,8 @@ mod tests {
         versions: &[u32],
         outcome: Outcome,
     ) -> u32 {
-        let (number, client) = (u64::from(writes.next_index()), NodeId::client(1));
+        let number = u64::from(writes.next_index());
+        let client = NodeId::client(1);
         let at = Duration::from_millis(number);
         let invocation = Invocation {
             id: OperationId::new(client, 2 * number + 2),
@@ -148,9 +154,11 @@ mod tests {
         index
     }
 
-    /// A chain of 1,000 updates with odd indices. Each has a rival that ends like this and is never read.
+    /// Builds a chain of 1,000 updates with odd indices, and returns it with the last version. Each update has a concurrent write that ends
+    /// with the outcome `rival` and is never read.
     fn chain(view: ConflictModel, rival: Outcome) -> (KeyWrites, Vec<u32>) {
-        let (mut writes, mut read) = (KeyWrites::new(view), vec![]);
+        let mut writes = KeyWrites::new(view);
+        let mut read = vec![];
         for _ in 0..1_000 {
             write(&mut writes, OperationKind::Put, &read, rival);
             read = vec![write(&mut writes, OperationKind::Put, &read, Outcome::Ok)];
@@ -163,9 +171,9 @@ mod tests {
     fn only_a_store_with_siblings_keeps_every_gap() {
         for rival in [Outcome::Ok, Outcome::Unknown] {
             let (writes, read) = chain(ConflictModel::OneValue, rival);
-            assert!(writes.ancestors(&read).len() <= 65);
+            assert!(writes.with_ancestors(&read).len() <= 65);
             let (writes, read) = chain(ConflictModel::Siblings, rival);
-            assert_eq!(writes.ancestors(&read).len(), 1_000);
+            assert_eq!(writes.with_ancestors(&read).len(), 1_000);
         }
     }
 
@@ -174,7 +182,7 @@ mod tests {
     fn a_write_without_an_answer_may_take_effect_after_a_delete() {
         let (mut writes, read) = chain(ConflictModel::OneValue, Outcome::Unknown);
         write(&mut writes, OperationKind::Delete, &read, Outcome::Ok);
-        let later = (Duration::from_secs(9), OperationId::NONE);
+        let later = Moment::new(Duration::from_secs(9), OperationId::NONE);
         assert_eq!(writes.resurrected(later, &[0], &[]), Some(false));
         assert_eq!(writes.resurrected(later, &[1], &[]), Some(true));
     }

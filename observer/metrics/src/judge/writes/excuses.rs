@@ -1,4 +1,4 @@
-//! How many reads that found nothing the deletes that timed out can explain.
+//! Decides whether a delete that timed out can explain a read that found nothing.
 //!
 //! No read proves that such a delete happened: its replica may just be behind. But a delete happens at most once, so it cannot explain
 //! two empty reads with a whole put between them. If there are more such reads than deletes, some are stale. Which ones is unknown:
@@ -9,90 +9,131 @@ use crate::judge::order::Moment;
 use smallvec::SmallVec;
 use tidemark_core::event::{Operation, Outcome};
 
-/// What deletes that timed out mean for a read that found nothing.
+/// Whether a delete that timed out is needed, and available, to explain why a read found nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum EmptyReadExplanation {
-    /// The verdict does not depend on them.
+    /// The verdict does not depend on any delete that timed out.
     #[default]
     Needless,
-    /// The read is fresh only if one of them happened.
+    /// The read is fresh only if a delete that timed out took effect, and it gets the benefit of the doubt.
     Granted,
-    /// Earlier reads have used them all up, so this read or one of those is stale.
+    /// Every delete that timed out is needed to explain an earlier read, so this read or one of the earlier reads is stale.
     UsedUp,
-    /// The read counts as fresh, because the writes that could tell are beyond the horizon.
+    /// The read counts as fresh, because the writes that could show otherwise are too old to be remembered.
     Forgotten,
 }
 
 /// The deletes of a key that are left to explain empty reads.
 #[derive(Default)]
 pub(super) struct PendingDeletes {
-    /// The last finish of an acknowledged delete, or never after a gap in the history.
+    /// When the last delete was acknowledged. After a gap in the history, which may hide any delete, it is [`Moment::NEVER`].
     pub(super) acknowledged: Option<Moment>,
-    /// The end of the last read that needed a further delete.
-    needed: Option<Moment>,
-    /// The deletes that timed out and that no read has needed; `None` until the first times out.
-    left: Option<u32>,
-    /// How many deletes were needed while some were in flight.
+    /// The end of the last empty read that no earlier delete could explain, and that was therefore assigned another one.
+    last_excused_read: Option<Moment>,
+    /// The number of deletes that timed out and that no read has used up; `None` until the first delete times out.
+    unused_timeouts: Option<u32>,
+    /// The number of empty reads that needed a delete while some were in flight. They are settled once no delete is in flight.
     owed: u32,
 }
 
 impl PendingDeletes {
-    /// Takes in the end of a delete, and how many are still in flight.
+    /// Records the outcome of a delete. `open` is the number of deletes that are still in flight.
     pub(super) fn end(&mut self, finish: Option<Moment>, outcome: Outcome, open: u32) {
         match outcome {
             Outcome::Ok => {
                 self.acknowledged = self.acknowledged.max(finish);
                 self.owed = self.owed.saturating_sub(1);
             }
-            Outcome::Unknown => *self.left.get_or_insert(0) += 1,
+            Outcome::Unknown => *self.unused_timeouts.get_or_insert(0) += 1,
             Outcome::Failed => {}
         }
+
+        // Reads that no acknowledged delete has explained by now use up deletes that timed out.
         if open == 0 {
             let owed = std::mem::take(&mut self.owed);
-            self.left = self.left.map(|left| left.saturating_sub(owed));
+            self.unused_timeouts = self
+                .unused_timeouts
+                .map(|unused_timeouts| unused_timeouts.saturating_sub(owed));
+        }
+    }
+}
+
+/// How deletes that timed out bear on the verdict on one read.
+pub(in crate::judge) struct Excuse {
+    pub(in crate::judge) explanation: EmptyReadExplanation,
+    /// With [`EmptyReadExplanation::UsedUp`]: by when the deletes that the read may have met had taken effect. Otherwise empty.
+    pub(super) delete_ends: SmallVec<[Moment; 2]>,
+}
+
+impl Excuse {
+    fn new(explanation: EmptyReadExplanation) -> Self {
+        Self {
+            explanation,
+            delete_ends: SmallVec::new(),
         }
     }
 }
 
 impl KeyWrites {
-    /// Uses up a delete if this read needs one. With [`EmptyReadExplanation::UsedUp`], also returns when the deletes that it may have met had ended.
-    pub(in crate::judge) fn spend(
+    /// If a read found nothing and only a delete that timed out can explain that, uses up one such delete.
+    pub(in crate::judge) fn excuse_empty_read(
         &mut self,
         read: &Operation,
-        returned_versions: &AnswerVersions<'_>,
-    ) -> (EmptyReadExplanation, SmallVec<[Moment; 2]>) {
-        let only = |excuse| (excuse, SmallVec::new());
-        let is_empty = returned_versions.versions.is_empty() && !returned_versions.has_forgotten;
-        let has_any = |excuses: &&PendingDeletes| excuses.left.is_some() || self.open_deletes > 0;
-        let Some(excuses) = self.excuses.as_deref().filter(|it| is_empty && has_any(it)) else {
-            return only(EmptyReadExplanation::Needless);
+        answer: &AnswerVersions<'_>,
+    ) -> Excuse {
+        use EmptyReadExplanation::{Forgotten, Granted, Needless, UsedUp};
+
+        let Some(deletes) = self.excuses.as_deref() else {
+            return Excuse::new(Needless);
         };
-        if self.past.last.is_some() {
-            return only(excuses.left.map_or(EmptyReadExplanation::Needless, |_| {
-                EmptyReadExplanation::Forgotten
-            }));
+        let found_nothing = answer.versions.is_empty() && !answer.has_forgotten;
+        let has_timed_out_delete = deletes.unused_timeouts.is_some();
+        let has_open_delete = self.open_deletes > 0;
+        if !found_nothing || !(has_timed_out_delete || has_open_delete) {
+            return Excuse::new(Needless);
         }
-        let begun = (read.invoked, read.id);
-        let has_newer = |ends: &[Moment]| self.newer(begun, ends).next().is_some();
-        if !has_newer(excuses.acknowledged.as_slice()) {
-            return only(EmptyReadExplanation::Needless);
+
+        // Counting needs every put between two empty reads, so it stops once an acknowledged write is forgotten.
+        if self.past.last_finish.is_some() {
+            return Excuse::new(if has_timed_out_delete {
+                Forgotten
+            } else {
+                Needless
+            });
         }
-        let ends = [excuses.acknowledged, excuses.needed];
-        let ends: SmallVec<_> = ends.into_iter().flatten().collect();
-        let needs_one = has_newer(&ends);
-        let excuses = self.excuses.get_or_insert_default();
-        if needs_one {
-            excuses.needed = Some((read.returned, read.id));
+
+        // An acknowledged delete explains the read, unless a whole write lies between the two.
+        let start = Moment::start_of(read);
+        let has_write_after =
+            |ends: &[Moment]| self.newer_than_answer(start, ends).next().is_some();
+        if !has_write_after(deletes.acknowledged.as_slice()) {
+            return Excuse::new(Needless);
         }
-        match &mut excuses.left {
-            Some(0) if self.open_deletes == 0 && needs_one => (EmptyReadExplanation::UsedUp, ends),
-            Some(left) if self.open_deletes == 0 => {
-                *left -= u32::from(needs_one);
-                only(EmptyReadExplanation::Granted)
+
+        // Likewise, the delete that explained the previous empty read also explains this one, unless a whole write lies between them.
+        let delete_ends: SmallVec<_> = [deletes.acknowledged, deletes.last_excused_read]
+            .into_iter()
+            .flatten()
+            .collect();
+        let needs_another_delete = has_write_after(&delete_ends);
+        let deletes = self.excuses.get_or_insert_default();
+        if needs_another_delete {
+            deletes.last_excused_read = Some(Moment::end_of(read));
+        }
+
+        match &mut deletes.unused_timeouts {
+            Some(0) if !has_open_delete && needs_another_delete => Excuse {
+                explanation: UsedUp,
+                delete_ends,
+            },
+            Some(unused_timeouts) if !has_open_delete => {
+                *unused_timeouts -= u32::from(needs_another_delete);
+                Excuse::new(Granted)
             }
+            // A delete in flight may explain the read. Whether that uses it up is known when it returns.
             Some(_) | None => {
-                excuses.owed += u32::from(needs_one);
-                only(EmptyReadExplanation::Needless)
+                deletes.owed += u32::from(needs_another_delete);
+                Excuse::new(Needless)
             }
         }
     }

@@ -1,6 +1,7 @@
 //! Which writes of a key are forgotten, and what is left of them.
 
 use super::{KeyWrites, Write, WriteState};
+use crate::judge::order::Moment;
 use smallvec::SmallVec;
 use std::collections::VecDeque;
 use tidemark_core::event::OperationKind;
@@ -8,81 +9,93 @@ use tidemark_core::id::OperationId;
 use tidemark_stats::packed::PackedDuration;
 
 impl KeyWrites {
-    /// Moves the oldest write to the kept ones. Forgets it, and one that was kept before, if superseded. Returns the forgotten writes.
-    pub(in crate::judge) fn retire(&mut self) -> SmallVec<[OperationId; 2]> {
+    /// Moves the key's oldest write beyond the horizon, where it is kept until it can be forgotten. Returns the writes that were forgotten
+    /// in this step.
+    pub(in crate::judge) fn retire_oldest(&mut self) -> SmallVec<[OperationId; 2]> {
         let mut forgotten = SmallVec::new();
         if let Some(write) = self.recent.pop_front() {
-            self.kept.insert(self.past.base, Box::new(write));
+            let index = self.past.base;
+            self.kept.insert(index, Box::new(write));
+            // An empty queue would keep its buffer, and a run may have very many keys.
             if self.recent.is_empty() {
                 self.recent = VecDeque::new();
             }
             self.past.base += 1;
-            forgotten.extend(self.forget(self.past.base - 1));
+            forgotten.extend(self.try_to_forget(index));
         }
-        let doubted = self.kept.range(self.doubted..).next();
-        let doubted = doubted.or_else(|| self.kept.first_key_value());
-        if let Some(index) = doubted.map(|(index, _)| *index) {
-            self.doubted = index + 1;
-            forgotten.extend(self.forget(index));
+
+        // A kept write may have been superseded since it was retired. Each call checks one of them, in turn.
+        let next_kept = self
+            .kept
+            .range(self.next_kept_to_check..)
+            .next()
+            .or_else(|| self.kept.first_key_value());
+        if let Some((&index, _)) = next_kept {
+            self.next_kept_to_check = index + 1;
+            forgotten.extend(self.try_to_forget(index));
         }
         forgotten
     }
 
-    /// Forgets a kept write if no read can miss it alone.
-    fn forget(&mut self, index: u32) -> Option<OperationId> {
+    /// Forgets a kept write if it is superseded, deleted, or failed without being read. Returns its ID if it was forgotten.
+    fn try_to_forget(&mut self, index: u32) -> Option<OperationId> {
         let write = self.kept.get(&index)?;
+        // A delete in flight may still fail, and would then have removed nothing.
         let is_deleted = write.kind == OperationKind::Put
             && self.open_deletes == 0
             && self.deleted.contains(index);
-        let is_over = self.superseded.contains(index) || is_deleted;
-        let is_void = write.state == WriteState::Failed && write.seen.is_none();
-        if !is_over && !is_void || write.state == WriteState::Open {
+        let is_replaced = self.superseded.contains(index) || is_deleted;
+        let had_no_effect = write.has_failed() && write.seen.is_none();
+        if write.state == WriteState::Open || !(is_replaced || had_no_effect) {
             return None;
         }
+
         if let WriteState::Complete(finish) = write.state {
-            let until = self.complete_until(finish);
-            let place = (0..until)
-                .rev()
-                .find(|place| self.complete[*place].1 == index);
-            place.and_then(|place| self.complete.remove(place));
-        }
-        let write = self.kept.remove(&index)?;
-        let past = &mut self.past;
-        match write.state {
-            WriteState::Complete(finish) => past.complete((finish, write.id)),
-            WriteState::Open | WriteState::Failed | WriteState::Unknown => {
-                past.unfinished = past.unfinished.max(Some(PackedDuration::of(write.begun)));
+            let end = self.complete_until(finish);
+            if let Some(position) =
+                (0..end).rfind(|position| self.complete[*position].index == index)
+            {
+                self.complete.remove(position);
             }
         }
-        let lasting = match write.state {
-            WriteState::Complete(finish) if write.kind == OperationKind::Put => Some(finish),
-            WriteState::Complete(_)
-            | WriteState::Open
-            | WriteState::Failed
-            | WriteState::Unknown => None,
-        };
-        if is_deleted || lasting.is_none() && write.seen.is_none() {
-            past.idle.add(index);
-        } else {
-            past.seen = past.seen.into_iter().chain(write.seen_at()).min();
-            lasting
-                .into_iter()
-                .for_each(|finish| past.lasting.add(finish));
-        }
+        let write = self.kept.remove(&index)?;
+        self.add_to_past(&write, index, is_deleted);
         self.forget_delete(&write, index);
         Some(write.id)
     }
 
+    /// Adds a write to the summary of forgotten writes.
+    fn add_to_past(&mut self, write: &Write, index: u32, is_deleted: bool) {
+        let past = &mut self.past;
+        if let WriteState::Complete(finish) = write.state {
+            past.add_acknowledged(Moment::new(finish, write.id));
+        } else {
+            let start = Some(PackedDuration::of(write.begun));
+            past.last_unacknowledged_start = past.last_unacknowledged_start.max(start);
+        }
+
+        let is_acknowledged_put = write.is_complete() && write.kind == OperationKind::Put;
+        let can_be_missed = !is_deleted && (is_acknowledged_put || write.seen.is_some());
+        if !can_be_missed {
+            past.unmissable.add(index);
+            return;
+        }
+        past.first_seen = past.first_seen.into_iter().chain(write.seen_at()).min();
+        if is_acknowledged_put {
+            past.lasting.add(write.finish().at);
+        }
+    }
+
+    /// If a forgotten write is a delete, moves the record of what it removed into the summary of forgotten writes.
     fn forget_delete(&mut self, write: &Write, index: u32) {
-        let place = self.place_of_delete(index);
-        let Some(delete) = place.and_then(|place| self.deletes.remove(place)) else {
+        let position = self.position_of_delete(index);
+        let Some(delete) = position.and_then(|position| self.deletes.remove(position)) else {
             return;
         };
-        self.past.deleted.extend(&delete.deletes);
-        let is_known = !delete.is_blind || write.ancestors.end() > 0;
-        if is_known && matches!(write.state, WriteState::Complete(_)) {
-            let surely = self.past.surely_deleted.get_or_insert_default();
-            surely.extend(&write.ancestors);
+        self.past.deleted.extend(&delete.may_remove);
+        if delete.has_known_targets(write) && write.is_complete() {
+            let surely_deleted = self.past.surely_deleted.get_or_insert_default();
+            surely_deleted.extend(&write.ancestors);
         }
     }
 }

@@ -2,67 +2,95 @@
 
 use super::{AnswerVersions, KeyWrites, Write};
 use crate::judge::past::UncoveredPast;
-use crate::judge::{ConflictModel, LostWrite};
-use std::time::Duration;
+use crate::judge::{ConflictModel, LostWrite, Moment};
 use tidemark_core::event::OperationKind;
-use tidemark_core::id::OperationId;
 use tidemark_stats::packed::PackedDuration;
 
+/// The acknowledged writes of a key that are lost.
+pub(in crate::judge) struct Losses {
+    pub(in crate::judge) remembered: Vec<LostWrite>,
+    /// The number of further lost writes, which are beyond the horizon.
+    pub(in crate::judge) forgotten: u64,
+}
+
 impl KeyWrites {
-    /// The acknowledged writes that are lost if only these versions are held, and the number of further ones that are forgotten.
-    pub(in crate::judge) fn lost(&self, held: &AnswerVersions<'_>) -> (Vec<LostWrite>, u64) {
+    /// The acknowledged writes that are lost if the store holds only the versions `held`.
+    pub(in crate::judge) fn losses(&self, held: &AnswerVersions<'_>) -> Losses {
         match self.view {
             ConflictModel::Siblings => self.lost_siblings(held),
             ConflictModel::OneValue => self.lost_values(held),
         }
     }
 
-    /// Records when the read behind a write's context returned.
-    pub(in crate::judge) fn date_context(&mut self, index: u32, read_at: Option<PackedDuration>) {
+    /// Records when the read returned from which a write has its context.
+    pub(in crate::judge) fn set_context_time(
+        &mut self,
+        index: u32,
+        read_at: Option<PackedDuration>,
+    ) {
         if let Some(write) = self.get_mut(index) {
             write.read_at = read_at;
         }
     }
 
-    /// The writes that are newer than everything held.
-    fn lost_values(&self, held: &AnswerVersions<'_>) -> (Vec<LostWrite>, u64) {
-        let answer = self.single_value_answer(held);
-        let newer = self.newer((Duration::MAX, OperationId::NONE), &answer);
+    /// For a store that keeps one value: a write is lost if it began after every held version had finished.
+    fn lost_values(&self, held: &AnswerVersions<'_>) -> Losses {
+        let held_ends = self.answer_ends(held);
+        let newer = self.newer_than_answer(Moment::NEVER, &held_ends);
         let lost = newer.map(|write| LostWrite {
             write: write.id,
             begun: write.begun,
             overwritten: false,
         });
-        let forgotten = if answer.is_empty() {
+        let forgotten = if held_ends.is_empty() {
             self.past.complete.count
         } else {
             0
         };
-        (lost.collect(), forgotten)
+        Losses {
+            remembered: lost.collect(),
+            forgotten,
+        }
     }
 
-    fn lost_siblings(&self, held: &AnswerVersions<'_>) -> (Vec<LostWrite>, u64) {
-        let lost = |write: &Write| LostWrite {
-            write: write.id,
-            begun: write.begun,
-            overwritten: (held.versions.iter()).any(|version| !write.ancestors.contains(*version)),
-        };
-        let uncovered = self.uncovered(held);
-        let holds = |version: &u32| self.get(*version);
-        // No answer says which tombstones its read met, and a write with its context covers them.
-        let is_covered = |delete: &Write| {
-            let mut writes = held.versions.iter().filter_map(holds);
-            writes.any(|write| {
+    /// For a store with siblings: a write is lost if it is neither held, nor superseded by a held version, nor deleted.
+    fn lost_siblings(&self, held: &AnswerVersions<'_>) -> Losses {
+        // No answer says which tombstones its read met, but a write with that read's context supersedes them. So a delete is not lost if a
+        // held write has its context from a read that may have met the delete.
+        let may_be_superseded = |delete: &Write| {
+            let mut held_writes = held.versions.iter().filter_map(|index| self.get(*index));
+            held_writes.any(|write| {
                 write
                     .read_at
                     .is_some_and(|read| delete.begun <= read.time())
             })
         };
-        let missed = self.missed(&uncovered, held.versions);
-        let missed =
-            missed.filter(|write| write.kind != OperationKind::Delete || !is_covered(write));
-        let remembered = missed.map(lost).collect();
-        let is_all = uncovered.past == UncoveredPast::Everything;
-        (remembered, if is_all { self.past.lasting.count } else { 0 })
+
+        let uncovered = self.uncovered(held);
+        let mut remembered = Vec::new();
+        for write in self.missed(&uncovered, held.versions) {
+            if write.kind == OperationKind::Delete && may_be_superseded(write) {
+                continue;
+            }
+            let overwritten = held
+                .versions
+                .iter()
+                .any(|version| !write.ancestors.contains(*version));
+            remembered.push(LostWrite {
+                write: write.id,
+                begun: write.begun,
+                overwritten,
+            });
+        }
+
+        let forgotten = if uncovered.past == UncoveredPast::Everything {
+            self.past.lasting.count
+        } else {
+            0
+        };
+        Losses {
+            remembered,
+            forgotten,
+        }
     }
 }

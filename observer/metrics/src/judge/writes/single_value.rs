@@ -1,32 +1,42 @@
 //! The single-value view: a write is newer than another if it began after the other had finished.
 
 use super::{AnswerVersions, KeyWrites, Write, WriteState};
-use crate::judge::order::{Moment, precedes};
+use crate::judge::order::{Moment, PackedMoment, precedes};
 use smallvec::SmallVec;
-use std::time::Duration;
 use tidemark_core::event::Outcome;
 use tidemark_core::id::OperationId;
 
 impl Write {
-    /// When it had finished at the latest. Writes that begin after this are newer.
+    /// The time by which the write had certainly taken effect: its acknowledgement or, without one, the end of the first read that returned
+    /// it. Writes that begin after this are newer.
     pub(super) fn end(&self) -> Moment {
         self.witness().unwrap_or_else(|| self.finish())
     }
 
-    /// If it gets no acknowledgement: the end of the first read that returned it.
+    /// For a write that gets no acknowledgement: the end of the first read that returned it. `None` for any other write.
     pub(in crate::judge) fn witness(&self) -> Option<Moment> {
-        let seen = self.seen.map(|(at, read)| (at.time(), read));
-        seen.filter(|_| match self.state {
+        let is_unacknowledged = match self.state {
             WriteState::Open => self.foreseen.is_some_and(|outcome| outcome != Outcome::Ok),
             WriteState::Complete(_) => false,
             WriteState::Failed | WriteState::Unknown => true,
-        })
+        };
+        if is_unacknowledged {
+            self.seen.map(PackedMoment::unpacked)
+        } else {
+            None
+        }
+    }
+
+    /// True if this write began after each of these ends of other operations.
+    pub(in crate::judge) fn began_after_all(&self, ends: &[Moment]) -> bool {
+        ends.iter().all(|end| precedes(*end, self.start()))
     }
 }
 
 impl KeyWrites {
-    /// Whether the outcome of a write in flight decides if another write is newer.
-    pub(in crate::judge) fn awaits(&self, index: u32) -> bool {
+    /// True if the write with this index is in flight, a read has returned it, and another write has begun since that read. The other write
+    /// is newer only if this one gets no acknowledgement, so the judge needs to know the outcome.
+    pub(in crate::judge) fn needs_outcome(&self, index: u32) -> bool {
         self.get(index).is_some_and(|write| {
             let has_successor = |seen| self.recent.back().is_none_or(|last| last.begun >= seen);
             write.state == WriteState::Open
@@ -35,60 +45,69 @@ impl KeyWrites {
         })
     }
 
+    /// Records the outcome that a write in flight will have.
     pub(in crate::judge) fn foresee(&mut self, index: u32, outcome: Outcome) {
         if let Some(write) = self.get_mut(index) {
             write.foreseen = Some(outcome);
         }
     }
 
-    /// When the writes in an answer finished. A read that found nothing may have met the last delete.
-    pub(super) fn single_value_answer(&self, told: &AnswerVersions<'_>) -> SmallVec<[Moment; 2]> {
-        let never = (Duration::MAX, OperationId::NONE);
-        if told.versions.is_empty() && !told.has_forgotten {
-            let open = (self.open_deletes > 0).then_some(never);
-            return open.or(self.last_delete).into_iter().collect();
+    /// Returns when each version in an answer had taken effect. A write that began after all these moments is newer than the answer.
+    pub(super) fn answer_ends(&self, answer: &AnswerVersions<'_>) -> SmallVec<[Moment; 2]> {
+        // A read that found nothing may have met the last delete. A delete in flight may have taken effect after any write.
+        if answer.versions.is_empty() && !answer.has_forgotten {
+            let delete_end = if self.open_deletes > 0 {
+                Some(Moment::NEVER)
+            } else {
+                self.last_delete
+            };
+            return delete_end.into_iter().collect();
         }
-        // A forgotten write finished no later than the last of them, unless it never finished.
-        let last = self.past.last.filter(|_| self.past.unfinished.is_none());
-        let forgotten =
-            (told.has_forgotten).then(|| last.map_or(never, |(at, _)| (at, OperationId::NONE)));
-        let finishes = told.versions.iter().filter_map(|index| self.get(*index));
-        finishes.map(Write::end).chain(forgotten).collect()
+
+        let remembered = answer.versions.iter().filter_map(|index| self.get(*index));
+        let mut ends: SmallVec<_> = remembered.map(Write::end).collect();
+        if answer.has_forgotten {
+            // A forgotten write finished no later than the last of them, unless it may be one that never finished.
+            ends.push(
+                match (self.past.last_finish, self.past.last_unacknowledged_start) {
+                    (Some(last), None) => Moment::new(last.at, OperationId::NONE),
+                    _ => Moment::NEVER,
+                },
+            );
+        }
+        ends
     }
 
-    /// The writes that were complete before `read` and began after every write in the answer had finished.
-    pub(in crate::judge) fn newer<'a>(
+    /// The writes that were complete before `read` began, and that began after all of `answer_ends`. These are the writes that the read
+    /// misses in a store with one value per key.
+    pub(in crate::judge) fn newer_than_answer<'a>(
         &'a self,
         read: Moment,
-        answer: &'a [Moment],
+        answer_ends: &'a [Moment],
     ) -> impl Iterator<Item = &'a Write> {
+        // The writes come newest first, so the search can stop at the first one that finished before a returned version did.
         self.complete_before(read)
-            .take_while(|write| answer.iter().all(|(finish, _)| *finish <= write.finish().0))
-            .filter(|write| {
-                (answer.iter()).all(|answered| precedes(*answered, (write.begun, write.id)))
-            })
+            .take_while(|write| answer_ends.iter().all(|end| end.at <= write.finish().at))
+            .filter(|write| write.began_after_all(answer_ends))
     }
 
-    /// The writes that began after every write in the answer had finished, whatever their outcome.
+    /// The writes that began after all of `answer_ends`, whatever their outcome, newest first.
     pub(super) fn begun_after<'a>(
         &'a self,
-        answer: &'a [Moment],
+        answer_ends: &'a [Moment],
     ) -> impl Iterator<Item = &'a Write> {
-        let is_after = |write: &&Write| {
-            (answer.iter()).all(|answered| precedes(*answered, (write.begun, write.id)))
-        };
         let kept = self.kept.values().rev().map(|write| &**write);
-        let latest = self.recent.iter().rev().chain(kept);
-        latest
-            .take_while(|write| answer.iter().all(|(finish, _)| *finish <= write.begun))
-            .filter(is_after)
+        let newest_first = self.recent.iter().rev().chain(kept);
+        newest_first
+            .take_while(|write| answer_ends.iter().all(|end| end.at <= write.begun))
+            .filter(|write| write.began_after_all(answer_ends))
     }
 
     /// The writes that were complete before a read, newest first.
     pub(super) fn complete_before(&self, read: Moment) -> impl Iterator<Item = &Write> {
-        let complete = self.complete.range(..self.complete_until(read.0)).rev();
+        let complete = self.complete.range(..self.complete_until(read.at)).rev();
         complete
-            .filter_map(|(_, index)| self.get(*index))
+            .filter_map(|completion| self.get(completion.index))
             .filter(move |write| precedes(write.finish(), read))
     }
 }

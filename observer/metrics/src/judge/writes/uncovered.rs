@@ -1,24 +1,25 @@
 //! The multi-value view: the writes that an answer neither returns nor supersedes.
 
-use super::{AnswerVersions, KeyWrites, Write, WriteState};
+use super::{AnswerVersions, KeyWrites, Write};
 use crate::judge::past::UncoveredPast;
 use crate::judge::{ConflictModel, WriteIndices};
 use tidemark_core::event::OperationKind;
 use tidemark_stats::ranges::Ranges;
 
-/// What some versions neither are nor supersede, and no delete excuses.
+/// The writes of a key that an answer does not account for: it neither returns nor supersedes them, and no delete may have removed them.
 pub(in crate::judge) struct UncoveredWrites<'a> {
+    /// The complement: all writes that the answer returns or may supersede, or that a delete may have removed.
     pub(in crate::judge) covered: Ranges,
-    /// The remembered writes among them.
+    /// The uncovered writes that are still remembered, each with its index.
     pub(in crate::judge) writes: Vec<(u32, &'a Write)>,
-    /// Whether none, all or some of the forgotten writes are among them.
+    /// Whether none, all or some of the forgotten writes are uncovered.
     pub(super) past: UncoveredPast,
 }
 
 impl KeyWrites {
-    /// What these versions neither are nor supersede, and no delete excuses.
-    pub(super) fn uncovered(&self, returned_versions: &AnswerVersions<'_>) -> UncoveredWrites<'_> {
-        let mut covered = self.covered_by_answer(returned_versions);
+    /// Finds the writes that an answer neither returns nor supersedes, and that no delete may have removed.
+    pub(super) fn uncovered(&self, answer: &AnswerVersions<'_>) -> UncoveredWrites<'_> {
+        let mut covered = self.covered_by_answer(answer);
         covered.extend(&self.deleted);
         // An open delete without a context may delete anything. A store that keeps one value is not judged by ancestry.
         if self.open_blind_deletes > 0 || self.view == ConflictModel::OneValue {
@@ -33,51 +34,54 @@ impl KeyWrites {
         let recent = gaps.filter_map(|index| Some((index, self.get(index)?)));
         UncoveredWrites {
             writes: kept.chain(recent).collect(),
-            past: self.past.gap(&covered, self.kept.keys().copied()),
+            past: self.past.uncovered_by(&covered, self.kept.keys().copied()),
             covered,
         }
     }
 
-    /// The acknowledged writes among those that these versions [lack](Self::lacked).
+    /// The acknowledged writes that an answer with these versions [lacks](Self::lacked).
     pub(in crate::judge) fn missed<'a>(
         &'a self,
         uncovered: &'a UncoveredWrites<'a>,
         versions: &'a [u32],
     ) -> impl Iterator<Item = &'a Write> {
         let lacked = self.lacked(uncovered, versions);
-        lacked.filter(|write| matches!(write.state, WriteState::Complete(_)))
+        lacked.filter(|write| write.is_complete())
     }
 
-    /// The writes among `uncovered`. A delete counts only if it deleted one of these versions.
+    /// The writes in `uncovered`, except for deletes that removed none of the returned `versions`. An answer never shows a tombstone, so a
+    /// missing delete is visible only if a value that it removed is returned.
     pub(super) fn lacked<'a>(
         &'a self,
         uncovered: &'a UncoveredWrites<'a>,
         versions: &'a [u32],
     ) -> impl Iterator<Item = &'a Write> {
-        let is_back = |delete: &Write| {
-            let live = versions
-                .iter()
-                .filter(|version| !self.failed.contains(**version));
-            live.copied()
-                .any(|version| delete.ancestors.contains(version))
+        let removed_a_returned_version = |delete: &Write| {
+            versions.iter().any(|version| {
+                !self.failed.contains(*version) && delete.ancestors.contains(*version)
+            })
         };
         let writes = uncovered.writes.iter().map(|(_, write)| *write);
-        writes.filter(move |write| write.kind != OperationKind::Delete || is_back(write))
+        writes.filter(move |write| {
+            write.kind != OperationKind::Delete || removed_a_returned_version(write)
+        })
     }
 
     /// Like [`KeyWrites::uncovered`], but a delete does not excuse a write that superseded one of the returned versions.
     ///
     /// A replica that had received that write, or a delete that covers it, would have dropped the version. So the read has missed the
     /// write, whether or not the delete happened.
-    pub(super) fn uncovered_by_read(&self, returned: &AnswerVersions<'_>) -> UncoveredWrites<'_> {
-        let mut uncovered = self.uncovered(returned);
+    pub(super) fn uncovered_by_read(&self, answer: &AnswerVersions<'_>) -> UncoveredWrites<'_> {
+        let mut uncovered = self.uncovered(answer);
         let has_deletes = self.excuses.is_some();
         if !has_deletes || self.view == ConflictModel::OneValue {
             return uncovered;
         }
+
+        // Only a returned version that some acknowledged write has superseded can show such a miss.
         let is_outdated =
             |version: &u32| self.superseded.contains(*version) && !self.failed.contains(*version);
-        let outdated: WriteIndices = returned
+        let outdated: WriteIndices = answer
             .versions
             .iter()
             .copied()
@@ -89,7 +93,7 @@ impl KeyWrites {
 
         // Starting here keeps the search short, however many writes of the key were deleted before.
         let first = self.first_possible_successor(*oldest);
-        let in_answer = self.covered_by_answer(returned);
+        let in_answer = self.covered_by_answer(answer);
         let kept = self.kept.range(first..).map(|(index, _)| *index);
         let kept = kept.filter(|index| !in_answer.contains(*index));
         let recent = in_answer.gaps(first.max(self.past.base), self.next_index());
@@ -98,7 +102,7 @@ impl KeyWrites {
             .filter(|index| uncovered.covered.contains(*index));
         let successors = excused.filter_map(|index| {
             let write = self.get(index)?;
-            let is_successor = matches!(write.state, WriteState::Complete(_))
+            let is_successor = write.is_complete()
                 && !write.has_assumed_ancestors
                 && outdated
                     .iter()
@@ -119,15 +123,15 @@ impl KeyWrites {
         self.excuses.is_some() && versions.iter().any(may_have_forgotten_successor)
     }
 
-    /// No acknowledged write with a lower index than this has superseded the version.
+    /// The lowest index that an acknowledged write can have if it superseded `version`.
     fn first_possible_successor(&self, version: u32) -> u32 {
         version.saturating_sub(self.longest_lead)
     }
 
     /// The versions of an answer, and everything that they may have superseded.
-    fn covered_by_answer(&self, returned: &AnswerVersions<'_>) -> Ranges {
-        let mut covered = self.covered(returned.versions);
-        if returned.has_forgotten {
+    fn covered_by_answer(&self, answer: &AnswerVersions<'_>) -> Ranges {
+        let mut covered = self.possibly_covered(answer.versions);
+        if answer.has_forgotten {
             covered.extend(&Ranges::below(self.past.base));
         }
         covered

@@ -1,12 +1,12 @@
 //! Finds the reads whose verdict depends on what a write superseded, where the history does not say.
 
-use super::{KeyWrites, Write, WriteState};
+use super::{KeyWrites, Write};
 use crate::judge::order::{Moment, precedes};
 use crate::judge::{ConflictModel, UnjudgedReason};
 use tidemark_core::event::OperationKind;
 use tidemark_core::id::OperationId;
 
-/// A write whose context is of unknown origin. Later ones are greater.
+/// A write whose context is of unknown origin, so that it may have superseded any earlier write. Ordered by when the writes began.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct UnknownContext {
     pub(super) index: u32,
@@ -14,19 +14,21 @@ pub(super) struct UnknownContext {
 }
 
 impl KeyWrites {
-    /// For a read that is not provably stale: returns why it is not provably fresh either, or `None` if it is.
+    /// For a read that is not provably stale: returns why it is not provably fresh either, or `None` if it is fresh.
     pub(in crate::judge) fn unknown_replacement(
         &self,
         read: Moment,
         returned: &[u32],
     ) -> Option<UnjudgedReason> {
-        self.returned_but_possibly_deleted(read, returned)
-            .or_else(|| {
-                let newer = self.unknown_context?.id;
-                let mut absent = self.absent_but_possibly_replaced(returned);
-                let older = absent.find(|write| precedes(write.finish(), read))?.id;
-                Some(UnjudgedReason::UnknownReplacement { older, newer })
-            })
+        if let Some(reason) = self.returned_but_possibly_deleted(read, returned) {
+            return Some(reason);
+        }
+
+        // If the answer lacks a complete put, the read is fresh only if the write with the unknown context superseded that put.
+        let newer = self.unknown_context?.id;
+        let mut absent = self.absent_but_possibly_replaced(returned);
+        let older = absent.find(|write| precedes(write.finish(), read))?.id;
+        Some(UnjudgedReason::UnknownReplacement { older, newer })
     }
 
     /// Records that a write superseded a version whose write is not in the history, and which may itself have superseded any earlier
@@ -34,22 +36,23 @@ impl KeyWrites {
     pub(in crate::judge) fn note_unknown_ancestor(&mut self, index: u32) {
         let next = self.next_index();
         if let Some(write) = self.get_mut(index) {
-            write.doubt = write.doubt.max(next);
+            write.may_supersede_below = write.may_supersede_below.max(next);
             write.has_unknown_context = true;
         }
     }
 
-    /// Whether a write with a context of unknown origin matters for this key.
+    /// True if some write of this key had a context of unknown origin, and the store keeps siblings, so that contexts matter.
     pub(in crate::judge) fn has_unknown_context(&self) -> bool {
         self.view == ConflictModel::Siblings && self.unknown_context.is_some()
     }
 
-    /// Whether a put is lost unless a write with a context of unknown origin superseded it, if only these versions are held.
+    /// True if the `held` versions lack an acknowledged put that only a write with a context of unknown origin may have superseded.
     pub(in crate::judge) fn may_have_lost(&self, held: &[u32]) -> bool {
         self.absent_but_possibly_replaced(held).next().is_some()
     }
 
-    /// The read is stale if a complete delete removed one of the versions that it returned, and fresh if the delete did not find it.
+    /// Looks for a returned version that a complete delete may or may not have removed. The read is stale in the first case and fresh in
+    /// the second, so it cannot be judged.
     fn returned_but_possibly_deleted(
         &self,
         read: Moment,
@@ -60,9 +63,9 @@ impl KeyWrites {
             |version: &u32| self.deleted.contains(*version) && !self.failed.contains(*version);
         let mut suspects = returned.iter().copied().filter(may_be_deleted);
         suspects.find_map(|version| {
-            let covered = self.covered(returned);
+            let covered = self.possibly_covered(returned);
             let candidates = self.deletes.iter().rev().filter(|delete| {
-                delete.deletes.contains(version) && !covered.contains(delete.index)
+                delete.may_remove.contains(version) && !covered.contains(delete.index)
             });
             let mut deletes = candidates.filter_map(|delete| self.get(delete.index));
             let delete = deletes.find(|delete| precedes(delete.finish(), read))?;
@@ -77,15 +80,15 @@ impl KeyWrites {
     /// context of unknown origin. The versions lack such a put unless that write superseded it.
     fn absent_but_possibly_replaced(&self, versions: &[u32]) -> impl Iterator<Item = &Write> {
         let end = self.unknown_context.map_or(0, |write| write.index);
-        let covered = self.ancestors(versions);
+        let covered = self.with_ancestors(versions);
         let kept = self.kept.range(..end).map(|(index, _)| *index);
         let kept = kept.filter(|index| !self.superseded.contains(*index));
         let recent = self.superseded.gaps(self.past.base.min(end), end);
         let absent = kept
             .chain(recent)
             .filter(move |index| !covered.contains(*index));
-        absent.filter_map(|index| self.get(index)).filter(|write| {
-            write.kind == OperationKind::Put && matches!(write.state, WriteState::Complete(_))
-        })
+        absent
+            .filter_map(|index| self.get(index))
+            .filter(|write| write.kind == OperationKind::Put && write.is_complete())
     }
 }

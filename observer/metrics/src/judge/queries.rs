@@ -1,0 +1,167 @@
+//! What metrics and reports can ask the judge: its findings about the last read, and how writes relate to each other.
+
+use super::writes::Write;
+use super::{ConflictModel, EmptyReadExplanation, LostWrite, SessionGuarantees, StalenessJudge};
+use bytes::Bytes;
+use std::time::Duration;
+use tidemark_core::id::OperationId;
+
+impl StalenessJudge {
+    /// The conflict model by which reads are judged.
+    pub fn view(&self) -> ConflictModel {
+        self.view
+    }
+
+    /// The session guarantees that the last event kept or broke. Empty unless that event was a successful, measured read.
+    #[must_use]
+    pub fn guarantees(&self) -> SessionGuarantees {
+        self.guarantees
+    }
+
+    /// If the last event was a stale read: the writes that it missed, each with the time of its completion. Otherwise empty.
+    #[must_use]
+    pub fn missed(&self) -> &[(OperationId, Duration)] {
+        &self.missed
+    }
+
+    /// Whether the verdict on the last judged read depended on a delete that timed out. That can only be so in the single-value view.
+    pub fn last_excuse(&self) -> EmptyReadExplanation {
+        match self.view {
+            ConflictModel::Siblings => EmptyReadExplanation::Needless,
+            ConflictModel::OneValue => self.excuse,
+        }
+    }
+
+    /// The writes that the last read neither returned nor superseded, complete or not, oldest first. `None` if the read returned a version
+    /// whose write is not in the history.
+    pub(crate) fn lacked(&self) -> Option<&[OperationId]> {
+        (!self.read_unknown_version).then_some(&self.lacked)
+    }
+
+    /// True if the write `newer` supersedes the write `older`, according to the contexts that clients used. Also true if it may have done
+    /// so, as an update without a reply may.
+    #[must_use]
+    pub fn supersedes(&self, newer: OperationId, older: OperationId) -> bool {
+        let (Some(newer), Some(older)) =
+            (self.answers.get_write(newer), self.answers.get_write(older))
+        else {
+            return false;
+        };
+        let older_index = older.own_index();
+        let covers_older = |write: &Write| {
+            write.ancestors.contains(older_index) || older_index < write.may_supersede_below
+        };
+        newer.key == older.key
+            && newer.own_index() != older_index
+            && self
+                .writes_of(newer.key)
+                .get(newer.own_index())
+                .is_some_and(covers_older)
+    }
+
+    /// True if a replica that holds `version` no longer lacks `write`, because `version` is that write or has replaced it.
+    #[must_use]
+    pub fn brings(&self, version: OperationId, write: OperationId) -> bool {
+        if version == write || self.supersedes(version, write) {
+            return true;
+        }
+
+        // A version that merely began after the write was complete is its sibling, except in these two cases.
+        let replaces_earlier_writes =
+            self.view == ConflictModel::OneValue || self.is_blind_delete(version);
+        replaces_earlier_writes && self.precedes(write, version) == Some(true)
+    }
+
+    /// True if the operation is a delete that may have removed whatever its coordinator found.
+    fn is_blind_delete(&self, id: OperationId) -> bool {
+        self.answers
+            .get_write(id)
+            .is_some_and(|write| self.writes_of(write.key).is_blind_delete(write.own_index()))
+    }
+
+    /// True if the operation is a write that supersedes at least one other write.
+    #[must_use]
+    pub fn is_update(&self, id: OperationId) -> bool {
+        self.remembered_write(id).is_some_and(Write::has_ancestors)
+    }
+
+    /// The write with this ID; `None` if the operation is a read, unknown or forgotten.
+    pub(super) fn remembered_write(&self, id: OperationId) -> Option<&Write> {
+        let answer = self.answers.get_write(id)?;
+        self.writes_of(answer.key).get(answer.own_index())
+    }
+
+    /// The keys of all operations, in order of first use.
+    pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
+        self.keys.iter().map(|key| &key.name)
+    }
+
+    /// The index of a key in [`StalenessJudge::keys`].
+    pub fn number(&self, key: &Bytes) -> Option<usize> {
+        self.key_numbers.get(key).map(|number| *number as usize)
+    }
+
+    /// True if this operation may have existed, but is too old to be remembered or lies in a gap of the history.
+    pub(crate) fn is_forgotten(&self, id: OperationId) -> bool {
+        self.answers.is_forgotten(id) || self.answers.may_be_in_gap(id)
+    }
+
+    /// True if some operations were sent by hand. Such an operation is named after the node that was asked, not after a client.
+    #[must_use]
+    pub fn is_by_hand(&self) -> bool {
+        self.is_by_hand
+    }
+
+    /// The number of writes that began and have not returned.
+    #[must_use]
+    pub fn unfinished(&self) -> u64 {
+        self.keys.iter().map(|key| key.writes.open()).sum()
+    }
+
+    /// The number of acknowledged writes.
+    #[must_use]
+    pub fn acknowledged(&self) -> u64 {
+        self.keys.iter().map(|key| key.writes.acknowledged()).sum()
+    }
+
+    /// How often the judge needed an operation that it no longer remembered: the source of a write's context, the start of a write that
+    /// returned, or the writes before a very long read.
+    #[must_use]
+    pub fn forgotten(&self) -> u64 {
+        self.forgotten
+    }
+
+    /// Returns the acknowledged writes of a key that are lost if the store holds only the versions `held`, and the number of further lost
+    /// writes that are too old to be named. A write is not lost if a held version or a delete has superseded it.
+    ///
+    /// Reports no loss if `held` contains an unknown write, or if a write of the key is missing from the history.
+    #[must_use]
+    pub fn lost(&self, key: &Bytes, held: &[OperationId]) -> (Vec<LostWrite>, u64) {
+        let Some(key) = self.key_numbers.get(key).copied() else {
+            return (Vec::new(), 0);
+        };
+        let held = self.resolve_versions(key, held);
+        if held.has_unmatched || self.unrecorded_write(key).is_some() {
+            return (Vec::new(), 0);
+        }
+        let losses = self.writes_of(key).losses(&held.answer_versions());
+        (losses.remembered, losses.forgotten)
+    }
+
+    /// Whether `first` and `second` are writes of one key, and `first` had finished before `second` began. `None` if either is too old to
+    /// be remembered.
+    #[must_use]
+    pub fn precedes(&self, first: OperationId, second: OperationId) -> Option<bool> {
+        let (Some(first), Some(second)) = (self.answers.get(first), self.answers.get(second))
+        else {
+            let is_forgotten =
+                self.answers.is_forgotten(first) || self.answers.is_forgotten(second);
+            return if is_forgotten { None } else { Some(false) };
+        };
+        if first.key != second.key || !first.is_write || !second.is_write {
+            return Some(false);
+        }
+        self.writes_of(first.key)
+            .precedes(first.own_index(), second.own_index())
+    }
+}
