@@ -2,33 +2,34 @@
 
 use super::failure::FailureCause;
 use super::fate::MessageFate;
-use super::machines::Period;
+use super::period::Period;
 use smallvec::SmallVec;
 use std::time::Duration;
 use tidemark_core::event::DeliveryOutcome;
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::message::Method;
 
+/// What is known about the messages of one attempt of an operation.
 #[derive(Default)]
 pub(super) struct Attempt {
-    /// When the client sent it, if that is known.
+    /// When the client sent its request, if that is known.
     pub(super) sent: Option<Duration>,
-    /// Whether it is a scan, which needs more nodes than the replicas of its key.
+    /// True for a scan, which needs more nodes than the replicas of its key.
     pub(super) is_scan: bool,
-    /// The nodes that were sent a request, and have sent no reply.
+    /// The nodes that were sent a request and have not replied, each with the hop of that request.
     pub(super) awaited: SmallVec<[(NodeId, Hop); 4]>,
-    /// The node that has asked replicas, if one has.
+    /// The first node that sent requests to replicas, if any has.
     pub(super) coordinator: Option<NodeId>,
-    /// Every node that was sent one of its messages.
+    /// Every node that was sent a message of this attempt.
     pub(super) receivers: SmallVec<[NodeId; 8]>,
     /// The messages between nodes that their receivers have not begun to handle.
     pub(super) unhandled: SmallVec<[Transit; 3]>,
-    /// The longest time from sending one of the other messages to handling it.
+    /// Among the messages that were handled, the longest time from sending to handling.
     pub(super) longest_wait: Duration,
     pub(super) disturbances: Vec<Disturbance>,
 }
 
-/// A step of a request, and of its reply.
+/// A step on the way of a request, from the client to the replicas. A reply belongs to the hop of its request.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Hop {
     FromClient,
@@ -36,7 +37,7 @@ pub(super) enum Hop {
     ToReplica,
 }
 
-/// A message that was sent.
+/// When a message was sent, and between which participants.
 #[derive(Clone, Copy)]
 pub(super) struct Transit {
     pub(super) sent: Duration,
@@ -56,14 +57,18 @@ pub(super) struct Disturbance {
 }
 
 impl Attempt {
+    /// Records a message that was sent for this attempt, and updates which replies are still awaited.
     pub(super) fn on_sent(&mut self, message: Transit, method: Method) {
         // Nodes do not report when they handle a client's request, but they send their first message then.
-        if let Some(sent) = self.sent.filter(|_| self.has_only_its_request()) {
+        if let Some(sent) = self.sent
+            && self.has_only_its_request()
+        {
             self.longest_wait = message.sent.saturating_sub(sent);
         }
         if !self.receivers.contains(&message.to) {
             self.receivers.push(message.to);
         }
+
         let Some(hop) = Hop::of(message.from, method) else {
             return;
         };
@@ -71,36 +76,42 @@ impl Attempt {
             self.awaited
                 .retain(|awaited| *awaited != (message.from, hop));
         } else {
-            match hop {
-                Hop::FromClient => {
-                    self.sent = Some(message.sent);
-                    self.is_scan = method == Method::Scan;
-                }
-                Hop::ToCoordinator => {
-                    // Replicas that were asked before only served to find a coordinator.
-                    self.awaited.clear();
-                    self.unhandled.clear();
-                    self.disturbances
-                        .retain(|earlier| earlier.hop != Hop::ToReplica);
-                    self.coordinator = None;
-                    self.awaited.push((message.to, hop));
-                }
-                Hop::ToReplica => {
-                    self.coordinator.get_or_insert(message.from);
-                    self.awaited.push((message.to, hop));
-                }
-            }
+            self.on_request(message, method, hop);
         }
         if hop != Hop::FromClient {
             self.unhandled.push(message);
         }
     }
 
-    /// Whether the client's request is known to be its only message.
+    /// Records a request on one of the attempt's hops.
+    fn on_request(&mut self, message: Transit, method: Method, hop: Hop) {
+        match hop {
+            Hop::FromClient => {
+                self.sent = Some(message.sent);
+                self.is_scan = method == Method::Scan;
+            }
+            Hop::ToCoordinator => {
+                // Replicas that were asked before only served to find a coordinator.
+                self.awaited.clear();
+                self.unhandled.clear();
+                self.disturbances
+                    .retain(|earlier| earlier.hop != Hop::ToReplica);
+                self.coordinator = None;
+                self.awaited.push((message.to, hop));
+            }
+            Hop::ToReplica => {
+                self.coordinator.get_or_insert(message.from);
+                self.awaited.push((message.to, hop));
+            }
+        }
+    }
+
+    /// True if the client's request is known to be the only message of this attempt so far.
     pub(super) fn has_only_its_request(&self) -> bool {
         self.sent.is_some() && self.receivers.len() == 1
     }
 
+    /// Records that `to` has begun to handle a message from `from`, and how long that message waited.
     pub(super) fn on_handled(&mut self, at: Duration, from: NodeId, to: NodeId) {
         let mut unhandled = self.unhandled.iter();
         if let Some(index) = unhandled.position(|message| message.from == from && message.to == to)
@@ -119,8 +130,9 @@ impl Attempt {
 }
 
 impl Disturbance {
-    /// Whether it was lost in the period, or delayed for so long that four such messages would fill it: two round trips.
-    pub(super) fn matters(&self, (from, until): Period) -> bool {
+    /// True if this message can explain a timeout of an attempt that lasted for `period`. The message must have been sent in the period,
+    /// and be lost or delayed by more than a quarter of it, since two round trips take four messages.
+    pub(super) fn matters(&self, Period { from, until }: Period) -> bool {
         self.at >= from
             && self
                 .fate
@@ -129,7 +141,7 @@ impl Disturbance {
 }
 
 impl Hop {
-    /// `None` for a message that is no step of one operation.
+    /// The hop that a message belongs to; `None` if it is not one of the messages by which a single operation proceeds.
     pub(super) fn of(from: NodeId, method: Method) -> Option<Self> {
         match method {
             _ if from.role() == Role::Client => Some(Self::FromClient),
@@ -141,6 +153,7 @@ impl Hop {
         }
     }
 
+    /// The cause of a failure in which the receiver of this hop could not be reached.
     pub(super) fn out_of_reach(self) -> FailureCause {
         match self {
             Self::FromClient => FailureCause::NodeCutOff,

@@ -15,13 +15,27 @@ use tidemark_stats::by_operation::{ByOperation, RecentOperations};
 use tidemark_stats::lookup::FastMap;
 use tidemark_stats::packed::PackedDuration;
 
-/// The writes of each message, until the message's fate is known.
+/// The custom messages whose fates are not known yet.
 #[derive(Default)]
-pub(super) struct CustomMessages(FastMap<(NodeId, NodeId, usize, u64), SmallVec<[OperationId; 1]>>);
+pub(super) struct CustomMessages {
+    /// The writes that each message carries.
+    in_flight: FastMap<CustomMessageId, SmallVec<[OperationId; 1]>>,
+}
+
+/// Identifies a custom message in both its sender's report and the network's.
+#[derive(PartialEq, Eq, Hash)]
+struct CustomMessageId {
+    from: NodeId,
+    to: NodeId,
+    message_type: usize,
+    /// The number of the message among those of its type on its link.
+    k: u64,
+}
 
 impl CustomMessages {
-    /// Takes in that such a message was sent. `asked` has when nodes looked at their copy for each read.
-    pub(super) fn send(
+    /// Records that a custom message was sent. If it serves a write, waits for its fate. If it serves a read, notes in `asked` when the
+    /// sender looked at its copy of the key.
+    pub(super) fn record_sent(
         &mut self,
         event: &Event,
         writes: &ByOperation<WriteTrace>,
@@ -40,11 +54,13 @@ impl CustomMessages {
             return;
         };
         if writes.get(operation).is_some() {
-            (self
-                .0
-                .entry((from, to, message_type.index(), k))
-                .or_default())
-            .push(operation);
+            let id = CustomMessageId {
+                from,
+                to,
+                message_type: message_type.index(),
+                k,
+            };
+            self.in_flight.entry(id).or_default().push(operation);
         } else if !operation.is_none() {
             // A node has looked at its copy by the time that it first sends something for a read.
             let asked = asked.touch(at, memory, operation);
@@ -54,26 +70,35 @@ impl CustomMessages {
         }
     }
 
-    /// Takes in what the network did with such a message.
-    pub(super) fn pass(
+    /// Records the fate of a custom message with every write that the message carries.
+    pub(super) fn record_fate(
         &mut self,
-        (record, message_type): (&MessageRecord, MessageType),
+        record: &MessageRecord,
+        message_type: MessageType,
         faults: &[FaultSpan],
         writes: &mut ByOperation<WriteTrace>,
     ) {
-        let sent = self
-            .0
-            .remove(&(record.from, record.to, message_type.index(), record.k));
+        let sent = self.in_flight.remove(&CustomMessageId {
+            from: record.from,
+            to: record.to,
+            message_type: message_type.index(),
+            k: record.k,
+        });
         for operation in sent.unwrap_or_default() {
-            let way = MessageFate::of(record, faults);
+            let fate = MessageFate::of(record, faults);
             let Some(write) = writes.get_mut(operation) else {
                 continue;
             };
             let leg = write.leg(record.to);
             // The first message that is still missing explains more than a repeat of it.
-            if !(leg.way.as_ref()).is_some_and(|first| first.is_missing(record.at)) {
-                // A protocol may hold back what has arrived, so that time counts as in flight no longer.
-                (leg.received, leg.way) = (way.arrives, Some(way));
+            if !leg
+                .fate
+                .as_ref()
+                .is_some_and(|first| first.is_missing(record.at))
+            {
+                // A protocol may hold back a message that has arrived. That time must not count as time in flight.
+                leg.received = fate.arrives;
+                leg.fate = Some(fate);
             }
         }
     }

@@ -11,23 +11,23 @@ use tidemark_history::VariantName;
 pub enum FailureCause {
     /// The node that the client asked was down or paused.
     NodeDown,
-    /// A partition lay between the client and that node.
+    /// A partition lay between the client and the node that it asked.
     NodeCutOff,
     /// The node forwarded the request to a coordinator or leader that was down, paused or cut off.
     NoCoordinator,
     /// Too many replicas were down, paused or cut off.
     NoQuorum,
-    /// The network lost one of its messages.
+    /// The network lost one of the operation's messages.
     MessageLost,
-    /// A rule reset the call, or answered it with a status.
+    /// A network fault reset the call, or answered it with an error status.
     CallRejected,
-    /// The node refused it, for example because it was overloaded.
+    /// The node refused the request, for example because it was overloaded.
     Refused,
     /// Nothing was lost, but the client or the coordinator stopped waiting first.
     TooSlow,
     /// Replicas did not answer for different reasons.
     Several,
-    /// No recorded event explains it.
+    /// No recorded event explains the failure.
     Unexplained,
 }
 
@@ -85,7 +85,7 @@ impl FailureReason {
     /// The figure that counts the operations whose cause is only likely.
     pub const LIKELY: &str = "failures_inferred";
 
-    /// A cause that the operation's own events show.
+    /// A reason that is certain, because the operation's own events show it.
     #[must_use]
     pub fn new(cause: FailureCause, fault: Option<String>) -> Self {
         Self {
@@ -100,9 +100,10 @@ impl fmt::Display for FailureReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let likely = if self.is_likely { "likely " } else { "" };
         write!(f, "{likely}{}", self.cause.words())?;
-        self.fault
-            .iter()
-            .try_for_each(|fault| write!(f, " (“{fault}”)"))
+        if let Some(fault) = &self.fault {
+            write!(f, " (“{fault}”)")?;
+        }
+        Ok(())
     }
 }
 

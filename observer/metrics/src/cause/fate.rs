@@ -4,16 +4,19 @@ use std::time::Duration;
 use tidemark_core::event::{DeliveryOutcome, FaultSpan, MessageRecord};
 use tidemark_stats::packed::PackedDuration;
 
+/// Whether and when a message arrived, and which fault affected it.
 #[derive(Clone)]
 pub(super) struct MessageFate {
-    /// `None` if it never arrived.
+    /// When the message reached its receiver; `None` if it never did.
     pub(super) arrives: Option<PackedDuration>,
     /// The fault that lost the message, or else the first that touched it, as an index into `Evidence::faults`.
     pub(super) fault: Option<u32>,
+    /// True if any fault touched the message.
     pub(super) is_faulty: bool,
 }
 
 impl MessageFate {
+    /// Reads the fate from the network's record of a message, and looks up its fault among `faults`.
     pub(super) fn of(record: &MessageRecord, faults: &[FaultSpan]) -> Self {
         let arrives = match record.verdict {
             DeliveryOutcome::Delivered | DeliveryOutcome::Duplicated => Some(PackedDuration::of(
@@ -46,4 +49,10 @@ impl MessageFate {
     pub(super) fn is_lost(&self) -> bool {
         self.arrives.is_none()
     }
+}
+
+/// The fate of a message, and when the message entered the network.
+pub(super) struct TimedFate {
+    pub(super) entered: Duration,
+    pub(super) fate: MessageFate,
 }

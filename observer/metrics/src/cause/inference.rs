@@ -8,16 +8,20 @@ use super::attempt::{Attempt, Disturbance};
 use super::evidence::{Evidence, PARTITION};
 use super::failure::{FailureCause, FailureReason, is_timeout};
 use super::layout::link;
-use super::machines::Period;
+use super::period::Period;
 use std::collections::BTreeMap;
 use tidemark_core::event::{FaultSpan, Operation, OperationKind};
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::message::Method;
 
-/// The last disturbed messages of no known operation, by their link and by whether they were lost.
+/// Lost or delayed messages that belong to no known operation. Only the last of each kind is kept for each link.
 #[derive(Default)]
-pub(super) struct StrayMessages(BTreeMap<(StrayLink, bool), Disturbance>);
+pub(super) struct StrayMessages {
+    /// By link, and by whether the message was lost.
+    last: BTreeMap<(StrayLink, bool), Disturbance>,
+}
 
+/// Where a stray message was disturbed. A message between nodes is stored under both variants.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum StrayLink {
     Between([NodeId; 2]),
@@ -25,28 +29,29 @@ enum StrayLink {
 }
 
 impl StrayMessages {
-    /// `method` is `None` for a message of another store.
+    /// Records a disturbed message, unless it is background work. `method` is `None` for a message of another store.
     pub(super) fn add(&mut self, message: Disturbance, method: Option<Method>) {
         if method.is_some_and(is_background_work) {
             return;
         }
         let is_lost = message.fate.is_lost();
         if message.from.role() != Role::Client {
-            self.0
+            self.last
                 .insert((StrayLink::AnyBetweenNodes, is_lost), message.clone());
         }
         let link = StrayLink::Between(link(message.from, message.to));
-        self.0.insert((link, is_lost), message);
+        self.last.insert((link, is_lost), message);
     }
 
-    /// The last one on a link among those that were lost, or among those that were only delayed.
+    /// The last stray message on the link between two participants that was lost or, if `is_lost` is false, only delayed.
     pub(super) fn between(
         &self,
-        one: NodeId,
-        other: NodeId,
+        first: NodeId,
+        second: NodeId,
         is_lost: bool,
     ) -> Option<&Disturbance> {
-        self.0.get(&(StrayLink::Between(link(one, other)), is_lost))
+        self.last
+            .get(&(StrayLink::Between(link(first, second)), is_lost))
     }
 }
 
@@ -69,14 +74,14 @@ fn is_background_work(method: Method) -> bool {
     )
 }
 
-/// The part of the cluster that an operation depended on, while it lasted.
+/// The nodes that an operation depended on, and the time for which it did. Only faults within this scope can be blamed.
 pub(super) struct OperationScope<'a> {
     cluster: &'a Evidence,
     asked: NodeId,
     nodes: Vec<NodeId>,
-    /// Whether all its messages between nodes went to or from the asked node. Links between other nodes are then of no concern.
+    /// True if all of the operation's messages between nodes went to or from the asked node. Other links then do not matter.
     is_coordinated_by_asked: bool,
-    /// Whether `nodes` has every node, for lack of better knowledge.
+    /// True if `nodes` holds every node, because the replicas are not known.
     is_whole_cluster: bool,
     period: Period,
 }
@@ -88,9 +93,12 @@ impl<'a> OperationScope<'a> {
         attempt: &Attempt,
         period: Period,
     ) -> Self {
-        let replicas = cluster
-            .replicas_of(&operation.key)
-            .filter(|_| !attempt.is_scan);
+        // A scan needs more nodes than the replicas of its key.
+        let replicas = if attempt.is_scan {
+            None
+        } else {
+            cluster.replicas_of(&operation.key)
+        };
         let is_whole_cluster = replicas.is_none();
         // Only a replica coordinates an update, and the history shows some updates as deletes without a context.
         let may_be_update = match operation.kind {
@@ -98,7 +106,9 @@ impl<'a> OperationScope<'a> {
             OperationKind::Put => operation.context_from == Some(operation.id),
             OperationKind::Delete => operation.context_from.is_none(),
         };
-        let is_coordinated_by_asked = (cluster.layout.quorums)
+        let is_coordinated_by_asked = cluster
+            .layout
+            .quorums
             .is_some_and(|quorums| quorums.asked_node_coordinates)
             && replicas
                 .as_ref()
@@ -125,10 +135,13 @@ impl<'a> OperationScope<'a> {
         &self.nodes
     }
 
-    /// Blames a partition between two of the nodes.
+    /// Blames a partition between two of the operation's nodes, if there was one.
     pub(super) fn cut(&self) -> Option<FailureReason> {
-        // If it is known neither where the key is nor where the plan puts a cut, that cut may lie between the nodes.
-        let anywhere = || {
+        // If neither the key's replicas nor the links of a partition are known, that partition may lie between the nodes.
+        let cut_at_unknown_links = || {
+            if !self.is_whole_cluster {
+                return None;
+            }
             let mut faults = self.cluster.faults_during(self.period);
             let is_unplaced = |cut: &&FaultSpan| {
                 cut.kind == PARTITION
@@ -137,7 +150,7 @@ impl<'a> OperationScope<'a> {
                         .affects_by_plan(cut, self.asked, self.asked)
                         .is_none()
             };
-            let cut = faults.find(is_unplaced).filter(|_| self.is_whole_cluster)?;
+            let cut = faults.find(is_unplaced)?;
             Some(cut.name.clone())
         };
         let senders = if self.is_coordinated_by_asked {
@@ -146,18 +159,21 @@ impl<'a> OperationScope<'a> {
             &self.nodes
         };
         let cut = self.cluster.cut_between(senders, &self.nodes, self.period);
-        Some(likely(FailureCause::NoQuorum, Some(cut.or_else(anywhere)?)))
+        Some(likely(
+            FailureCause::NoQuorum,
+            Some(cut.or_else(cut_at_unknown_links)?),
+        ))
     }
 
-    /// Blames what kept at least this many of the nodes down or paused.
-    pub(super) fn stopped(&self, least: usize) -> Option<FailureReason> {
+    /// If at least `min_nodes` of the operation's nodes were down or paused, blames the fault that stopped one of them.
+    pub(super) fn stopped(&self, min_nodes: usize) -> Option<FailureReason> {
         let nodes = self.nodes.iter();
         let mut stopped = nodes.filter_map(|node| self.cluster.stopped(*node, self.period));
-        let fault = stopped.nth(least.saturating_sub(1))?.fault;
+        let fault = stopped.nth(min_nodes.saturating_sub(1))?.fault;
         Some(likely(FailureCause::NoQuorum, fault))
     }
 
-    /// The last message between two of the nodes that mattered while the operation lasted.
+    /// The last stray message between two of the operation's nodes that was lost (or, if `is_lost` is false, long delayed) while it ran.
     pub(super) fn stray<'s>(
         &self,
         strays: &'s StrayMessages,
@@ -166,39 +182,49 @@ impl<'a> OperationScope<'a> {
         let matters = |message: &&Disturbance| message.matters(self.period);
         if self.is_whole_cluster {
             return strays
-                .0
+                .last
                 .get(&(StrayLink::AnyBetweenNodes, is_lost))
                 .filter(matters);
         }
         let messages = self
             .links()
-            .filter_map(|[one, other]| strays.between(one, other, is_lost));
+            .filter_map(|[first, second]| strays.between(first, second, is_lost));
         messages.filter(matters).max_by_key(|message| message.at)
     }
 
-    /// Whether the history would show it if one of the operation's messages had been lost, or delayed by a fault.
+    /// True if the absence of disturbances in the history proves that no message of the operation was lost or delayed by a fault.
     pub(super) fn hides_no_disturbance(&self, client: NodeId) -> bool {
         let layout = &self.cluster.layout;
-        let may_touch_it = |fault: &FaultSpan| {
+        let may_touch_operation = |fault: &FaultSpan| {
             // Only machine faults and membership changes have targets, and they touch no messages.
             let mut links = self.links().chain([[client, self.asked]]);
             fault.targets.nodes.is_empty()
-                && links.any(|[one, other]| self.cluster.affects(fault, one, other) != Some(false))
+                && links.any(|[first, second]| {
+                    self.cluster.affects(fault, first, second) != Some(false)
+                })
         };
         layout.only_faults_lose_requests
             && (layout.records_faulty_messages
-                || !self.cluster.faults_during(self.period).any(may_touch_it))
+                || !self
+                    .cluster
+                    .faults_during(self.period)
+                    .any(may_touch_operation))
     }
 
+    /// The links between nodes that the operation's messages may have used.
     fn links(&self) -> impl Iterator<Item = [NodeId; 2]> {
         let nodes = self.nodes.iter().enumerate();
-        let links = nodes
-            .flat_map(|(index, one)| self.nodes[..index].iter().map(move |other| [*one, *other]));
+        let links = nodes.flat_map(|(index, first)| {
+            self.nodes[..index]
+                .iter()
+                .map(move |second| [*first, *second])
+        });
         links.filter(|link| !self.is_coordinated_by_asked || link.contains(&self.asked))
     }
 }
 
-/// The replicas in reach of the node that the client asked, if the operation did not depend on the others.
+/// The replicas that the asked node could reach, if they were enough for the operation. Faults at the other replicas are then not to blame.
+/// `None` if the operation may have depended on those too.
 fn sufficient_replicas(
     cluster: &Evidence,
     operation: &Operation,
@@ -212,15 +238,17 @@ fn sufficient_replicas(
 
     // A node with a quorum in reach sends something as soon as it handles a request. If it did not, the request was still in its queue.
     // Otherwise, the node may have waited for one particular replica, such as a coordinator.
-    let needs_no_particular_one = attempt.has_only_its_request()
+    let any_quorum_suffices = attempt.has_only_its_request()
         || operation.kind == OperationKind::Get && quorums.any_quorum_serves_reads;
-    // A refusal shows that the node believed otherwise.
-    (is_timeout(operation)
-        && needs_no_particular_one
-        && in_reach.len() >= quorums.needed_by(operation)?)
-    .then_some(in_reach)
+
+    // Only a timeout qualifies. A refusal shows that the node believed the replicas in reach to be too few.
+    let was_sufficient = is_timeout(operation)
+        && any_quorum_suffices
+        && in_reach.len() >= quorums.needed_by(operation)?;
+    was_sufficient.then_some(in_reach)
 }
 
+/// A reason that is only inferred from the faults at the time of the failure.
 pub(super) fn likely(cause: FailureCause, fault: Option<String>) -> FailureReason {
     FailureReason {
         cause,

@@ -12,11 +12,11 @@ use tidemark_core::id::NodeId;
 pub struct ClusterLayout {
     /// All nodes and gateways.
     pub nodes: Vec<NodeId>,
-    /// The replicas of each key, until the members change.
+    /// Looks up the replicas of a key. It is valid only until the members change.
     pub replicas: Option<ReplicaLookup>,
     /// How many of a key's replicas an operation needs.
     pub quorums: Option<QuorumSizes>,
-    /// The links of the plan's network faults.
+    /// Looks up whether one of the plan's network faults affects a link.
     pub affects: Option<LinkLookup>,
     /// Whether, without faults, every request reaches its node and gets an answer in the end.
     pub only_faults_lose_requests: bool,
@@ -62,39 +62,42 @@ impl fmt::Debug for ClusterLayout {
     }
 }
 
-/// For each fault, by its name: when it last lost a message on each link. The lesser end of a link comes first.
+/// The links on which each fault was seen to lose messages.
 #[derive(Default)]
-pub(super) struct LossesByLink(BTreeMap<String, BTreeMap<[NodeId; 2], Duration>>);
+pub(super) struct LossesByLink {
+    /// By the name of the fault, and then by [`link`]: when the fault last lost a message there.
+    last_loss: BTreeMap<String, BTreeMap<[NodeId; 2], Duration>>,
+}
 
 impl LossesByLink {
     pub(super) fn observe(&mut self, record: &MessageRecord) {
-        if !record.faulty
-            || !matches!(
-                record.verdict,
-                DeliveryOutcome::Lost | DeliveryOutcome::Reset
-            )
-        {
+        let is_lost = matches!(
+            record.verdict,
+            DeliveryOutcome::Lost | DeliveryOutcome::Reset
+        );
+        if !record.faulty || !is_lost {
             return;
         }
         // No rule applies to a message that is lost already, so the last one lost it.
         let rule = record.rules.rsplit('+').next().unwrap_or_default();
         let link = link(record.from, record.to);
-        if let Some(links) = self.0.get_mut(rule) {
+        if let Some(links) = self.last_loss.get_mut(rule) {
             links.insert(link, record.at);
         } else {
-            self.0.insert(rule.to_owned(), [(link, record.at)].into());
+            self.last_loss
+                .insert(rule.to_owned(), [(link, record.at)].into());
         }
     }
 
-    /// `None` if the fault has lost no message at all.
-    pub(super) fn has(&self, fault: &FaultSpan, one: NodeId, other: NodeId) -> Option<bool> {
-        let last = self.0.get(&fault.name)?.get(&link(one, other));
+    /// Whether this occurrence of a fault has lost a message between two participants. `None` if the fault has lost no message at all.
+    pub(super) fn has(&self, fault: &FaultSpan, first: NodeId, second: NodeId) -> Option<bool> {
+        let last = self.last_loss.get(&fault.name)?.get(&link(first, second));
         // An earlier occurrence of the fault may have cut other links.
         Some(last.is_some_and(|last| *last >= fault.from))
     }
 }
 
-/// A link, whatever the direction.
-pub(super) fn link(one: NodeId, other: NodeId) -> [NodeId; 2] {
-    [one.min(other), one.max(other)]
+/// The two ends of a link in a fixed order, so that both directions compare equal.
+pub(super) fn link(first: NodeId, second: NodeId) -> [NodeId; 2] {
+    [first.min(second), first.max(second)]
 }

@@ -2,7 +2,8 @@
 //! earlier entry. Any message that it missed since a write began may therefore explain why it lacks that write.
 
 use super::evidence::Evidence;
-use super::fate::MessageFate;
+use super::fate::{MessageFate, TimedFate};
+use super::period::Period;
 use super::{Attribution, Cause};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -10,30 +11,37 @@ use tidemark_core::event::{MachineChange, MessageRecord};
 use tidemark_core::id::NodeId;
 use tidemark_core::message::Method;
 
-/// The latest messages to each follower that were lost or touched by a fault, and when they entered the network.
+/// The recent messages from the leaders of a replicated log that were lost or touched by a fault.
 #[derive(Default)]
-pub(super) struct DisturbedAppends(BTreeMap<NodeId, VecDeque<(Duration, MessageFate)>>);
+pub(super) struct DisturbedAppends {
+    /// The messages to each follower, oldest first. A follower has an entry as soon as it is sent any message.
+    by_follower: BTreeMap<NodeId, VecDeque<TimedFate>>,
+}
 
 impl DisturbedAppends {
-    /// Whether this is a message from a leader to a follower.
-    pub(super) fn carry(message_record: &MessageRecord) -> bool {
+    /// True if this is a message that carries log entries or a snapshot from a leader to a follower.
+    pub(super) fn is_append(message_record: &MessageRecord) -> bool {
         [Method::Append, Method::Snapshot]
             .iter()
-            .any(|it| message_record.method == it.name())
+            .any(|method| message_record.method == method.name())
     }
 
-    /// Whether the run has a log.
-    pub(super) fn exist(&self) -> bool {
-        !self.0.is_empty()
+    /// True if the run uses a replicated log.
+    pub(super) fn has_log(&self) -> bool {
+        !self.by_follower.is_empty()
     }
 
-    pub(super) fn pass(&mut self, message_record: &MessageRecord, way: MessageFate) {
-        let held_up = self.0.entry(message_record.to).or_default();
-        if message_record.faulty || way.is_lost() {
-            if held_up.len() == MOST {
-                held_up.pop_front();
+    /// Records the fate of a message to a follower, if it was lost or touched by a fault.
+    pub(super) fn record_fate(&mut self, message_record: &MessageRecord, fate: MessageFate) {
+        let disturbed = self.by_follower.entry(message_record.to).or_default();
+        if message_record.faulty || fate.is_lost() {
+            if disturbed.len() == MAX_MESSAGES {
+                disturbed.pop_front();
             }
-            held_up.push_back((message_record.at, way));
+            disturbed.push_back(TimedFate {
+                entered: message_record.at,
+                fate,
+            });
         }
     }
 
@@ -44,17 +52,18 @@ impl DisturbedAppends {
         begun: Duration,
         at: Duration,
     ) -> Option<&MessageFate> {
-        let held_up = self.0.get(&node)?;
-        let since = held_up.range(held_up.partition_point(|(entered, _)| *entered < begun)..);
-        let mut ways = since
-            .take_while(|(entered, _)| *entered <= at)
-            .map(|(_, way)| way);
-        ways.find(|way| way.is_missing(at))
+        let disturbed = self.by_follower.get(&node)?;
+        let first = disturbed.partition_point(|message| message.entered < begun);
+        disturbed
+            .range(first..)
+            .take_while(|message| message.entered <= at)
+            .map(|message| &message.fate)
+            .find(|fate| fate.is_missing(at))
     }
 }
 
 impl Evidence {
-    /// Why a host of a replicated log had not applied a write.
+    /// Why a replica of a replicated log had not applied a write that began at `begun`, when a read `asked` it.
     pub(super) fn behind_the_log(
         &self,
         node: NodeId,
@@ -63,24 +72,40 @@ impl Evidence {
         asked: Duration,
     ) -> Attribution {
         let missing = self.appends.missing(node, begun, asked);
-        let blame = missing.and_then(|way| self.under_way(node, way, None, asked));
+        if let Some(cause) = missing.and_then(|fate| self.under_way(node, fate, None, asked)) {
+            return cause;
+        }
+
         let changes = self.machines.get(&node).into_iter().flatten();
-        let mut since = changes.filter(|(at, _)| (begun..=asked).contains(at));
-        let stopped = since.find_map(|(at, change)| match change {
-            MachineChange::Paused => Some(self.machine(Cause::Paused, node, *at, *change)),
-            _ => change
-                .is_death()
-                .then(|| self.machine(Cause::Down, node, *at, *change)),
-        });
-        // A node in a minority may still get every message of its own leader.
-        let cut = self.cut_between(&[node], &self.possible_replicas_of(key), (begun, begun));
-        let cut = cut.map(|fault| (Cause::Cut, Some(fault)));
-        let is_long = asked > begun + self.memory / LONG;
-        let (cause, fault) = cut.filter(|_| is_long).unwrap_or((Cause::InFlight, None));
-        blame.or(stopped).unwrap_or(Attribution { cause, fault })
+        for &(at, change) in changes.filter(|(at, _)| (begun..=asked).contains(at)) {
+            if change == MachineChange::Paused {
+                return self.machine(Cause::Paused, node, at, change);
+            }
+            if change.is_death() {
+                return self.machine(Cause::Down, node, at, change);
+            }
+        }
+
+        // A node in a minority may still get every message of its own leader, so a partition can be to blame without a lost message.
+        let is_overdue = asked > begun + self.memory / IN_FLIGHT_DIVISOR;
+        match self.cut_between(
+            &[node],
+            &self.possible_replicas_of(key),
+            Period::instant(begun),
+        ) {
+            Some(fault) if is_overdue => Attribution {
+                cause: Cause::Cut,
+                fault: Some(fault),
+            },
+            Some(_) | None => Attribution {
+                cause: Cause::InFlight,
+                fault: None,
+            },
+        }
     }
 }
 
-/// A write no longer counts as in flight after `memory / LONG`, which is half a second.
-const LONG: u32 = 120;
-const MOST: usize = 1 << 16;
+/// A write counts as in flight for at most `memory` divided by this number, which is half a second of the plan's time.
+const IN_FLIGHT_DIVISOR: u32 = 120;
+/// The maximum number of disturbed messages that are remembered for each follower.
+const MAX_MESSAGES: usize = 1 << 16;

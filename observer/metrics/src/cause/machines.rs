@@ -1,16 +1,14 @@
 //! The state of machines at a given time, and the faults to blame for it.
 
 use super::evidence::Evidence;
+use super::period::Period;
 use super::{Attribution, Cause};
 use std::time::Duration;
 use tidemark_core::event::MachineChange;
 use tidemark_core::id::NodeId;
 
-/// The beginning and the end of a span of time, both included.
-pub(super) type Period = (Duration, Duration);
-
 impl Evidence {
-    /// Blames a crash of the node's machine between `held` and `asked`.
+    /// If the node's machine died after it `held` a write and before a read `asked` it, blames that for the loss of the write.
     pub(super) fn restarted_without(
         &self,
         node: NodeId,
@@ -23,7 +21,8 @@ impl Evidence {
         Some(self.machine(Cause::RestartedWithout, node, *at, *change))
     }
 
-    /// Blames the first crash of any machine that restarted after a write, or just before it, and by `asked`.
+    /// Blames the earliest crash of any machine that restarted between a write and the read that `asked` for it. A restart shortly before
+    /// the write counts too, because replicas take a while to reconnect.
     pub(super) fn any_restart(&self, written: Duration, asked: Duration) -> Option<Attribution> {
         use MachineChange::{Restarted, RestartedEmpty};
         let crashes = self.machines.iter().filter_map(|(node, changes)| {
@@ -41,8 +40,8 @@ impl Evidence {
         Some(self.machine(Cause::RestartedWithout, node, at, change))
     }
 
-    /// Blames the last clock that was skewed by `asked`, preferably of the nodes that gave the competing writes their timestamps. A
-    /// hybrid clock also takes over the skew of others.
+    /// Blames the clock that was skewed most recently before `asked`. The clocks of `stampers`, the nodes that gave the competing writes
+    /// their timestamps, come first. Other clocks count too, because a hybrid clock takes over the skew of others.
     pub(super) fn skewed(&self, stampers: &[NodeId], asked: Duration) -> Option<Attribution> {
         let skews = self.machines.iter().flat_map(|(node, changes)| {
             let skews = changes
@@ -62,7 +61,11 @@ impl Evidence {
     }
 
     /// Blames what kept a machine down or paused at some time in a period.
-    pub(super) fn stopped(&self, node: NodeId, (from, until): Period) -> Option<Attribution> {
+    pub(super) fn stopped(
+        &self,
+        node: NodeId,
+        Period { from, until }: Period,
+    ) -> Option<Attribution> {
         let changes = self.machines.get(&node)?.iter().rev().copied();
         let within = changes
             .take_while(|(at, _)| *at > from)
@@ -73,7 +76,7 @@ impl Evidence {
         Some(self.machine(Cause::Down, node, at, change))
     }
 
-    /// Blames a machine change, and the fault that caused it if there is one.
+    /// Returns `cause`, with the fault that made this change to the node's machine, if any did.
     pub(super) fn machine(
         &self,
         cause: Cause,
@@ -84,9 +87,11 @@ impl Evidence {
         let mut faults = self.faults.iter().filter(|fault| {
             Some(fault.kind.as_str()) == change.fault() && fault.from <= at && at <= fault.until
         });
+
+        // Prefer a fault that names this node to one that names no nodes.
         let fault = faults
             .clone()
-            .find(|it| it.concerns(node))
+            .find(|fault| fault.concerns(node))
             .or_else(|| faults.find(|fault| fault.targets.nodes.is_empty()));
         Attribution {
             cause,
@@ -95,7 +100,7 @@ impl Evidence {
     }
 }
 
-/// Whether a change sets the machine up, down or paused.
+/// True if a change leaves the machine up, down or paused. Changes of its clock or disk do not.
 fn is_state(change: MachineChange) -> bool {
     use MachineChange::{Paused, Restarted, RestartedEmpty, Resumed, Started};
     change.is_death()
@@ -105,5 +110,5 @@ fn is_state(change: MachineChange) -> bool {
         )
 }
 
-/// How long replicas may take to follow a node again that has restarted. Those of Redis dial once a second.
+/// How long replicas may take to reconnect to a node that has restarted. The replicas of Redis try once a second.
 const RECONNECTED_WITHIN: Duration = Duration::from_secs(2);

@@ -9,6 +9,7 @@
 //! cause it is still stale.
 
 mod attempt;
+mod blame;
 mod connection;
 mod custom;
 mod evidence;
@@ -19,6 +20,7 @@ mod inference;
 mod layout;
 mod log;
 mod machines;
+mod period;
 mod reach;
 mod relay;
 
@@ -40,14 +42,14 @@ use tidemark_core::message::Method;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Cause {
-    /// A partition stopped the write's message, or had closed the connection for it.
+    /// A partition stopped the write's message, or had closed the connection that the message needed.
     Cut,
     /// The replica's machine was down when the message arrived, or when the write began and no message was sent to it.
     Down,
     /// The replica's machine was paused when the message arrived.
     Paused,
-    /// The replica had the write, but its machine died and restarted without it. In another store, it may be the machine of a node that
-    /// the replica copies from.
+    /// The replica had the write, but its machine died and restarted without it. In another store, the machine may be that of a node from
+    /// which the replica copies its state.
     RestartedWithout,
     /// The replica received the write but does not hold it, and a clock had been skewed. The write lost to another by its timestamp.
     SkewedClock,
@@ -67,7 +69,7 @@ pub enum Cause {
     Several,
     /// The message was still in flight without any fault delaying it, or was waiting at the replica to be handled.
     InFlight,
-    /// No recorded event explains it.
+    /// No recorded event explains why the replica lacked the write.
     Unmatched,
 }
 
@@ -132,7 +134,7 @@ impl Attribution {
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         match (&self.fault, &other.fault) {
-            (Some(one), Some(another)) if one == another => self.min(other),
+            (Some(fault), Some(other_fault)) if fault == other_fault => self.min(other),
             _ if self == other => self,
             _ => Self {
                 cause: Cause::Several,
@@ -148,22 +150,22 @@ impl Attribution {
 pub enum RepairMechanism {
     /// The write's own message, arriving late.
     Write,
-    /// A later write that supersedes it.
+    /// A later write that supersedes the missed one.
     LaterWrite,
     /// Read repair.
     ReadRepair,
-    /// A hint that was delivered.
+    /// Hinted handoff delivered the write.
     Hint,
-    /// Anti-entropy.
+    /// Anti-entropy copied the write from another replica.
     Sweep,
-    /// A hand-over of the key, sent or pulled.
+    /// The key was handed over to the replica, or the replica pulled it.
     HandOver,
-    /// Nothing, until the end of the run.
+    /// The replica still lacked the write when the run ended.
     Nothing,
 }
 
 impl RepairMechanism {
-    /// Every cure.
+    /// Every mechanism.
     pub const ALL: [Self; 7] = [
         Self::Write,
         Self::LaterWrite,
@@ -174,7 +176,7 @@ impl RepairMechanism {
         Self::Nothing,
     ];
 
-    /// The cure in words, such as `read repair`.
+    /// The mechanism in words, such as `read repair`.
     #[must_use]
     pub fn words(self) -> &'static str {
         match self {
@@ -188,7 +190,8 @@ impl RepairMechanism {
         }
     }
 
-    /// Returns how a replica got the missed write (`is_itself`) or one that supersedes it. `None` if it got nothing new.
+    /// Returns the mechanism by which a replica came to store a missed write (`is_itself`), or a write that supersedes it. `None` if the
+    /// event brought the replica nothing new.
     #[must_use]
     #[doc(hidden)]
     pub fn of_arrival(stored: &StoreEvent, is_itself: bool) -> Option<Self> {

@@ -3,7 +3,7 @@
 //! The plan tells both, whatever events are recorded. Where it does not, they are learned from placements and from lost messages.
 
 use super::evidence::{Evidence, PARTITION};
-use super::machines::Period;
+use super::period::Period;
 use std::collections::BTreeSet;
 use tidemark_core::event::FaultSpan;
 use tidemark_core::id::{NodeId, Role};
@@ -27,6 +27,7 @@ impl Evidence {
         self.replicas_of(key).unwrap_or_else(|| self.all_nodes())
     }
 
+    /// Every node and gateway that the plan lists or the history has mentioned, in ascending order.
     pub(super) fn all_nodes(&self) -> Vec<NodeId> {
         let machines = self.machines.keys().chain(&self.layout.nodes).copied();
         let nodes: BTreeSet<_> = machines
@@ -36,19 +37,20 @@ impl Evidence {
     }
 
     /// Whether a network fault affects a link; `None` if neither the plan nor the history tells.
-    pub(super) fn affects(&self, fault: &FaultSpan, one: NodeId, other: NodeId) -> Option<bool> {
-        self.affects_by_plan(fault, one, other)
-            .or_else(|| self.losses.has(fault, one, other))
+    pub(super) fn affects(&self, fault: &FaultSpan, first: NodeId, second: NodeId) -> Option<bool> {
+        self.affects_by_plan(fault, first, second)
+            .or_else(|| self.losses.has(fault, first, second))
     }
 
-    /// `None` for a fault that was made by hand, or that chose its nodes by their roles.
+    /// Whether the plan says that a fault affects the link between two participants. `None` for a fault that was made by hand, or that
+    /// chose its nodes by their roles.
     pub(super) fn affects_by_plan(
         &self,
         fault: &FaultSpan,
-        one: NodeId,
-        other: NodeId,
+        first: NodeId,
+        second: NodeId,
     ) -> Option<bool> {
-        self.layout.affects.as_ref()?(fault, one, other)
+        self.layout.affects.as_ref()?(fault, first, second)
     }
 
     /// Whether a node was up throughout a period, and no partition lay between it and `from`.
@@ -57,13 +59,16 @@ impl Evidence {
     }
 
     /// The faults that were in force at some time in a period.
-    pub(super) fn faults_during(&self, (from, until): Period) -> impl Iterator<Item = &FaultSpan> {
+    pub(super) fn faults_during(
+        &self,
+        Period { from, until }: Period,
+    ) -> impl Iterator<Item = &FaultSpan> {
         self.faults
             .iter()
             .filter(move |fault| fault.from <= until && from <= fault.until)
     }
 
-    /// The name of a partition that cut one of these participants from one of the others, at some time in a period.
+    /// The name of a partition that separated one of `these` participants from one of the `others` at some time in the period.
     pub(super) fn cut_between(
         &self,
         these: &[NodeId],
@@ -71,13 +76,13 @@ impl Evidence {
         period: Period,
     ) -> Option<String> {
         let separates = |cut: &&FaultSpan| {
-            let is_cut = |one: NodeId, other: NodeId| {
-                one != other && self.affects(cut, one, other) == Some(true)
+            let is_cut = |first: NodeId, second: NodeId| {
+                first != second && self.affects(cut, first, second) == Some(true)
             };
             cut.kind == PARTITION
                 && these
                     .iter()
-                    .any(|one| others.iter().any(|other| is_cut(*one, *other)))
+                    .any(|first| others.iter().any(|second| is_cut(*first, *second)))
         };
         let cut = self.faults_during(period).find(separates)?;
         Some(cut.name.clone())

@@ -11,24 +11,28 @@ use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_stats::packed::PackedDuration;
 
-/// The pairs of nodes of which one has relayed a write to the other, in both orders.
+/// The pairs of nodes of which one has relayed a write to the other.
 #[derive(Default)]
-pub(super) struct RelayPairs(BTreeSet<(NodeId, NodeId)>);
+pub(super) struct RelayPairs {
+    /// Holds each pair in both orders.
+    pairs: BTreeSet<(NodeId, NodeId)>,
+}
 
 impl RelayPairs {
-    /// Takes in a message that carries a write. Returns whether its sender relays the write.
+    /// Examines a message that carries a write. If its sender is relaying the write, remembers the pair and returns true.
     pub(super) fn learn(&mut self, write: &WriteTrace, from: NodeId, to: NodeId) -> bool {
         let has_received = |leg: &WriteAtNode| leg.to == from && leg.received.is_some();
         let is_relay = !write.asked.contains(&from) && write.legs.iter().any(has_received);
         if is_relay {
-            self.0.extend([(from, to), (to, from)]);
+            self.pairs.extend([(from, to), (to, from)]);
         }
         is_relay
     }
 }
 
 impl Evidence {
-    /// Why the node's relay had not received the write when the node was asked. `None` if it had, or if there is no relay.
+    /// Why the relay that should pass a write on to `node` had not received it when a read `asked` the node. `None` if the relay had
+    /// received it, or if there is no relay.
     pub(super) fn behind_a_relay(
         &self,
         node: NodeId,
@@ -37,11 +41,11 @@ impl Evidence {
     ) -> Option<Attribution> {
         let mut direct = write.legs.iter().filter(|leg| !leg.is_relayed);
         let leg =
-            direct.find(|leg| leg.way.is_some() && self.relays.0.contains(&(leg.to, node)))?;
+            direct.find(|leg| leg.fate.is_some() && self.relays.pairs.contains(&(leg.to, node)))?;
         let received = leg.received.map(PackedDuration::time);
         if received.is_some_and(|received| received <= asked) {
             return None;
         }
-        self.under_way(leg.to, leg.way.as_ref()?, received, asked)
+        self.under_way(leg.to, leg.fate.as_ref()?, received, asked)
     }
 }

@@ -1,80 +1,90 @@
 //! What the network held back of another store's data. The proxy sees only bytes, so this gives likely causes.
 
-use super::fate::MessageFate;
+use super::fate::{MessageFate, TimedFate};
+use super::period::Period;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tidemark_core::event::{Direction, FaultSpan, MessageRecord};
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::message::Method;
 
-/// What faults lost or delayed on its way to each node, and when that entered the network.
+/// The traffic between the nodes of another store that faults lost or delayed.
 #[derive(Default)]
 pub(super) struct DisturbedStreams {
-    held_up: BTreeMap<NodeId, VecDeque<(Duration, MessageFate)>>,
-    /// The first loss that each fault has caused on the way to each node.
+    /// The disturbed chunks of data on their way to each node, oldest first.
+    disturbed: BTreeMap<NodeId, VecDeque<TimedFate>>,
+    /// The first loss on the way to each node, by the node and the index of the fault that caused it.
     lost: BTreeMap<(NodeId, u32), MessageFate>,
 }
 
 impl DisturbedStreams {
     pub(super) fn is_empty(&self) -> bool {
-        self.held_up.is_empty()
+        self.disturbed.is_empty()
     }
 
-    /// Whether the nodes of another store exchanged this.
-    pub(super) fn carry(message_record: &MessageRecord) -> bool {
+    /// True if this record is about traffic between the nodes of another store.
+    pub(super) fn is_foreign_traffic(message_record: &MessageRecord) -> bool {
         let ends = [message_record.from, message_record.to];
         let is_foreign = Method::named(&message_record.method).is_none();
         is_foreign && ends.iter().all(|end| end.role() != Role::Client)
     }
 
-    pub(super) fn hold_up(&mut self, message_record: &MessageRecord, way: MessageFate) {
+    /// Records a chunk of data that a fault lost or delayed.
+    pub(super) fn record_fate(&mut self, message_record: &MessageRecord, fate: MessageFate) {
         let receiver = match message_record.direction {
             Direction::Request => message_record.to,
             Direction::Response => message_record.from,
         };
-        if let Some(fault) = way.fault.filter(|_| way.is_lost()) {
-            self.lost.entry((receiver, fault)).or_insert(way.clone());
+        if let Some(fault) = fate.fault
+            && fate.is_lost()
+        {
+            self.lost.entry((receiver, fault)).or_insert(fate.clone());
         }
-        let held_up = self.held_up.entry(receiver).or_default();
-        if held_up.len() < MOST {
-            held_up.push_back((message_record.at, way));
+        let disturbed = self.disturbed.entry(receiver).or_default();
+        if disturbed.len() < MAX_CHUNKS {
+            disturbed.push_back(TimedFate {
+                entered: message_record.at,
+                fate,
+            });
         }
     }
 
-    /// A node has a write that began at this time. Bytes arrive in order, so it also has everything that was sent before.
+    /// Records that a node has a write that began at `begun`. Bytes arrive in order, so the node also has everything that was sent before.
     pub(super) fn catch_up(&mut self, node: NodeId, begun: Duration) {
-        if let Some(held_up) = self.held_up.get_mut(&node) {
-            while held_up.front().is_some_and(|(entered, _)| *entered < begun) {
-                held_up.pop_front();
+        if let Some(disturbed) = self.disturbed.get_mut(&node) {
+            while disturbed.front().is_some_and(|chunk| chunk.entered < begun) {
+                disturbed.pop_front();
             }
         }
     }
 
-    /// What had not arrived at a node at this time, preferably of what was sent since a write was complete.
+    /// The fate of a chunk that had not reached `node` by `at`: the first that was sent after a write was `complete`, or else the last that
+    /// was sent before.
     pub(super) fn missing(
         &self,
         node: NodeId,
         complete: Duration,
         at: Duration,
     ) -> Option<&MessageFate> {
-        let held_up = self.held_up.get(&node)?.iter();
-        let mut missing = held_up.filter(|(entered, way)| *entered <= at && way.is_missing(at));
-        // Of what is older, the latest: the node may have received the rest, but shown that to no read.
-        let since = missing.clone().find(|(entered, _)| *entered >= complete);
-        let (_, way) = since.or_else(|| missing.next_back())?;
-        Some(way)
+        let disturbed = self.disturbed.get(&node)?.iter();
+        let mut missing =
+            disturbed.filter(|chunk| chunk.entered <= at && chunk.fate.is_missing(at));
+        let since_write = missing.clone().find(|chunk| chunk.entered >= complete);
+        // Of the older chunks, take the latest: the node may have received the others without showing that to any read.
+        let chunk = since_write.or_else(|| missing.next_back())?;
+        Some(&chunk.fate)
     }
 
-    /// A loss on the way to a node by a fault that was in force during a write, or whose backoff may have lasted until then. In a store
-    /// without a leader, a node can have later writes and still lack this one.
+    /// Finds a loss on the way to `node` by a fault that was in force during a `write`, or whose TCP backoff may have lasted until then.
+    /// This is needed because in a store without a leader, a node can have later writes and still lack this one.
     pub(super) fn lost_during(
         &self,
         node: NodeId,
-        (begun, complete): (Duration, Duration),
+        write: Period,
         at: Duration,
         faults: &[FaultSpan],
     ) -> Option<&MessageFate> {
-        let is_late = at.saturating_sub(complete) > RETRANSMISSION;
+        let is_late = at.saturating_sub(write.until) > RETRANSMISSION;
         let lost = self.lost.range((node, 0)..=(node, u32::MAX));
         let mut lost = lost.filter(|((_, fault), _)| {
             let FaultSpan { from, until, .. } = faults[*fault as usize];
@@ -84,12 +94,13 @@ impl DisturbedStreams {
             } else {
                 Duration::ZERO
             };
-            from <= complete && begun <= until.saturating_add(backoff)
+            from <= write.until && write.from <= until.saturating_add(backoff)
         });
-        lost.next_back().map(|(_, way)| way)
+        lost.next_back().map(|(_, fate)| fate)
     }
 }
 
-const MOST: usize = 1 << 16;
+/// The maximum number of disturbed chunks that are remembered for each node.
+const MAX_CHUNKS: usize = 1 << 16;
 /// The least time after which TCP sends a packet again.
 const RETRANSMISSION: Duration = Duration::from_millis(200);

@@ -1,6 +1,7 @@
 //! Explains why a replica lacked a write that was never sent to it.
 
 use super::evidence::Evidence;
+use super::period::Period;
 use super::write::WriteTrace;
 use super::{Attribution, Cause};
 use std::time::Duration;
@@ -8,7 +9,8 @@ use tidemark_core::event::{MachineChange, Operation};
 use tidemark_core::id::NodeId;
 
 impl Evidence {
-    /// Why a node that the coordinator did not send the write to lacks it.
+    /// Why the coordinator did not send a write to `node`: the node was down or paused, a hint was kept for it instead, or it is only a
+    /// fallback for the key.
     pub(super) fn never_sent(
         &self,
         node: NodeId,
@@ -21,21 +23,26 @@ impl Evidence {
             return Some(self.machine(Cause::Down, node, at, change));
         }
         let mut coordinators: Vec<_> = write.coordinators().collect();
-        let when_written = (write.begun, write.begun);
+        let when_written = Period::instant(write.begun);
         let mut hints = write.hints.iter();
-        if let Some(hint) = hints.find(|hint| hint.of == node && hint.kept <= asked) {
+        if let Some(hint) = hints.find(|hint| hint.target == node && hint.kept <= asked) {
             let is_dropped = hint.dropped.is_some_and(|dropped| dropped <= asked);
-            let cause = match is_dropped {
-                true => Cause::HintDropped,
-                false => Cause::HintPending,
+            let cause = if is_dropped {
+                Cause::HintDropped
+            } else {
+                Cause::HintPending
             };
             return Some(Attribution {
                 cause,
                 fault: self.cut_between(&coordinators, &[node], when_written),
             });
         }
-        let replicas = self.replicas.get(&read.key).filter(|_| !self.has_removal);
-        if let Some(replicas) = replicas.filter(|replicas| !replicas.contains(&node)) {
+
+        // Once the ring has removed a member, the recorded replicas may be out of date.
+        if !self.has_removal
+            && let Some(replicas) = self.replicas.get(&read.key)
+            && !replicas.contains(&node)
+        {
             coordinators.push(read.coordinator.unwrap_or(read.asked));
             return Some(Attribution {
                 cause: Cause::Fallback,

@@ -10,27 +10,29 @@ use tidemark_stats::packed::PackedDuration;
 #[derive(Default)]
 pub(super) struct WriteTrace {
     pub(super) begun: Duration,
-    /// The nodes that were asked to coordinate it.
+    /// The nodes that were asked to coordinate the write.
     pub(super) asked: SmallVec<[NodeId; 4]>,
-    /// The first node that sent it to a replica.
+    /// The first node that sent the write to a replica.
     pub(super) sender: Option<NodeId>,
+    /// What became of the write at each node that was sent it or has stored it.
     pub(super) legs: SmallVec<[WriteAtNode; 3]>,
     pub(super) hints: Vec<Hint>,
 }
 
 impl WriteTrace {
-    /// The nodes that may have coordinated it. A call by hand has no message that names the node asked.
+    /// The nodes that may have coordinated the write. The sender is included because a call by hand has no message that names the node asked.
     pub(super) fn coordinators(&self) -> impl Iterator<Item = NodeId> {
         self.asked.iter().copied().chain(self.sender)
     }
 
+    /// The record of this write at the node `to`, which is created if necessary.
     pub(super) fn leg(&mut self, to: NodeId) -> &mut WriteAtNode {
         let index = self.legs.iter().position(|leg| leg.to == to);
         let index = index.unwrap_or_else(|| {
             self.legs.push(WriteAtNode {
                 to,
                 is_relayed: false,
-                way: None,
+                fate: None,
                 received: None,
                 held: None,
             });
@@ -43,17 +45,21 @@ impl WriteTrace {
 /// What became of a write at one node.
 pub(super) struct WriteAtNode {
     pub(super) to: NodeId,
-    /// Whether a relay sent it, and not a coordinator.
+    /// True if the node got the write from a relay in its site, and not from the coordinator.
     pub(super) is_relayed: bool,
-    pub(super) way: Option<MessageFate>,
+    /// What the network did with the message that carried the write to this node.
+    pub(super) fate: Option<MessageFate>,
+    /// When the node began to handle that message.
     pub(super) received: Option<PackedDuration>,
     /// When the node first held the write, however it got there.
     pub(super) held: Option<PackedDuration>,
 }
 
-/// A hint for one node, kept by another.
+/// A copy of a write that one node keeps for another, which it could not reach.
 pub(super) struct Hint {
-    pub(super) of: NodeId,
+    /// The node for which the hint is meant.
+    pub(super) target: NodeId,
     pub(super) kept: Duration,
+    /// When the hint was dropped or expired, if it was.
     pub(super) dropped: Option<Duration>,
 }

@@ -1,0 +1,261 @@
+//! Explains why a replica that answered a read lacked a write, by following the write's way to that replica.
+//!
+//! Throughout, `asked` is the time at which the replica looked at its copy of the key for the read.
+
+use super::evidence::{Evidence, PARTITION};
+use super::fate::MessageFate;
+use super::period::Period;
+use super::write::{WriteAtNode, WriteTrace};
+use super::{Attribution, Cause};
+use bytes::Bytes;
+use std::cmp::Reverse;
+use std::time::Duration;
+use tidemark_core::event::{MachineChange, Operation};
+use tidemark_core::id::{NodeId, OperationId};
+use tidemark_stats::packed::PackedDuration;
+
+impl Evidence {
+    /// Returns why a read missed the given writes (each with the time it finished), and the replica where that cause was found.
+    /// Of several causes, the first in the order of [`Cause::ALL`] counts. Only the 100 newest writes are examined.
+    #[must_use]
+    pub fn label(
+        &self,
+        read: &Operation,
+        missed: &[(OperationId, Duration)],
+    ) -> (Attribution, Option<NodeId>) {
+        let mut newest = missed.to_vec();
+        if newest.len() > MAX_EXAMINED_WRITES {
+            newest.select_nth_unstable_by_key(MAX_EXAMINED_WRITES - 1, |(id, finish)| {
+                (Reverse(*finish), *id)
+            });
+            newest.truncate(MAX_EXAMINED_WRITES);
+        }
+        let cause_per_replica = read.answered.iter().filter_map(|node| {
+            let cause_per_write = newest.iter().map(|write| self.blame(read, *write, *node));
+            Some((cause_per_write.reduce(Attribution::and)?, Some(*node)))
+        });
+        cause_per_replica
+            .min()
+            .unwrap_or((Attribution::UNMATCHED, None))
+    }
+
+    /// Returns why a node that answered a read lacked a write, given with the time it finished.
+    #[must_use]
+    pub fn blame(
+        &self,
+        read: &Operation,
+        (write, finish): (OperationId, Duration),
+        node: NodeId,
+    ) -> Attribution {
+        let asked = self.asked_at(read, node);
+        let write = self.writes.get(write);
+        let traced_cause = match write {
+            Some(write) => self.cause_from_trace(read, write, finish, node, asked),
+            // A forgotten write had reached every node that it was sent to, so the node must have lost it again.
+            None => self
+                .lost_again(node, &read.key, finish, asked)
+                .or_else(|| self.lost_by_timestamp(read, None, asked)),
+        };
+        traced_cause.unwrap_or_else(|| self.likely_cause(read, write, finish, node, asked))
+    }
+
+    /// When a node looked at its copy for a read. If that is not known, the start of the read.
+    fn asked_at(&self, read: &Operation, node: NodeId) -> Duration {
+        let mut arrivals = self.asked.get(read.id).into_iter().flatten();
+        arrivals
+            .rfind(|(to, _)| *to == node)
+            .map_or(read.invoked, |(_, at)| at.time())
+    }
+
+    /// Explains a missing write by its own messages and hints. `None` if they show no cause.
+    fn cause_from_trace(
+        &self,
+        read: &Operation,
+        write: &WriteTrace,
+        finish: Duration,
+        node: NodeId,
+        asked: Duration,
+    ) -> Option<Attribution> {
+        let lost_by_timestamp = || self.lost_by_timestamp(read, Some(write), asked);
+        let closed_connection = || {
+            let fate =
+                self.connections
+                    .during(&write.asked, node, Period::new(write.begun, finish))?;
+            self.under_way(node, fate, None, asked)
+        };
+
+        match write.legs.iter().find(|leg| leg.to == node) {
+            // The node had held the write before the read.
+            Some(WriteAtNode {
+                held: Some(held), ..
+            }) if held.time() <= asked => self
+                .lost_again(node, &read.key, held.time(), asked)
+                .or_else(lost_by_timestamp),
+
+            // The write was sent to the node.
+            Some(WriteAtNode {
+                fate: Some(fate),
+                received,
+                is_relayed,
+                ..
+            }) => {
+                if *is_relayed && let Some(cause) = self.behind_a_relay(node, write, asked) {
+                    return Some(cause);
+                }
+
+                // The network has a fate for the message even if no connection took it.
+                if received.is_none()
+                    && !fate.is_lost()
+                    && let Some(cause) = closed_connection()
+                {
+                    return Some(cause);
+                }
+
+                // If nothing held the message up, it was handled, but the write lost by its timestamp.
+                self.under_way(node, fate, received.map(PackedDuration::time), asked)
+                    .or_else(lost_by_timestamp)
+            }
+
+            // No message is known to have carried the write to the node.
+            Some(_) | None => {
+                let causes = [
+                    self.never_sent(node, read, write, asked),
+                    self.behind_a_relay(node, write, asked),
+                ];
+                causes
+                    .into_iter()
+                    .flatten()
+                    .min()
+                    .or_else(closed_connection)
+            }
+        }
+    }
+
+    /// Infers why a node lacked a write that has no messages of its own, as in a replicated log or in another store.
+    fn likely_cause(
+        &self,
+        read: &Operation,
+        write: Option<&WriteTrace>,
+        finish: Duration,
+        node: NodeId,
+        asked: Duration,
+    ) -> Attribution {
+        let begun = write.map_or(finish, |write| write.begun);
+        if self.appends.has_log() {
+            return self.behind_the_log(node, &read.key, begun, asked);
+        }
+
+        let lost_during_write = || {
+            self.streams
+                .lost_during(node, Period::new(begun, finish), asked, &self.faults)
+        };
+        let disturbed = self
+            .streams
+            .missing(node, finish, asked)
+            .or_else(lost_during_write);
+        if let Some(cause) = disturbed.and_then(|fate| self.under_way(node, fate, None, asked)) {
+            return cause;
+        }
+
+        // If no node reported the write, this one may have had it.
+        let is_unreported = write.is_some_and(|write| write.legs.is_empty());
+        if is_unreported && let Some(cause) = self.restarted_without(node, finish, asked) {
+            return cause;
+        }
+
+        // A replica of another store may copy the state of a node that has restarted without the write.
+        if !self.has_node_messages
+            && let Some(cause) = self.any_restart(finish, asked)
+        {
+            return cause;
+        }
+        Attribution::UNMATCHED
+    }
+
+    /// Blames a skewed clock for letting the versions that the read returned win over the `missed` write. `None` if no clock was skewed.
+    fn lost_by_timestamp(
+        &self,
+        read: &Operation,
+        missed: Option<&WriteTrace>,
+        asked: Duration,
+    ) -> Option<Attribution> {
+        let returned = read
+            .versions
+            .iter()
+            .filter_map(|version| self.writes.get(*version));
+        let stampers: Vec<_> = returned
+            .chain(missed)
+            .flat_map(WriteTrace::coordinators)
+            .collect();
+        self.skewed(&stampers, asked)
+    }
+
+    /// Why a node that had a write at the time `held` no longer had it when it was `asked`: it crashed, or removed the tombstone.
+    fn lost_again(
+        &self,
+        node: NodeId,
+        key: &Bytes,
+        held: Duration,
+        asked: Duration,
+    ) -> Option<Attribution> {
+        if let Some(cause) = self.restarted_without(node, held, asked) {
+            return Some(cause);
+        }
+        let collected_at = self.collected.get(&(node, key.clone()));
+        let is_collected = collected_at.is_some_and(|at| held < *at && *at <= asked);
+        is_collected.then_some(Attribution {
+            cause: Cause::Collected,
+            fault: None,
+        })
+    }
+
+    /// Why a node had not handled a message with this `fate` when a read `asked` it. `None` if it had handled the message. `received` is
+    /// when it began to handle the message, if ever.
+    pub(super) fn under_way(
+        &self,
+        node: NodeId,
+        fate: &MessageFate,
+        received: Option<Duration>,
+        asked: Duration,
+    ) -> Option<Attribution> {
+        let fault = fate.fault.map(|index| &self.faults[index as usize]);
+        let blame_network = |cause| Attribution {
+            cause,
+            fault: fault.map(|fault| fault.name.clone()),
+        };
+
+        let Some(arrives) = fate.arrives.map(PackedDuration::time) else {
+            let is_cut = fault.is_some_and(|fault| fault.kind == PARTITION);
+            return Some(blame_network(if is_cut {
+                Cause::Cut
+            } else {
+                Cause::Dropped
+            }));
+        };
+        if arrives > asked {
+            return Some(blame_network(if fate.is_faulty {
+                Cause::Delayed
+            } else {
+                Cause::InFlight
+            }));
+        }
+
+        // The message arrived in time, so the cause lies at the node.
+        match self.state(node, arrives) {
+            Some((at, change)) if change.is_death() => {
+                Some(self.machine(Cause::Down, node, at, change))
+            }
+            Some((at, MachineChange::Paused)) => {
+                Some(self.machine(Cause::Paused, node, at, MachineChange::Paused))
+            }
+            _ if received.is_none_or(|received| received > asked) => Some(Attribution {
+                cause: Cause::InFlight,
+                fault: None,
+            }),
+            _ => None,
+        }
+    }
+}
+
+/// Of the writes that a read missed, only this many of the newest are examined.
+const MAX_EXAMINED_WRITES: usize = 100;
