@@ -6,6 +6,7 @@ mod loss_episodes;
 mod objects;
 pub mod oracles;
 mod parts;
+mod report;
 mod stale_reads;
 mod windows;
 
@@ -16,7 +17,7 @@ pub use live::OnlineObserver;
 pub use live::ReturnCallback;
 
 use crate::coverage::run::RunCoverage;
-use crate::figures::{Figures, MaybeMeasured, WHOLE};
+use crate::figures::Figures;
 use crate::judge::{Lookahead, StalenessJudge};
 use crate::messages::{InFlightMessages, Message};
 use crate::metric::arrivals::Arrivals;
@@ -25,7 +26,7 @@ use crate::metric::availability::Availability;
 use crate::metric::causes::Causes;
 use crate::metric::convergence::Convergence;
 use crate::metric::detection::Detection;
-use crate::metric::divergence::Divergence as Windows;
+use crate::metric::divergence::Divergence;
 use crate::metric::exposure::FaultExposure;
 use crate::metric::failures::Failures;
 use crate::metric::gaps::Gaps;
@@ -35,7 +36,7 @@ use crate::metric::legs::OneWayDelays;
 use crate::metric::lifecycle::Lifecycle;
 use crate::metric::lost_writes::LostWrites;
 use crate::metric::members::MembershipChanges;
-use crate::metric::over_time::OverTime;
+use crate::metric::over_time::{Levels, OverTime};
 use crate::metric::per_node::PerNode;
 use crate::metric::per_site::PerSite;
 use crate::metric::remote_visible::RemoteVisibility;
@@ -44,12 +45,11 @@ use crate::metric::sessions::Sessions;
 use crate::metric::siblings::Siblings;
 use crate::metric::sides::PartitionSides;
 use crate::metric::staleness::Staleness;
-use crate::metric::{Metric, ObservedEvent, PlainMetrics, RunContext, freshness};
-use crate::phases::{Phase, Phases};
+use crate::metric::{Metric, ObservedEvent, PlainMetrics, freshness};
+use crate::phases::Phases;
 use crate::replica_contents::ReplicaContents;
 use crate::site::Sites;
-use crate::{hlog, timeline};
-use parts::{excluded, over_time, phase};
+use parts::excluded;
 use stale_reads::StaleReads;
 use std::io::Read;
 use std::time::Duration;
@@ -70,12 +70,13 @@ pub struct RunResults {
 /// Computes the results of a run from its events, which must be in order of time.
 #[must_use]
 pub fn observe(facts: &RunFacts, events: impl IntoIterator<Item = Event>) -> RunResults {
-    let mut observation = RunObserver::new(facts.clone());
-    let (mut events, mut ahead) = (events.into_iter(), Lookahead::default());
-    while let Some(event) = ahead.next(&mut observation.judge, &mut events) {
-        observation.observe(&event);
+    let mut observer = RunObserver::new(facts.clone());
+    let mut events = events.into_iter();
+    let mut lookahead = Lookahead::default();
+    while let Some(event) = lookahead.next(&mut observer.judge, &mut events) {
+        observer.observe(&event);
     }
-    observation.report()
+    observer.report()
 }
 
 /// Computes the results of a run from files that [`tidemark_history::TableWriter`] wrote, given in the order of [`FILES`].
@@ -83,12 +84,13 @@ pub fn observe_files<R: Read>(
     facts: &RunFacts,
     files: [R; FILES.len()],
 ) -> Result<RunResults, HistoryError> {
-    let mut observation = RunObserver::new(facts.clone());
-    let (mut events, mut ahead) = (EventReader::new(files)?, Lookahead::default());
-    while let Some(event) = ahead.try_next(&mut observation.judge, &mut events)? {
-        observation.observe(&event);
+    let mut observer = RunObserver::new(facts.clone());
+    let mut events = EventReader::new(files)?;
+    let mut lookahead = Lookahead::default();
+    while let Some(event) = lookahead.try_next(&mut observer.judge, &mut events)? {
+        observer.observe(&event);
     }
-    let mut observed = observation.report();
+    let mut observed = observer.report();
     let (unreadable, first) = events.unreadable();
     let first = first.map_or_else(String::new, HistoryError::to_string);
     observed.figures.excluded.extend(excluded(&[
@@ -105,10 +107,11 @@ pub fn observe_files<R: Read>(
     Ok(observed)
 }
 
-/// A run as seen so far: does what [`observe`] does, one event at a time. It cannot look ahead, so it assumes that a write in flight
-/// will be acknowledged. [`OnlineObserver`] waits for the outcome.
+/// Computes the results of a run like [`observe`], but is given one event at a time. It cannot look ahead, so it assumes that a write in
+/// flight will be acknowledged. [`OnlineObserver`] waits for the outcome instead.
 pub struct RunObserver {
     facts: RunFacts,
+    /// How long metrics remember what later events may refer to.
     memory: Duration,
     phases: Phases,
     sites: Sites,
@@ -137,7 +140,7 @@ pub struct RunObserver {
     per_node: PerNode,
     per_site: PerSite,
     remote_visible: RemoteVisibility,
-    divergence: Windows,
+    divergence: Divergence,
     lifecycle: Lifecycle,
     gaps: Gaps,
     clocks: Vec<ClockFigures>,
@@ -149,10 +152,12 @@ pub struct RunObserver {
     messages: InFlightMessages,
     events: u64,
     operations: u64,
-    /// Operations of the load that began before the measured time.
+    /// The number of operations of the load that began during the warm-up.
     early: u64,
     timed_by_nodes: u64,
+    /// The number of local reads at a node that is not a replica of the key.
     off_replica_reads: u64,
+    /// The time of the latest event.
     end: Duration,
 }
 
@@ -197,7 +202,7 @@ impl RunObserver {
             repair: RepairTraffic::default(),
             lag: Lag::default(),
             detection: Detection::default(),
-            divergence: Windows::default(),
+            divergence: Divergence::default(),
             lifecycle: Lifecycle::default(),
             gaps: Gaps::default(),
             sessions: Sessions::default(),
@@ -213,20 +218,26 @@ impl RunObserver {
         }
     }
 
-    /// Takes in the next event.
+    /// Passes the next event to the judge, and then to every metric that needs it.
     pub fn observe(&mut self, event: &Event) {
         self.events += 1;
         if !matches!(event, Event::Fault(_)) {
             self.end = self.end.max(event.at());
         }
         let message = self.messages.observe(event, self.memory);
+
+        // Most events are about messages, and few metrics need them, so they take a shorter path.
         if let Event::Sent { .. } | Event::Received { .. } | Event::Fate(_) = event {
             return self.observe_message(event, message);
         }
+
+        // The shared state comes first, because the metrics read it.
         self.phases.observe(event);
         let verdict = self.judge.observe(event);
         self.holdings.observe(event, &self.judge);
-        let (mut place, mut key) = (None, None);
+
+        let mut place = None;
+        let mut key = None;
         match event {
             Event::Invoked(write) => key = self.judge.number(&write.key),
             Event::Returned(operation) => {
@@ -270,10 +281,15 @@ impl RunObserver {
         self.convergence.observe(&seen);
         self.divergence.observe(&seen);
         if let Event::Upkeep(_) | Event::Machine { .. } = event {
-            self.waiting_hints = self.repair.hints.totals().0.outstanding;
+            self.waiting_hints = self.repair.hints.totals().counts.outstanding;
         }
-        let levels = [self.convergence.diverged_keys(), self.waiting_hints];
+        let levels = Levels {
+            diverged_keys: self.convergence.diverged_keys(),
+            waiting_hints: self.waiting_hints,
+        };
         self.over_time.set_levels(&seen, self.end, levels);
+
+        // The remaining metrics do not look at what replicas store.
         if matches!(event, Event::Stored(_)) {
             return;
         }
@@ -296,169 +312,11 @@ impl RunObserver {
         self.sessions.observe(&seen);
         self.stale_reads.observe(&seen);
         let has_causes = self.facts.detail >= DetailLevel::All || self.causes.is_outside();
-        if let Some(last) = self.causes.last().filter(|_| has_causes) {
+        if has_causes && let Some(last) = self.causes.last() {
             self.stale_reads.explain(last);
         }
     }
-
-    /// The results so far.
-    #[must_use]
-    pub fn report(&self) -> RunResults {
-        let phases = self.phases.all(self.end);
-        let run = RunContext {
-            seed: self.facts.seed,
-            nodes: self.facts.nodes,
-            has_hidden_keys: self.facts.has_hidden_keys,
-            detail: self.facts.detail,
-            phases: &phases,
-            course: &self.phases,
-            faults: self.phases.spans(),
-            healed: self.phases.healed(),
-            end: self.end,
-            judge: &self.judge,
-            holdings: &self.holdings,
-        };
-        let served = self.availability.report(&run);
-        let stale = self.staleness.report(&run);
-        let siblings = self.siblings.report(&run);
-        let exposed = self.exposure.report(&run);
-        let convergence = self.convergence.report(&run);
-        let equal_after = convergence.known().and_then(|known| known.after_heal_s);
-        let whole = Phase {
-            name: WHOLE.to_owned(),
-            from: self.phases.started(),
-            until: phases.last().map_or(self.end, |last| last.until),
-            fault: false,
-        };
-        let parts = phases.iter().zip(&served.phases).zip(&stale.phases);
-        let parts = parts.zip(&siblings.several.parts).zip(&exposed.phases);
-        let (episodes, lost) = loss_episodes::of(&self.lifecycle, &run).unzip();
-        let (coverage, service_incidents) = self.coverage.report(&run);
-        let mut figures = Figures {
-            store: self.facts.store,
-            coverage: Some(coverage),
-            service_incidents,
-            windows: Vec::new(),
-            rates: self.over_time.rates(&run),
-            run: self.run_figures(&whole),
-            faults: exposed.faults,
-            whole: phase(
-                &whole,
-                &served.whole,
-                &stale.whole,
-                siblings.several.whole,
-                &exposed.whole,
-            ),
-            phases: parts
-                .map(|((((span, served), stale), several), exposed)| {
-                    phase(span, served, stale, *several, exposed)
-                })
-                .collect(),
-            over_time: over_time(&whole, &served, &stale),
-            freshness: self.freshness_figures(&run),
-            latency: self.latency.report(&run),
-            siblings: siblings.counts,
-            values: self.plain.report(&run),
-            guarantees: self.sessions.report(&run),
-            lifecycle: self.lifecycle.report(&run),
-            causes: self.causes.report(&run),
-            failures: Some(self.failures.report(&run)),
-            timed_by_nodes: self.timed_by_nodes.try_into().ok(),
-            unjudged_reads: stale.unjudged.clone(),
-            atomicity: MaybeMeasured::Known(self.atomicity.report(&run)),
-            divergence: self.divergence_figures(&run),
-            legs: self.legs.report(&run),
-            lost_writes: self.lost_writes.report(&run),
-            shows_every_loss: false,
-            loss_episodes: episodes.unwrap_or_default(),
-            sides: self.sides.report(&run),
-            oracles: Vec::new(),
-            member_changes: self.members.report(&run),
-            convergence,
-            repairs: self.repair.report(&run),
-            other_hint_ends: self.repair.hints.totals().1,
-            repairs_at_idle: self.repair.at_idle(&run, equal_after),
-            replication_lag: self.lag.report(&run),
-            detection: self.detection.report(&run),
-            gaps: self.gaps.report(&run),
-            clocks: self.clocks.clone(),
-            excluded: excluded(&[
-                (
-                    "reads of keys that had no complete write yet",
-                    stale.nothing_written,
-                ),
-                ("reads of values whose writes are unknown", stale.unmatched),
-                (
-                    "reads that were not judged, because it is unknown what a write replaced",
-                    stale.unjudged.as_ref().map_or(0, |reads| reads.count) - stale.unmatched,
-                ),
-                (
-                    "local reads at a node that is not a replica of the key",
-                    self.off_replica_reads,
-                ),
-                ("operations during the warm-up", self.early),
-                ("writes whose outcome is missing", self.judge.unfinished()),
-                (
-                    "keys not checked for lost writes, because a node holds a value of unknown origin",
-                    self.judge.strange_keys(|key| self.holdings.versions(key)),
-                ),
-                (
-                    "keys not fully checked for lost writes, because it is unknown what a write replaced",
-                    (self.judge).keys_with_unknown_replacements(|key| self.holdings.versions(key)),
-                ),
-                (
-                    "reads that may be staler than reported, because older operations are no \
-                     longer in memory",
-                    stale.at_least,
-                ),
-                (
-                    "empty reads that count as fresh, because a delete that timed out may have happened",
-                    stale.excused,
-                ),
-                (
-                    "contexts and responses skipped because their operations are too old to track",
-                    self.judge.forgotten(),
-                ),
-                (
-                    "writes left out of the analysis: it tracks at most a million missed or unknown writes",
-                    self.lifecycle.left_out()
-                        + self.plain.left_out()
-                        + self.remote_visible.left_out(),
-                ),
-            ]),
-        };
-        figures.values.extend(self.remote_visible.report(&run));
-        figures.values.extend(self.per_site.report(&run));
-        figures.values.extend(self.per_node.report(&run));
-        figures.values.extend(self.convergence.last_reads(&run));
-        figures.excluded.extend(excluded(&self.plain.excluded()));
-        figures.values.extend(self.over_time.timing_values(&run));
-        let of_windows = self.windows.report(&run, &mut figures);
-        figures.oracles = oracles::check_run(&self.facts.oracles, &figures);
-        let mut files = self.latency.hgrm();
-        let mut distributions = self.latency.distributions(&run);
-        distributions.extend(self.staleness.distributions(&run));
-        distributions.push(("t_star".to_owned(), self.arrivals.t_star()));
-        distributions.extend(self.detection.distributions());
-        distributions.extend(self.remote_visible.distribution());
-        distributions.extend(
-            of_windows
-                .into_iter()
-                .chain(self.over_time.distributions(&run)),
-        );
-        let bins = serde_json::to_string(&self.over_time.timeline(&run));
-        files.push((timeline::FILE.to_owned(), bins.expect("its keys are text")));
-        let log = hlog::write(whole.from, whole.until - whole.from, &distributions);
-        files.push((hlog::FILE.to_owned(), log));
-        files.push((stale_reads::FILE.to_owned(), self.stale_reads.report(&run)));
-        files.extend(lost.map(|table| (loss_episodes::FILE.to_owned(), table)));
-        files.extend(self.plain.files(&run));
-        RunResults { figures, files }
-    }
-}
-
-impl RunObserver {
-    /// Shows an event about a message to the metrics that look at such events.
+    /// Passes the sending, arrival or fate of a message to the few metrics that need it.
     fn observe_message(&mut self, event: &Event, message: Message) {
         let seen = ObservedEvent {
             event,

@@ -3,22 +3,25 @@
 use crate::judge::StalenessJudge;
 use bytes::Bytes;
 use smallvec::SmallVec;
-use tidemark_core::event::{Event, MachineChange};
+use tidemark_core::event::{Event, MachineChange, StoreEvent};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::FastMap;
 
+/// The versions that each node holds of each key. Several methods refer to the *current* key, which is that of the last event.
 #[derive(Default)]
 pub(crate) struct ReplicaContents {
     keys: Vec<KeyReplicas>,
-    places: FastMap<Bytes, usize>,
-    /// The number of the last event's key, unless that has none yet.
+    /// The index of each key in `keys`.
+    indices: FastMap<Bytes, usize>,
+    /// The index of the last event's key; `None` if that key has never been placed or stored.
     current: Option<usize>,
+    /// What the node of the last `Stored` event held of its key before that event.
     before: SmallVec<[OperationId; 1]>,
     inventory: Option<FinalReads>,
 }
 
-/// Reads of every key from every node, in place of reports by the nodes.
+/// The outcome of reading every key from every node, which is done for stores whose nodes do not report what they hold.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FinalReads {
     Complete,
@@ -26,15 +29,20 @@ pub(crate) enum FinalReads {
     Incomplete,
 }
 
+/// The replicas of one key, and what each node holds of it.
 pub(crate) struct KeyReplicas {
     /// The replicas, from the key's preference list; empty if they are not known.
     pub(crate) replicas: SmallVec<[NodeId; 3]>,
+    /// The nodes that hold any version of the key, whether or not they are its replicas.
     held: SmallVec<[ReplicaState; 3]>,
+    /// The versions whose last copy was lost in a restart.
     gone: SmallVec<[OperationId; 1]>,
 }
 
+/// What one node holds of one key.
 pub(crate) struct ReplicaState {
     node: NodeId,
+    /// A hash of the versions and their clocks.
     pub(crate) digest: u64,
     pub(crate) versions: SmallVec<[OperationId; 1]>,
 }
@@ -46,49 +54,57 @@ impl ReplicaContents {
             Event::Placed { key, nodes } => {
                 self.key(key).replicas = SmallVec::from_slice(nodes);
             }
-            Event::Returned(operation) => self.current = self.places.get(&operation.key).copied(),
-            Event::Stored(stored) => {
-                let is_inventory = stored.method == Method::Get;
-                if is_inventory {
-                    self.inventory.get_or_insert(FinalReads::Complete);
-                    if stored.versions == [OperationId::NONE] {
-                        self.inventory = Some(FinalReads::Incomplete);
-                        self.current = self.places.get(&stored.key).copied();
-                        if let Some(index) = self.current {
-                            self.keys[index]
-                                .held
-                                .retain(|held| held.node != stored.node);
-                        }
-                        return;
-                    }
-                }
-                let key = self.key(&stored.key);
-                if is_inventory && !key.replicas.contains(&stored.node) {
-                    key.replicas.push(stored.node);
-                }
-                let is_back = |gone| stored.versions.iter().any(|id| has(judge, *id, gone));
-                key.gone.retain(|gone| !is_back(*gone));
-                let held = &mut key.held;
-                let index = held.iter().position(|held| held.node == stored.node);
-                let before = index.map(|index| held.remove(index).versions);
-                if !stored.versions.is_empty() {
-                    held.push(ReplicaState {
-                        node: stored.node,
-                        digest: stored.digest,
-                        versions: SmallVec::from_slice(&stored.versions),
-                    });
-                }
-                self.before = before.unwrap_or_default();
-            }
+            Event::Returned(operation) => self.current = self.indices.get(&operation.key).copied(),
+            Event::Stored(stored) => self.on_stored(stored, judge),
             _ => {
                 if let Some(node) = restarted(event) {
-                    self.keys.iter_mut().for_each(|key| key.forget(node, judge));
+                    for key in &mut self.keys {
+                        key.forget(node, judge);
+                    }
                 }
             }
         }
     }
 
-    /// The versions that the node of the last `Stored` event held of that key before it.
+    /// Replaces what a node holds of a key with what it has reported, or with what a read of that node has found.
+    fn on_stored(&mut self, stored: &StoreEvent, judge: &StalenessJudge) {
+        let is_inventory = stored.method == Method::Get;
+        if is_inventory {
+            self.inventory.get_or_insert(FinalReads::Complete);
+
+            // This marks a node that did not answer, so what it holds is unknown.
+            if stored.versions == [OperationId::NONE] {
+                self.inventory = Some(FinalReads::Incomplete);
+                self.current = self.indices.get(&stored.key).copied();
+                if let Some(index) = self.current {
+                    self.keys[index]
+                        .held
+                        .retain(|state| state.node != stored.node);
+                }
+                return;
+            }
+        }
+
+        let key = self.key(&stored.key);
+        if is_inventory && !key.replicas.contains(&stored.node) {
+            key.replicas.push(stored.node);
+        }
+        let is_back = |gone| stored.versions.iter().any(|id| includes(judge, *id, gone));
+        key.gone.retain(|gone| !is_back(*gone));
+
+        let index = key.held.iter().position(|state| state.node == stored.node);
+        let before = index.map(|index| key.held.remove(index).versions);
+        if !stored.versions.is_empty() {
+            key.held.push(ReplicaState {
+                node: stored.node,
+                digest: stored.digest,
+                versions: SmallVec::from_slice(&stored.versions),
+            });
+        }
+        self.before = before.unwrap_or_default();
+    }
+
+    /// The versions that the last `Stored` event replaced: what its node held of its key before.
     pub(crate) fn before(&self) -> &[OperationId] {
         &self.before
     }
@@ -108,19 +124,19 @@ impl ReplicaContents {
         self.current.map(|index| (index, &self.keys[index]))
     }
 
-    /// That key, if its replicas are known.
+    /// The key of the last event, if its replicas are known.
     pub(crate) fn placed(&self) -> Option<&KeyReplicas> {
         let (_, key) = self.current()?;
         Some(key).filter(|key| !key.replicas.is_empty())
     }
 
-    /// What a node holds of that key.
+    /// The versions that a node holds of the last event's key.
     pub(crate) fn held(&self, node: NodeId) -> &[OperationId] {
         let held = self.current().and_then(|(_, key)| key.held(node));
         held.map_or(&[], |held| &held.versions)
     }
 
-    /// The versions that the other nodes hold of that key.
+    /// The versions that all nodes except `node` hold of the last event's key.
     pub(crate) fn versions_elsewhere(&self, node: NodeId) -> impl Iterator<Item = OperationId> {
         let states = self.current().into_iter().flat_map(|(_, key)| &key.held);
         let others = states.filter(move |state| state.node != node);
@@ -129,13 +145,13 @@ impl ReplicaContents {
 
     /// Versions lost in a restart: no other node held them or a version that supersedes them, and they have not come back.
     pub(crate) fn gone(&self, key: &Bytes) -> &[OperationId] {
-        let place = self.places.get(key);
+        let place = self.indices.get(key);
         place.map_or(&[], |index| &self.keys[*index].gone)
     }
 
     /// The versions that all nodes together hold of a key, with duplicates.
     pub(crate) fn versions(&self, key: &Bytes) -> Vec<OperationId> {
-        let place = self.places.get(key);
+        let place = self.indices.get(key);
         let held = place.map_or(&[][..], |index| &self.keys[*index].held);
         let versions = held.iter().flat_map(|held| held.versions.iter());
         versions.copied().collect()
@@ -143,15 +159,20 @@ impl ReplicaContents {
 
     /// What each replica holds of a key.
     pub(crate) fn by_replica(&self, key: &Bytes) -> impl Iterator<Item = (NodeId, &[OperationId])> {
-        self.places.get(key).into_iter().flat_map(|index| {
+        self.indices.get(key).into_iter().flat_map(|index| {
             let key = &self.keys[*index];
-            (key.replicas.iter())
-                .map(|node| (*node, key.held(*node).map_or(&[][..], |it| &it.versions)))
+            (key.replicas.iter()).map(|node| {
+                (
+                    *node,
+                    key.held(*node).map_or(&[][..], |state| &state.versions),
+                )
+            })
         })
     }
 
+    /// Makes this key the current one and returns its state, which is created if necessary.
     fn key(&mut self, key: &Bytes) -> &mut KeyReplicas {
-        let index = match self.places.get(key) {
+        let index = match self.indices.get(key) {
             Some(index) => *index,
             None => {
                 self.keys.push(KeyReplicas {
@@ -159,7 +180,7 @@ impl ReplicaContents {
                     held: SmallVec::new(),
                     gone: SmallVec::new(),
                 });
-                self.places.insert(key.clone(), self.keys.len() - 1);
+                self.indices.insert(key.clone(), self.keys.len() - 1);
                 self.keys.len() - 1
             }
         };
@@ -169,6 +190,7 @@ impl ReplicaContents {
 }
 
 impl KeyReplicas {
+    /// What a node holds of this key; `None` if it holds nothing.
     pub(crate) fn held(&self, node: NodeId) -> Option<&ReplicaState> {
         self.held.iter().find(|held| held.node == node)
     }
@@ -179,11 +201,13 @@ impl KeyReplicas {
             return;
         };
         let versions = self.held.remove(index).versions;
-        let left = || self.held.iter().flat_map(|held| &held.versions);
-        let is_last = |version: &OperationId| !left().any(|other| has(judge, *other, *version));
-        self.gone.extend(versions.into_iter().filter(is_last));
+        let remaining = || self.held.iter().flat_map(|held| &held.versions);
+        let was_last_copy =
+            |version: &OperationId| !remaining().any(|other| includes(judge, *other, *version));
+        self.gone.extend(versions.into_iter().filter(was_last_copy));
     }
 
+    /// The nodes that hold any version of this key.
     pub(crate) fn holders(&self) -> impl ExactSizeIterator<Item = NodeId> {
         self.held.iter().map(|held| held.node)
     }
@@ -198,10 +222,11 @@ impl KeyReplicas {
 }
 
 /// Whether `version` includes `other`: they are the same, or `version` supersedes it.
-pub(crate) fn has(judge: &StalenessJudge, version: OperationId, other: OperationId) -> bool {
+pub(crate) fn includes(judge: &StalenessJudge, version: OperationId, other: OperationId) -> bool {
     version == other || judge.supersedes(version, other)
 }
 
+/// The node that restarts in this event, if the event is a restart.
 pub(crate) fn restarted(event: &Event) -> Option<NodeId> {
     match event {
         Event::Machine {

@@ -13,131 +13,180 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 /// The length of a block: longer than reads stay stale without a fault, but short enough to have many blocks in a phase.
 pub(crate) const BLOCK: Duration = Duration::from_millis(250);
 
-/// For each block, how many opportunities counted, and how many there were.
+/// The two numbers of a share, such as the stale reads and all reads.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Tally {
+    /// The number of observations that count towards the share.
+    count: u64,
+    /// The number of all observations.
+    of: u64,
+}
+
+impl Tally {
+    pub(crate) fn plus(self, other: Self) -> Self {
+        Self {
+            count: self.count + other.count,
+            of: self.of + other.of,
+        }
+    }
+
+    /// The tally as `(count, of)`, the form that [`deflated`] and the bootstrap take.
+    pub(crate) fn pair(self) -> (u64, u64) {
+        (self.count, self.of)
+    }
+}
+
+/// The tally of one block of time.
+#[derive(Clone, Copy, Debug, Default)]
+struct Block {
+    index: u32,
+    tally: Tally,
+}
+
+/// The tally of a share in each block of time.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct BlockCounts {
-    /// Sorted by block.
-    blocks: Vec<(u32, (u64, u64))>,
-    /// The current block, which is not in `blocks` yet.
-    last: (u32, (u64, u64)),
+    /// Sorted by index.
+    blocks: Vec<Block>,
+    /// The latest observations, which are not in `blocks` yet. Most observations fall into the same block as the one before.
+    current: Block,
 }
 
 impl BlockCounts {
+    /// Adds an observation to a block. `counts` says whether it counts towards the share.
     #[inline]
     pub(crate) fn add(&mut self, block: u32, counts: bool) {
-        if self.last.0 != block {
-            self.settle();
-            self.last.0 = block;
-        }
-        let (count, of) = &mut self.last.1;
-        *count += u64::from(counts);
-        *of += 1;
+        self.switch_to(block);
+        self.current.tally.count += u64::from(counts);
+        self.current.tally.of += 1;
     }
 
-    /// Counts an opportunity that was added before as not counting.
+    /// Makes an observation count towards the share, after it was added to this block with `counts` set to false.
     pub(crate) fn mark(&mut self, block: u32) {
-        if self.last.0 != block {
-            self.settle();
-            self.last.0 = block;
-        }
-        self.last.1.0 += 1;
+        self.switch_to(block);
+        self.current.tally.count += 1;
     }
 
-    fn settle(&mut self) {
-        let (block, (count, of)) = std::mem::take(&mut self.last);
-        if count + of > 0 {
-            // Operations return nearly in the order in which they began.
-            let near = self.blocks.len().saturating_sub(NEAR);
-            let from = if near > 0 && self.blocks[near].0 <= block {
-                near
-            } else {
-                0
-            };
-            let index = from + self.blocks[from..].partition_point(|(other, _)| *other < block);
-            if self
-                .blocks
-                .get(index)
-                .is_none_or(|(other, _)| *other != block)
-            {
-                self.blocks.insert(index, (block, (0, 0)));
-            }
-            let (_, sum) = &mut self.blocks[index];
-            *sum = (sum.0 + count, sum.1 + of);
+    /// Makes `block` the current one, after flushing any other.
+    #[inline]
+    fn switch_to(&mut self, block: u32) {
+        if self.current.index != block {
+            self.flush();
+            self.current.index = block;
         }
     }
 
-    pub(crate) fn sum(&self, blocks: Range<u32>) -> (u64, u64) {
-        let last = Some(self.last).filter(|(block, _)| blocks.contains(block));
-        let place = |block| self.blocks.partition_point(|(other, _)| *other < block);
-        let blocks = self.blocks[place(blocks.start)..place(blocks.end)]
+    /// Moves the observations in `current` to their place in `blocks`.
+    fn flush(&mut self) {
+        let Block { index, tally } = std::mem::take(&mut self.current);
+        if tally == Tally::default() {
+            return;
+        }
+
+        // Operations return nearly in the order in which they began, so the block is usually among the last few.
+        let recent = self.blocks.len().saturating_sub(RECENT_BLOCKS);
+        let from = if recent > 0 && self.blocks[recent].index <= index {
+            recent
+        } else {
+            0
+        };
+        let position = from + self.blocks[from..].partition_point(|block| block.index < index);
+        match self.blocks.get_mut(position) {
+            Some(block) if block.index == index => block.tally = block.tally.plus(tally),
+            Some(_) | None => self.blocks.insert(position, Block { index, tally }),
+        }
+    }
+
+    /// The tally of all blocks whose index lies in this range.
+    pub(crate) fn sum(&self, indices: Range<u32>) -> Tally {
+        let position = |index| self.blocks.partition_point(|block| block.index < index);
+        let flushed = &self.blocks[position(indices.start)..position(indices.end)];
+        let sum = flushed
             .iter()
-            .copied();
-        blocks
-            .chain(last)
-            .fold((0, 0), |sum, (_, block)| (sum.0 + block.0, sum.1 + block.1))
+            .fold(Tally::default(), |sum, block| sum.plus(block.tally));
+        if indices.contains(&self.current.index) {
+            sum.plus(self.current.tally)
+        } else {
+            sum
+        }
     }
 
-    pub(crate) fn total(&self) -> (u64, u64) {
+    fn total(&self) -> Tally {
         self.sum(0..u32::MAX)
     }
 
-    /// The counts in at most [`MOST_BLOCKS`] blocks, made by joining neighbours.
+    /// The tallies as at most [`MAX_BLOCKS`] pairs `(count, of)`, made by joining neighbouring blocks. Empty blocks are left out.
     fn joined(&self) -> Vec<(u64, u64)> {
-        let newest = Some(self.last.0).filter(|_| self.last.1 != (0, 0));
-        let ends = [self.blocks.first(), self.blocks.last()];
-        let ends = ends
-            .into_iter()
-            .flatten()
-            .map(|(block, _)| *block)
-            .chain(newest);
-        let Some((first, last)) = ends.clone().min().zip(ends.max()) else {
+        let current = (self.current.tally != Tally::default()).then_some(&self.current);
+        let ends = [self.blocks.first(), self.blocks.last(), current];
+        let indices = ends.into_iter().flatten().map(|block| block.index);
+        let Some((first, last)) = indices.clone().min().zip(indices.max()) else {
             return Vec::new();
         };
-        let width = (last - first) / MOST_BLOCKS + 1;
+        let width = (last - first) / MAX_BLOCKS + 1;
         (first..=last)
             .step_by(width as usize)
             .map(|from| self.sum(from..from.saturating_add(width)))
-            .filter(|(_, of)| *of > 0)
+            .filter(|tally| tally.of > 0)
+            .map(Tally::pair)
             .collect()
     }
 }
 
+/// A share in each phase and in the whole run, each with its confidence interval.
 pub(crate) struct RatesByPhase {
     pub(crate) parts: Vec<Rate>,
     pub(crate) whole: Rate,
+    /// How many observations are worth one independent observation, averaged over the phases.
     pub(crate) design_effect: f64,
 }
 
-/// Computes the shares of `parts`. The bootstrap is seeded from the run's seed and the metric's name.
+/// A share whose interval comes from resampling its blocks of time.
+#[derive(Clone, Copy)]
+struct Resampled {
+    rate: Rate,
+    /// How many observations are worth one independent observation.
+    design_effect: f64,
+}
+
+/// Computes a share and its interval for each of `parts`, which are usually phases, and for all of them together. The bootstrap is seeded
+/// from the run's seed and the metric's name.
 pub(crate) fn shares(parts: &[BlockCounts], seed: u64, metric: &str) -> RatesByPhase {
     let seed = xxh3_64_with_seed(metric.as_bytes(), seed);
-    let alone: Vec<_> = parts
+    let per_part: Vec<_> = parts
         .iter()
         .map(|part| resampled(std::slice::from_ref(part), seed))
         .collect();
-    let together = match alone[..] {
+    let together = match per_part[..] {
         [only] => only,
         _ => resampled(parts, seed),
     };
-    let known = || alone.iter().flatten();
-    let weight: f64 = known().map(|(rate, _)| rate.of as f64).sum();
-    let weighted: f64 = known().map(|(rate, effect)| rate.of as f64 * effect).sum();
+
+    // A part that cannot be resampled is assumed to cluster like the others.
+    let known = || per_part.iter().flatten();
+    let weight: f64 = known().map(|part| part.rate.of as f64).sum();
+    let weighted: f64 = known()
+        .map(|part| part.rate.of as f64 * part.design_effect)
+        .sum();
     let design_effect = if weight > 0.0 { weighted / weight } else { 1.0 };
-    let share = |found: Option<(Rate, f64)>, parts: &[BlockCounts]| match found {
-        Some((rate, _)) => rate,
-        None => deflated(total(parts), design_effect),
+    let rate = |resampled: Option<Resampled>, parts: &[BlockCounts]| match resampled {
+        Some(resampled) => resampled.rate,
+        None => deflated(total(parts).pair(), design_effect),
     };
-    let of_parts = alone.iter().zip(parts);
+
     RatesByPhase {
-        parts: of_parts
-            .map(|(found, part)| share(*found, std::slice::from_ref(part)))
+        parts: per_part
+            .iter()
+            .zip(parts)
+            .map(|(resampled, part)| rate(*resampled, std::slice::from_ref(part)))
             .collect(),
-        whole: share(together, parts),
+        whole: rate(together, parts),
         design_effect,
     }
 }
 
-/// The share and its Wilson interval, if `design_effect` opportunities are worth one independent one.
+/// The share `count / of` with its Wilson interval. The sample size is divided by `design_effect`, the number of observations that are
+/// worth one independent observation.
 pub fn deflated((count, of): (u64, u64), design_effect: f64) -> Rate {
     let share = (of > 0).then(|| count as f64 / of as f64);
     let effective = of as f64 / design_effect;
@@ -156,39 +205,51 @@ pub fn deflated((count, of): (u64, u64), design_effect: f64) -> Rate {
     }
 }
 
-/// The share over all strata and its design effect. `None` if nothing or everything counted, or there are too few blocks.
-fn resampled(strata: &[BlockCounts], seed: u64) -> Option<(Rate, f64)> {
-    let (count, of) = total(strata);
+/// Estimates the interval of the share over all `strata` by a block bootstrap. `None` if the share is 0 or 1, or if there are too few blocks.
+fn resampled(strata: &[BlockCounts], seed: u64) -> Option<Resampled> {
+    let Tally { count, of } = total(strata);
     let blocks: Vec<_> = strata.iter().map(BlockCounts::joined).collect();
-    if count == 0 || count == of || blocks.iter().map(Vec::len).sum::<usize>() < FEWEST_BLOCKS {
+    if count == 0 || count == of || blocks.iter().map(Vec::len).sum::<usize>() < MIN_BLOCKS {
         return None;
     }
-    let found = bootstrap(&blocks, seed)?;
+    let estimate = bootstrap(&blocks, seed)?;
     let rate = deflated((count, of), 1.0);
     let share = count as f64 / of as f64;
-    let design_effect = found.variance * of as f64 / (share * (1.0 - share));
+    let design_effect = estimate.variance * of as f64 / (share * (1.0 - share));
+
+    // The observations look independent, so Wilson's interval applies.
     if design_effect <= 1.0 {
-        return Some((rate, 1.0));
+        return Some(Resampled {
+            rate,
+            design_effect: 1.0,
+        });
     }
     let rate = Rate {
-        low: found.low,
-        high: found.high,
+        low: estimate.low,
+        high: estimate.high,
         effective: of as f64 / design_effect,
         method: IntervalMethod::BlockBootstrap,
         ..rate
     };
-    Some((rate, design_effect))
+    Some(Resampled {
+        rate,
+        design_effect,
+    })
 }
 
-fn total(parts: &[BlockCounts]) -> (u64, u64) {
-    let totals = parts.iter().map(BlockCounts::total);
-    totals.fold((0, 0), |sum, part| (sum.0 + part.0, sum.1 + part.1))
+fn total(parts: &[BlockCounts]) -> Tally {
+    parts
+        .iter()
+        .map(BlockCounts::total)
+        .fold(Tally::default(), Tally::plus)
 }
 
-const NEAR: usize = 8;
-const MOST_BLOCKS: u32 = 400;
+/// The search for a block begins among this many of the last blocks.
+const RECENT_BLOCKS: usize = 8;
+/// The maximum number of blocks of one part that are resampled. Beyond this, neighbouring blocks are joined.
+const MAX_BLOCKS: u32 = 400;
 /// With fewer blocks, resampling is pointless.
-const FEWEST_BLOCKS: usize = 8;
+const MIN_BLOCKS: usize = 8;
 
 #[cfg(test)]
 mod tests {
@@ -196,7 +257,13 @@ mod tests {
 
     fn tally(blocks: &[(u64, u64)]) -> BlockCounts {
         BlockCounts {
-            blocks: (0..).zip(blocks.iter().copied()).collect(),
+            blocks: (0..)
+                .zip(blocks)
+                .map(|(index, &(count, of))| Block {
+                    index,
+                    tally: Tally { count, of },
+                })
+                .collect(),
             ..BlockCounts::default()
         }
     }
@@ -247,6 +314,6 @@ mod tests {
     fn many_blocks_are_joined() {
         let joined = tally(&[(1, 2); 1000]).joined();
         assert_eq!(joined.len(), 334);
-        assert_eq!(joined.iter().map(|block| block.1).sum::<u64>(), 2000);
+        assert_eq!(joined.iter().map(|(_, of)| of).sum::<u64>(), 2000);
     }
 }

@@ -29,37 +29,60 @@ use tidemark_stats::spread::{Distribution, MS, quantile, spread};
 use tidemark_stats::systematic_sample::SystematicSample;
 use tidemark_stats::words::level;
 
+/// Pairs each write with the first read after it, and computes t* from when the two reached the replicas.
 #[derive(Default)]
 pub(crate) struct Arrivals {
     /// The ages, besides 0, at which P(fresh | age) is reported, by name.
     ages: BTreeMap<String, Span>,
+    /// When each read in flight reached which nodes.
     reads: RecentOperations<ArrivalTimes>,
-    /// When each write reached which replicas, and whether a read has followed.
-    writes: RecentOperations<(ArrivalTimes, bool)>,
+    /// When each recent write reached which replicas.
+    writes: RecentOperations<WriteArrivals>,
     /// Pairs whose write has yet to reach a replica that answered the read.
     open: BTreeMap<OperationId, WriteReadPair>,
     /// t* of all other pairs.
     closed: SystematicSample<TStar>,
+    /// The number of pairs left out because it is unknown when the read reached the replicas.
     unmatched: u64,
+    /// True once any arrival at a replica has been seen.
     knows_arrivals: bool,
-    /// Whether reads use a strategy's own messages, and whether they use built-in ones.
+    /// True if reads have used messages that a strategy defines itself.
     has_protocol: bool,
+    /// True if reads have used the built-in `Fetch` message.
     has_fetches: bool,
 }
 
+/// Some nodes, each with the time at which a message reached it.
 type ArrivalTimes = SmallVec<[(NodeId, PackedDuration); 3]>;
 
+/// When one write reached which replicas.
+#[derive(Default)]
+struct WriteArrivals {
+    times: ArrivalTimes,
+    /// True if a read has followed the write, or if none may be paired with it.
+    is_paired: bool,
+}
+
+/// A write and the first read after it.
 struct WriteReadPair {
+    /// The time block in which the read started.
     block: u32,
+    /// When the write was acknowledged.
     complete: Duration,
     /// The replicas that the write has yet to reach, and how long the read took to reach each.
     awaited: ArrivalTimes,
-    /// The smallest bound so far.
+    /// The smallest t* over the replicas that the write has reached so far.
     t_star: Option<Duration>,
 }
 
-/// t* in nanoseconds, or [`NEVER`], and the time block in which the read started.
-type TStar = (u64, u32);
+/// The result for one pair of a write and a read.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct TStar {
+    /// How long after the write the read would have had to start to be fresh, or [`NEVER`].
+    ns: u64,
+    /// The time block in which the read started.
+    block: u32,
+}
 
 impl Metric for Arrivals {
     /// The estimate, and t-visibility with its 95% interval in the order of [`PROBABILITIES`].
@@ -91,7 +114,10 @@ impl Metric for Arrivals {
             }
             // The replica no longer has this tombstone, so a read that follows is stale although the tombstone had arrived.
             Event::Stored(stored) if stored.method == Method::Collect => {
-                let never_paired = (ArrivalTimes::new(), true);
+                let never_paired = WriteArrivals {
+                    times: ArrivalTimes::new(),
+                    is_paired: true,
+                };
                 *self.writes.touch(stored.at, seen.memory, stored.operation) = never_paired;
             }
             Event::Received {
@@ -149,9 +175,9 @@ impl Metric for Arrivals {
         }
         let mut pairs: Vec<TStar> = self.pairs().collect();
         pairs.sort_unstable();
-        let all: Vec<u64> = pairs.iter().map(|(t, _)| *t).collect();
-        let bound = &all[..all.partition_point(|t| *t < NEVER)];
-        let Some(t_star_ms) = spread(bound, MS) else {
+        let sorted_ns: Vec<u64> = pairs.iter().map(|pair| pair.ns).collect();
+        let finite = &sorted_ns[..sorted_ns.partition_point(|t| *t < NEVER)];
+        let Some(t_star_ms) = spread(finite, MS) else {
             return missing(
                 "this estimate needs both reads and a record of when writes reached the replicas"
                     .to_owned(),
@@ -159,17 +185,17 @@ impl Metric for Arrivals {
         };
         let fresh_at = |age: Span| {
             let mut fresh = BlockCounts::default();
-            let in_time = |t: u64| t <= nanoseconds(age.0);
-            pairs
-                .iter()
-                .for_each(|(t, block)| fresh.add(*block, in_time(*t)));
+            for pair in &pairs {
+                fresh.add(pair.block, pair.ns <= nanoseconds(age.0));
+            }
             shares(&[fresh], run.seed, "t* = 0").whole
         };
-        let share = |edge: u64| all.partition_point(|t| *t <= edge) as f64 / all.len() as f64;
-        let reach = EDGES.partition_point(|edge| bound.last() > Some(edge));
+        let share =
+            |edge: u64| sorted_ns.partition_point(|t| *t <= edge) as f64 / sorted_ns.len() as f64;
+        let edges_reached = EDGES.partition_point(|edge| finite.last() > Some(edge));
         let figures = Figures {
-            pairs: all.len() as u64,
-            never: (all.len() - bound.len()) as u64,
+            pairs: sorted_ns.len() as u64,
+            never: (sorted_ns.len() - finite.len()) as u64,
             unmatched: self.unmatched,
             at_zero: fresh_at(Span::default()),
             fresh_at: (self.ages.iter())
@@ -177,34 +203,16 @@ impl Metric for Arrivals {
                 .collect(),
             t_star_ms,
             quantiles_ms: (0..=PARTS)
-                .map(|part| quantile(&all, f64::from(part) / f64::from(PARTS)))
+                .map(|part| quantile(&sorted_ns, f64::from(part) / f64::from(PARTS)))
                 .take_while(|t| *t < NEVER)
                 .map(|t| t as f64 / MS)
                 .collect(),
-            curve: (EDGES.iter().take(reach + 1))
+            curve: (EDGES.iter().take(edges_reached + 1))
                 .map(|edge| (*edge as f64 / MS, share(*edge)))
                 .collect(),
         };
         let effective = figures.at_zero.effective;
-        let t_visibility = PROBABILITIES.map(|p| {
-            let missing = match quantile(&all, p) {
-                NEVER => {
-                    format!("never {} arrived", level(p))
-                }
-                _ if (all.len() as f64) * (1.0 - p) < 1.0 => {
-                    format!("not enough data: {} writes", all.len())
-                }
-                t => {
-                    // The interval of the share of pairs below t. Pairs are taken to be as correlated as those with t* = 0.
-                    let (low, high) = wilson(p, effective);
-                    let ends = [low, high].map(|p| quantile(&all, p));
-                    let interval =
-                        (ends[1] < NEVER).then(|| (ends[0] as f64 / MS, ends[1] as f64 / MS));
-                    return (MaybeMeasured::Known(t as f64 / MS), interval);
-                }
-            };
-            (MaybeMeasured::Missing(missing), None)
-        });
+        let t_visibility = PROBABILITIES.map(|p| t_visibility(&sorted_ns, p, effective));
         (MaybeMeasured::Known(figures), t_visibility)
     }
 }
@@ -227,14 +235,16 @@ impl Arrivals {
             .chain(open.map(WriteReadPair::t_star))
     }
 
+    /// The distribution of t* over all pairs.
     pub(crate) fn t_star(&self) -> Distribution {
         let mut times = Distribution::default();
-        for (t, _) in self.pairs() {
-            times.add(t.min(spread::NEVER));
+        for pair in self.pairs() {
+            times.add(pair.ns.min(spread::NEVER));
         }
         times
     }
 
+    /// Records that a write reached a replica, and closes its pair if that decides t*.
     fn write_arrives(&mut self, write: OperationId, node: NodeId, at: Duration, memory: Duration) {
         self.knows_arrivals = true;
         if let Some(pair) = self.open.get_mut(&write) {
@@ -246,12 +256,13 @@ impl Arrivals {
             }
             return;
         }
-        let (times, _) = self.writes.touch(at, memory, write);
+        let times = &mut self.writes.touch(at, memory, write).times;
         if !times.iter().any(|(known, _)| *known == node) {
             times.push((node, PackedDuration::of(at)));
         }
     }
 
+    /// Pairs a write with this read, unless an earlier read has followed it. `reached` says when the read arrived at which nodes.
     fn pair(
         &mut self,
         write: OperationId,
@@ -261,22 +272,25 @@ impl Arrivals {
         block: u32,
         memory: Duration,
     ) {
-        let (arrived, is_paired) = self.writes.touch(read.returned, memory, write);
+        let WriteArrivals {
+            times: arrived,
+            is_paired,
+        } = self.writes.touch(read.returned, memory, write);
         if std::mem::replace(is_paired, true) {
             return;
         }
-        let leg = |node: &NodeId| {
-            // What the coordinator of a whole protocol receives for a read are the answers.
-            let is_asked = |to: &NodeId| {
-                to == node
-                    && !(self.has_protocol && !self.has_fetches && read.coordinator == Some(*node))
+        let delay_to = |node: &NodeId| {
+            // With a custom protocol, the messages that a read's coordinator receives are the answers, not the request.
+            let is_coordinator = read.coordinator == Some(*node);
+            let receives_only_answers = is_coordinator && self.has_protocol && !self.has_fetches;
+            let delay = match reached.iter().find(|(to, _)| to == node) {
+                Some((_, at)) if !receives_only_answers => at.time().saturating_sub(read.invoked),
+                _ if is_coordinator => delay_to_own_replica(read),
+                _ => return None,
             };
-            let arrival = reached.iter().find(|(to, _)| is_asked(to));
-            let known = arrival.map(|(_, at)| at.time().saturating_sub(read.invoked));
-            let own = || (read.coordinator == Some(*node)).then(|| own_leg(read));
-            Some((*node, PackedDuration::of(known.or_else(own)?)))
+            Some((*node, PackedDuration::of(delay)))
         };
-        let awaited: Option<ArrivalTimes> = read.answered.iter().map(leg).collect();
+        let awaited: Option<ArrivalTimes> = read.answered.iter().map(delay_to).collect();
         let Some(awaited) = awaited.filter(|awaited| !awaited.is_empty()) else {
             self.unmatched += 1;
             return;
@@ -298,9 +312,36 @@ impl Arrivals {
     }
 }
 
+/// The `p`-quantile of the sorted values of t*, in milliseconds, and its 95% interval if that has an upper end. `effective` is the number
+/// of independent pairs that the values are worth.
+fn t_visibility(
+    sorted_ns: &[u64],
+    p: f64,
+    effective: f64,
+) -> (MaybeMeasured<f64>, Option<(f64, f64)>) {
+    let t = quantile(sorted_ns, p);
+    if t == NEVER {
+        return (
+            MaybeMeasured::Missing(format!("never {} arrived", level(p))),
+            None,
+        );
+    }
+    if (sorted_ns.len() as f64) * (1.0 - p) < 1.0 {
+        let reason = format!("not enough data: {} writes", sorted_ns.len());
+        return (MaybeMeasured::Missing(reason), None);
+    }
+
+    // The interval of the share of pairs below t. Pairs are taken to be as correlated as those with t* = 0.
+    let (low_share, high_share) = wilson(p, effective);
+    let low = quantile(sorted_ns, low_share);
+    let high = quantile(sorted_ns, high_share);
+    let interval = (high < NEVER).then(|| (low as f64 / MS, high as f64 / MS));
+    (MaybeMeasured::Known(t as f64 / MS), interval)
+}
+
 /// Estimates how long a read took to reach its coordinator's own replica, which no message shows: half of the read's
 /// latency if no other replica answered, otherwise 0.
-fn own_leg(read: &Operation) -> Duration {
+fn delay_to_own_replica(read: &Operation) -> Duration {
     match read.answered[..] {
         [_] => read.returned.saturating_sub(read.invoked) / 2,
         _ => Duration::ZERO,
@@ -308,6 +349,7 @@ fn own_leg(read: &Operation) -> Duration {
 }
 
 impl WriteReadPair {
+    /// Records that the write reached `node` at this time, and lowers t* if the read asked that node.
     fn arrive(&mut self, node: NodeId, at: Duration) {
         let Some(index) = self
             .awaited
@@ -321,15 +363,20 @@ impl WriteReadPair {
         self.t_star = Some(self.t_star.map_or(bound, |least| least.min(bound)));
     }
 
+    /// True if no further arrival of the write can lower t*.
     fn is_closed(&self) -> bool {
         self.awaited.is_empty() || self.t_star == Some(Duration::ZERO)
     }
 
     fn t_star(&self) -> TStar {
-        (self.t_star.map_or(NEVER, nanoseconds), self.block)
+        TStar {
+            ns: self.t_star.map_or(NEVER, nanoseconds),
+            block: self.block,
+        }
     }
 }
 
+/// The value of t* for a write that reached none of the replicas that answered the read.
 const NEVER: u64 = u64::MAX;
 /// The number of steps in which quantiles of t* are reported.
 pub const PARTS: u32 = 1000;

@@ -25,32 +25,47 @@ use tidemark_core::time::nanoseconds;
 use tidemark_stats::lookup::grown;
 use tidemark_stats::spread::{Distribution, MS, ONE};
 
+/// Passes the operations of each key to a scorer, which measures how far the key is from linearizable.
 pub(crate) struct Atomicity {
-    /// In nanoseconds.
+    /// The most by which the clocks of two clients can differ, in nanoseconds. Smaller scores count as 0.
     clock_error: u64,
     /// Indexed by the judge's key numbers.
     keys: Vec<Option<KeyScorer>>,
+    /// The scores of the values that the judge has forgotten.
     retired: ValueScores,
+    /// The number of reads that returned a value after it was retired.
     late: u64,
 }
 
 enum KeyScorer {
     Register(Box<Register>),
+    /// A read of the key returned siblings, so the key is no register and has no scores.
     Siblings,
 }
 
+/// The scorer of a key that has always had a single value.
 #[derive(Default)]
 struct Register {
-    stream: OnlineScorer,
-    /// The greatest Γ of a retired value, and that value.
-    worst: Option<(u64, OperationId)>,
+    scorer: OnlineScorer,
+    /// The retired value with the greatest Γ.
+    worst: Option<ScoredValue>,
 }
 
+/// A value and its Γ. Ordered by Γ first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct ScoredValue {
+    gamma: u64,
+    /// The write of the value, or [`OperationId::NONE`] for the initial state.
+    write: OperationId,
+}
+
+/// The Γ scores of a set of values.
 #[derive(Clone, Default)]
 struct ValueScores {
     /// Values with a positive Γ among all values, by the time block in which their writes began.
     positive: BlockCounts,
     gamma: Distribution,
+    /// The number of values whose Γ is only a lower bound.
     at_least: u64,
 }
 
@@ -74,41 +89,45 @@ impl Atomicity {
         }
     }
 
+    /// Passes an operation that has returned to the scorer of its key, whose number is `index`.
     fn returned(&mut self, seen: &ObservedEvent<'_>, operation: &Operation, index: usize) {
-        let Some(Register { stream, .. }) = self.register(index) else {
+        let Some(Register { scorer, .. }) = self.register(index) else {
             return;
         };
         let [start, end] = [operation.invoked, operation.returned].map(nanoseconds);
         match (operation.kind, operation.outcome, &*operation.versions) {
             (OperationKind::Get, ..) if !operation.is_replica_read() => {}
-            (OperationKind::Get, Outcome::Ok, []) => stream.read_nothing(start, end),
+            (OperationKind::Get, Outcome::Ok, []) => scorer.read_nothing(start, end),
             (OperationKind::Get, Outcome::Ok, [version]) => {
                 let value = version.bits();
-                if stream.knows(value) || !seen.judge.is_forgotten(*version) {
-                    stream.read(value, start, end);
+                if scorer.knows(value) || !seen.judge.is_forgotten(*version) {
+                    scorer.read(value, start, end);
                 } else {
                     self.late += 1;
                 }
             }
+
+            // The read returned several versions.
             (OperationKind::Get, ..) => self.keys[index] = Some(KeyScorer::Siblings),
             (OperationKind::Put | OperationKind::Delete, Outcome::Failed, _) => {
-                stream.fail(operation.id.bits())
+                scorer.fail(operation.id.bits())
             }
-            (kind, Outcome::Ok, _) => write(stream, kind, operation.id, start, Some(end)),
-            (kind, Outcome::Unknown, _) => write(stream, kind, operation.id, start, None),
+            (kind, Outcome::Ok, _) => write(scorer, kind, operation.id, start, Some(end)),
+            (kind, Outcome::Unknown, _) => write(scorer, kind, operation.id, start, None),
         }
     }
 
+    /// Takes the final scores of the values of a key that the judge has forgotten, so that memory stays bounded.
     fn retire(&mut self, seen: &ObservedEvent<'_>, index: usize) {
         let Some(Some(KeyScorer::Register(register))) = self.keys.get_mut(index) else {
             return;
         };
         let is_over = |value| seen.judge.is_forgotten(OperationId::from_bits(value));
-        let retired = unlimited(|budget| register.stream.retire(is_over, budget));
+        let retired = unlimited(|budget| register.scorer.retire(is_over, budget));
         for score in retired {
             let block = seen.phases.block(Duration::from_nanos(score.begun));
             self.retired.add(&score, block, self.clock_error);
-            register.worst = register.worst.max(Some(named(&score)));
+            register.worst = register.worst.max(Some(scored_value(&score)));
         }
     }
 }
@@ -121,7 +140,7 @@ impl Metric for Atomicity {
             Event::Invoked(begun) if begun.kind != OperationKind::Get => {
                 if let Some(register) = seen.key.and_then(|index| self.register(index)) {
                     let start = nanoseconds(begun.invoked);
-                    write(&mut register.stream, begun.kind, begun.id, start, None);
+                    write(&mut register.scorer, begun.kind, begun.id, start, None);
                 }
             }
             Event::Returned(operation) => {
@@ -146,7 +165,7 @@ impl Metric for Atomicity {
                 }
                 None => continue,
             };
-            let scores = unlimited(|budget| register.stream.scores(budget));
+            let scores = unlimited(|budget| register.scorer.scores(budget));
             if scores.impossible > 0 {
                 keys.unexplained += 1;
                 continue;
@@ -155,7 +174,7 @@ impl Metric for Atomicity {
                 let block = run.block(Duration::from_nanos(score.begun));
                 values.add(score, block, self.clock_error);
             }
-            let worst = scores.values.iter().map(named).max();
+            let worst = scores.values.iter().map(scored_value).max();
             if let Some(worst) = worst.max(register.worst) {
                 keys.add(name, worst, &scores, self.clock_error);
             }
@@ -169,9 +188,9 @@ impl Metric for Atomicity {
             delta_ms: keys.delta.spread(MS),
             k: keys.k.spread(ONE),
             k_at_least: keys.k_at_least,
-            worst: keys.worst.map(|(_, value, key)| {
+            worst: keys.worst.map(|(worst, key)| {
                 let key = String::from_utf8_lossy(key);
-                match value {
+                match worst.write {
                     OperationId::NONE => format!("of the initial value of {key}"),
                     value => format!("of {value} of {key}"),
                 }
@@ -184,6 +203,7 @@ impl Metric for Atomicity {
     }
 }
 
+/// The scores of all keys, summed up for the report.
 #[derive(Default)]
 struct KeyScores<'a> {
     linearizable: u64,
@@ -191,26 +211,22 @@ struct KeyScores<'a> {
     delta: Distribution,
     k: Distribution,
     k_at_least: u64,
-    worst: Option<(u64, OperationId, &'a Bytes)>,
+    worst: Option<(ScoredValue, &'a Bytes)>,
     with_siblings: u64,
     unexplained: u64,
 }
 
 impl<'a> KeyScores<'a> {
-    fn add(
-        &mut self,
-        name: &'a Bytes,
-        (gamma, value): (u64, OperationId),
-        scores: &Scores,
-        clock_error: u64,
-    ) {
-        if gamma > clock_error {
-            self.worst = self.worst.max(Some((gamma, value, name)));
+    /// Adds a key with its `scores` and its `worst` value. Times up to `clock_error` count as 0.
+    fn add(&mut self, name: &'a Bytes, worst: ScoredValue, scores: &Scores, clock_error: u64) {
+        if worst.gamma > clock_error {
+            self.worst = self.worst.max(Some((worst, name)));
         } else {
             self.linearizable += 1;
         }
-        let told = scores.delta > clock_error;
-        self.delta.add(if told { scores.delta } else { 0 });
+        let exceeds_clock_error = scores.delta > clock_error;
+        self.delta
+            .add(if exceeds_clock_error { scores.delta } else { 0 });
         let (SmallestK::Is(k) | SmallestK::AtLeast(k)) = scores.k;
         self.k_at_least += u64::from(scores.k != SmallestK::Is(k));
         self.two_atomic += u64::from(k <= 2);
@@ -219,6 +235,7 @@ impl<'a> KeyScores<'a> {
 }
 
 impl ValueScores {
+    /// Adds the score of a value whose write began in this time block. A Γ up to `clock_error` counts as 0.
     fn add(&mut self, score: &Score, block: u32, clock_error: u64) {
         let is_positive = score.gamma > clock_error;
         self.positive.add(block, is_positive);
@@ -229,29 +246,32 @@ impl ValueScores {
     }
 }
 
+/// Passes a put or delete to a scorer. `end` is `None` if the write has not been acknowledged.
 fn write(
-    stream: &mut OnlineScorer,
+    scorer: &mut OnlineScorer,
     kind: OperationKind,
     id: OperationId,
     start: u64,
     end: Option<u64>,
 ) {
     match kind {
-        OperationKind::Put => stream.write(id.bits(), start, end),
-        OperationKind::Delete => stream.delete(id.bits(), start, end),
+        OperationKind::Put => scorer.write(id.bits(), start, end),
+        OperationKind::Delete => scorer.delete(id.bits(), start, end),
         OperationKind::Get => {}
     }
 }
 
-fn named(score: &Score) -> (u64, OperationId) {
-    let value = score
-        .value
-        .map_or(OperationId::NONE, OperationId::from_bits);
-    (score.gamma, value)
+fn scored_value(score: &Score) -> ScoredValue {
+    ScoredValue {
+        gamma: score.gamma,
+        write: score
+            .value
+            .map_or(OperationId::NONE, OperationId::from_bits),
+    }
 }
 
-/// Asks without a limit: the work never exceeds sorting what was kept.
-fn unlimited<T>(ask: impl FnOnce(&mut Budget<'_>) -> Result<T, UnknownReason>) -> T {
-    let mut never = || false;
-    ask(&mut Budget::new(usize::MAX, &mut never)).expect("no limit is never reached")
+/// Runs a query of the scorer with an unlimited budget. That is safe, because it never does more than sort what it has kept.
+fn unlimited<T>(query: impl FnOnce(&mut Budget<'_>) -> Result<T, UnknownReason>) -> T {
+    let mut is_cancelled = || false;
+    query(&mut Budget::new(usize::MAX, &mut is_cancelled)).expect("no limit is never reached")
 }

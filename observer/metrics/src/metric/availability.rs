@@ -10,6 +10,7 @@ pub(crate) struct Availability {
     phases: PerPhase<Counts>,
 }
 
+/// The outcomes of the operations of one phase.
 #[derive(Clone, Default)]
 struct Counts {
     /// Indexed by outcome: ok, failed, unknown.
@@ -19,17 +20,22 @@ struct Counts {
     writes: BlockCounts,
 }
 
+/// The availability in one phase, or in the whole run.
 pub(crate) struct AvailabilityResult {
+    /// The numbers of operations that succeeded, failed, and have an unknown outcome.
     pub(crate) outcomes: [u64; 3],
     pub(crate) availability: Rate,
     pub(crate) reads: Rate,
     pub(crate) writes: Rate,
 }
 
+/// The availability of the whole run and of each phase.
 pub(crate) struct AvailabilityByPhase {
     pub(crate) whole: AvailabilityResult,
     pub(crate) phases: Vec<AvailabilityResult>,
+    /// For each phase, the served operations among all, by time block.
     pub(crate) over_time: Vec<BlockCounts>,
+    /// How many operations are worth one independent observation, given that failures cluster in time.
     pub(crate) design_effect: f64,
 }
 
@@ -37,10 +43,13 @@ impl Metric for Availability {
     type Figures = AvailabilityByPhase;
 
     fn observe(&mut self, seen: &ObservedEvent<'_>) {
-        let Some((operation, place)) = seen.load().filter(|(it, _)| is_valid(it)) else {
+        let Some((operation, place)) = seen.load().filter(|(operation, _)| is_valid(operation))
+        else {
             return;
         };
         let counts = self.phases.at(place.phase);
+
+        // An update that did not apply failed as a write, but the store served it.
         let is_ok = operation.is_served();
         let outcome = if is_ok {
             Outcome::Ok
@@ -96,7 +105,7 @@ impl Metric for Availability {
     }
 }
 
-/// Whether an operation counts. A request that no node could ever accept says nothing about the store.
+/// False for a request that no node could ever accept. Such a request says nothing about the store's availability.
 pub(super) fn is_valid(operation: &Operation) -> bool {
     operation.status != "INVALID_ARGUMENT"
 }

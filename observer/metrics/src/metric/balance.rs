@@ -10,6 +10,7 @@ use tidemark_core::id::{NodeId, Role};
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::grown;
 
+/// The metric for how evenly requests are spread over the nodes.
 pub(super) const OF_LOAD: Definition = Definition {
     section: ReportSection::Cost,
     figures: &[FigureDefinition::plain("load_balance", "load balance", Unit::Count).means(
@@ -20,6 +21,7 @@ pub(super) const OF_LOAD: Definition = Definition {
     start: || Box::new(LoadBalance::default()),
 };
 
+/// The metric for how evenly keys are spread over the nodes.
 pub(super) const OF_KEYS: Definition = Definition {
     section: ReportSection::Cost,
     figures: &[FigureDefinition::plain("key_balance", "key balance", Unit::Count)
@@ -29,42 +31,48 @@ pub(super) const OF_KEYS: Definition = Definition {
     start: || Box::new(KeyBalance),
 };
 
-/// By the number of the node.
+/// A count for each node.
 #[derive(Default)]
-struct NodeCounts(Vec<u64>);
+struct NodeCounts {
+    /// Indexed by the number of the node.
+    counts: Vec<u64>,
+}
 
 impl NodeCounts {
+    /// Adds 1 to the count of a node. Gateways are not counted.
     fn add(&mut self, node: NodeId) {
-        *grown(&mut self.0, node.number().into()) += u64::from(node.role() == Role::Node);
+        *grown(&mut self.counts, node.number().into()) += u64::from(node.role() == Role::Node);
     }
 
-    /// An idle node counts, unless it is a spare or has left.
+    /// The mean count divided by the largest one. A node with a count of 0 is included, unless it is a spare or has left.
     fn report(&self, run: &RunContext<'_>) -> Vec<Value> {
         let changes = || {
             run.faults
                 .iter()
-                .filter(|it| it.is_change_of_members() && !it.targets.has_failed)
+                .filter(|fault| fault.is_change_of_members() && !fault.targets.has_failed)
         };
         let is_member = |node| {
-            node <= run.nodes && changes().all(|it| !it.targets.nodes.contains(&NodeId::node(node)))
+            node <= run.nodes
+                && changes().all(|change| !change.targets.nodes.contains(&NodeId::node(node)))
         };
-        let all = 1..=run.nodes.max(self.0.len() as u16);
-        let nodes = all
-            .filter(|node| self.0.get(usize::from(*node)) > Some(&0) || is_member(*node))
+        let node_numbers = 1..=run.nodes.max(self.counts.len() as u16);
+        let nodes = node_numbers
+            .filter(|node| self.counts.get(usize::from(*node)) > Some(&0) || is_member(*node))
             .count();
         vec![Value::Mean {
-            sum: self.0.iter().sum(),
-            of: nodes as u64 * self.0.iter().max().unwrap_or(&0),
+            sum: self.counts.iter().sum(),
+            of: nodes as u64 * self.counts.iter().max().unwrap_or(&0),
         }]
     }
 }
 
 #[derive(Default)]
 struct LoadBalance {
-    /// By the requests of quorums, which also count if their answers come too late.
+    /// Counts the `Store` and `Fetch` requests that replicas receive, even if their answers come too late, and the coordinated operations.
     requested: NodeCounts,
+    /// True if any such request was seen, which means that the store uses quorums.
     has_requests: bool,
-    /// By the nodes that answers name, for other kinds of replication.
+    /// Counts the nodes that each answer names. This is used for stores without quorums.
     named: NodeCounts,
 }
 
@@ -82,23 +90,27 @@ impl Metric for LoadBalance {
         {
             self.requested.add(*to);
             self.has_requests = true;
-        } else if let Some((operation, _)) = seen.load().filter(|it| it.0.is_served()) {
+        } else if let Some((operation, _)) = seen.load()
+            && operation.is_served()
+        {
             let coordinator = operation.coordinator.unwrap_or(operation.asked);
             self.requested.add(coordinator);
-            let replicas = operation.answered.iter().filter(|it| **it != coordinator);
-            replicas
-                .chain([&coordinator])
-                .for_each(|it| self.named.add(*it));
+            for replica in &operation.answered {
+                if *replica != coordinator {
+                    self.named.add(*replica);
+                }
+            }
+            self.named.add(coordinator);
         }
     }
 
     fn report(&self, run: &RunContext<'_>) -> Vec<Value> {
-        if self.has_requests {
+        let counts = if self.has_requests {
             &self.requested
         } else {
             &self.named
-        }
-        .report(run)
+        };
+        counts.report(run)
     }
 }
 
@@ -111,12 +123,12 @@ impl Metric for KeyBalance {
 
     fn report(&self, run: &RunContext<'_>) -> Vec<Value> {
         let mut counts = NodeCounts::default();
-        run.holdings
-            .keys()
-            .iter()
-            .filter(|_| !run.has_hidden_keys)
-            .flat_map(|key| key.holders())
-            .for_each(|node| counts.add(node));
+        // After a bulk load, the history lacks most keys, so the figure gets no value.
+        if !run.has_hidden_keys {
+            for node in run.holdings.keys().iter().flat_map(|key| key.holders()) {
+                counts.add(node);
+            }
+        }
         counts.report(run)
     }
 }

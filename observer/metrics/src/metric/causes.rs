@@ -13,23 +13,27 @@ use tidemark_core::event::{DetailLevel, Event, Operation, StoreEvent};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_stats::lookup::FastMap;
 
+/// Counts stale reads by their cause, and by the mechanism that later brought the missed write.
 pub(crate) struct Causes {
     evidence: Evidence,
     reads: u64,
     rows: BTreeMap<Attribution, CauseCounts>,
-    /// For each replica and key, by the judge's number.
+    /// The missed writes that have not arrived yet, by replica and by the judge's number of the key.
     lacking: FastMap<(NodeId, Option<usize>), MissingWrites>,
     /// The last stale read, and why it was stale.
     last: Option<(OperationId, Attribution)>,
 }
 
-/// The missing writes, and how many reads of each row missed them.
+/// For each write that a replica lacks: how many reads missed it, by the cause of each miss.
 type MissingWrites = BTreeMap<OperationId, BTreeMap<Attribution, u64>>;
 
+/// The stale reads that have one cause and fault.
 #[derive(Default)]
 struct CauseCounts {
     reads: u64,
+    /// How many of the reads missed a write that later arrived, by what brought it.
     cured: BTreeMap<RepairMechanism, u64>,
+    /// The first few reads, as examples.
     witnesses: Vec<OperationId>,
     /// The newest write that the first witness missed.
     missed: Option<OperationId>,
@@ -46,11 +50,12 @@ impl Causes {
         }
     }
 
-    /// Whether the store reports no messages.
+    /// True if the store is not Tidemark's own and reports no messages, so that causes can only be likely.
     pub(crate) fn is_outside(&self) -> bool {
         self.evidence.is_outside()
     }
 
+    /// The most recent stale read, and why it was stale.
     pub(crate) fn last(&self) -> Option<&(OperationId, Attribution)> {
         self.last.as_ref()
     }
@@ -67,7 +72,9 @@ impl Metric for Causes {
             self.cure(seen.judge, stored);
         }
         let missed = seen.judge.missed();
-        if let (Some((read, _)), false) = (seen.answered_read(), missed.is_empty()) {
+        if let Some((read, _)) = seen.answered_read()
+            && !missed.is_empty()
+        {
             self.label(read, seen.key, missed);
         }
     }
@@ -77,14 +84,19 @@ impl Metric for Causes {
         let is_likely = lacks.is_some() && run.lacks(DetailLevel::Faults).is_none();
         let is_found = (self.rows.keys()).any(|blame| blame.cause != Cause::Unmatched);
         let is_outside = self.is_outside() || run.holdings.inventory().is_some();
-        if let Some(reason) = lacks.filter(|_| !(is_likely && is_outside && is_found)) {
+
+        // Without every event, likely causes are still reported for another store, provided that any was found.
+        let has_likely_causes = is_likely && is_outside && is_found;
+        if let Some(reason) = lacks
+            && !has_likely_causes
+        {
             return MaybeMeasured::Missing(reason);
         }
         let row = |(blame, row): (&Attribution, &CauseCounts)| {
             let cured: u64 = row.cured.values().sum();
-            let left = (RepairMechanism::Nothing, row.reads - cured);
+            let never_cured = (RepairMechanism::Nothing, row.reads - cured);
             let cures = row.cured.iter().map(|(cure, reads)| (*cure, *reads));
-            let cures = cures.chain([left]);
+            let cures = cures.chain([never_cured]);
             // Without messages, it is not known what brought a write.
             let cures = cures.filter(|(_, reads)| *reads > 0 && !is_likely);
             CauseRow {
@@ -105,6 +117,7 @@ impl Metric for Causes {
 }
 
 impl Causes {
+    /// Finds and counts the cause of a stale read, and starts to wait for the newest missed write at the replica to blame.
     fn label(&mut self, read: &Operation, key: Option<usize>, missed: &[(OperationId, Duration)]) {
         self.reads += 1;
         let (blame, node) = self.evidence.label(read, missed);
@@ -113,13 +126,13 @@ impl Causes {
         let row = self.rows.entry(blame.clone()).or_default();
         row.reads += 1;
         row.missed = row.missed.or(newest.map(|(write, _)| *write));
-        if row.witnesses.len() < WITNESSES {
+        if row.witnesses.len() < MAX_WITNESSES {
             row.witnesses.push(read.id);
         }
         if let (Some(node), Some((write, _))) = (node, newest) {
             let place = (node, key);
             let lacking = self.lacking.entry(place).or_default();
-            if lacking.len() == MOST_LACKED {
+            if lacking.len() == MAX_AWAITED {
                 // The oldest write is the least likely to arrive.
                 lacking.pop_first();
             }
@@ -127,7 +140,7 @@ impl Causes {
         }
     }
 
-    /// Looks for missing writes among what a replica holds now.
+    /// Checks whether a replica has just stored a write that reads had missed there, and credits the mechanism that brought it.
     fn cure(&mut self, judge: &StalenessJudge, stored: &StoreEvent) {
         let place = (stored.node, judge.number(&stored.key));
         let Some(lacking) = self.lacking.get_mut(&place) else {
@@ -156,5 +169,6 @@ impl Causes {
     }
 }
 
-const WITNESSES: usize = 5;
-const MOST_LACKED: usize = 1 << 10;
+const MAX_WITNESSES: usize = 5;
+/// The maximum number of missed writes that are awaited for one key at one replica.
+const MAX_AWAITED: usize = 1 << 10;

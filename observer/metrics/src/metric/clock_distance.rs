@@ -57,6 +57,7 @@ struct ClockDistance {
     blocks: BTreeMap<u32, TimeBlock>,
 }
 
+/// The number, the sum and the maximum of the L1 distances of the reads in one block of time.
 #[derive(Default)]
 struct TimeBlock {
     reads: u64,
@@ -67,20 +68,21 @@ struct TimeBlock {
 /// The counters of each actor that has written a key, sorted by actor.
 #[derive(Default)]
 struct KeyCounters {
-    /// When its first write was complete.
+    /// When the first write of the key was complete.
     first: Option<Duration>,
     actors: SmallVec<[ActorCounters; 1]>,
 }
 
+/// The history of one actor's entry in the clocks of a key's complete writes.
 struct ActorCounters {
     actor: Actor,
-    /// Its entry in the reference now.
+    /// The actor's highest counter in any complete write of the key.
     latest: u64,
-    /// When the actor's entry in the reference rose, and to what. The first one may be older than any read.
+    /// When `latest` rose, and to which value. The first entry may be older than any read in flight.
     rises: VecDeque<(Duration, u64)>,
-    /// Its recent dots, sorted, and when the write behind each was complete.
+    /// The counters of the actor's recent writes, sorted, each with the time at which the write was complete.
     dots: VecDeque<(u64, Duration)>,
-    /// The counters of older dots, as sorted runs with both ends included.
+    /// The counters of older writes, as sorted ranges that include both ends.
     old: Vec<(u64, u64)>,
 }
 
@@ -105,8 +107,9 @@ impl Metric for ClockDistance {
     }
 
     fn report(&self, _: &RunContext<'_>) -> Vec<Value> {
-        let all = [&self.l1, &self.l_infinity, &self.version_lag];
-        all.map(|distances| Value::Spread(distances.spread(ONE)))
+        let distributions = [&self.l1, &self.l_infinity, &self.version_lag];
+        distributions
+            .map(|distances| Value::Spread(distances.spread(ONE)))
             .to_vec()
     }
 
@@ -124,12 +127,15 @@ impl Metric for ClockDistance {
 }
 
 impl ClockDistance {
+    /// Compares the clock that a read returned with the clocks of the writes that were complete when it began.
     fn measure(&mut self, read: &Operation, key: usize, place: Option<PhaseAndBlock>) {
         let is_written = |key: &&KeyCounters| key.first.is_some_and(|first| first <= read.invoked);
         let Some(key) = self.keys.get(key).filter(is_written) else {
             return;
         };
-        let (mut sum, mut largest, mut lag) = (0_u64, 0, 0);
+        let mut sum = 0_u64;
+        let mut largest = 0;
+        let mut lag = 0;
         for counters in &key.actors {
             let entry = read
                 .clock
@@ -139,6 +145,8 @@ impl ClockDistance {
             if known >= counters.latest {
                 continue;
             }
+
+            // Writes that completed after the read began do not count, so take the counter as it was then.
             let mut rises = counters.rises.iter().rev();
             let reference = rises.find(|(at, _)| *at <= read.invoked);
             if let Some((_, counter)) = reference.filter(|(_, counter)| *counter > known) {
@@ -167,8 +175,10 @@ impl KeyCounters {
         let is_own = |(actor, _): &&(Actor, u64)| Some(actor.node()) == write.coordinator;
         let dot = write.clock.iter().filter(is_own).max();
         for entry @ (actor, counter) in &write.clock {
-            let found = self.actors.binary_search_by_key(actor, |it| it.actor);
-            let index = found.unwrap_or_else(|index| {
+            let position = self
+                .actors
+                .binary_search_by_key(actor, |counters| counters.actor);
+            let index = position.unwrap_or_else(|index| {
                 self.actors.insert(index, ActorCounters::of(*actor));
                 index
             });
@@ -195,6 +205,7 @@ impl ActorCounters {
         }
     }
 
+    /// Records a new highest counter, and drops the history that no read since `oldest` can need.
     fn rise(&mut self, counter: u64, now: Duration, oldest: Duration) {
         self.latest = counter;
         self.rises.push_back((now, counter));
@@ -203,6 +214,7 @@ impl ActorCounters {
         }
     }
 
+    /// Records the counter of a write that completed `now`, and moves those from before `oldest` into the compact ranges.
     fn add_dot(&mut self, counter: u64, now: Duration, oldest: Duration) {
         if self.dots.back().is_some_and(|(last, _)| *last < counter) {
             self.dots.push_back((counter, now));
@@ -220,7 +232,7 @@ impl ActorCounters {
         }
     }
 
-    /// How many dots from `first` to `last` belong to writes that were complete by `at`.
+    /// Counts the writes with counters from `first` to `last`, inclusive, that were complete by `at`.
     fn count(&self, first: u64, last: u64, at: Duration) -> u64 {
         let recent = self.dots.iter().rev().take_while(|(dot, _)| *dot >= first);
         let recent = recent.filter(|(dot, finish)| *dot <= last && *finish <= at);
@@ -231,7 +243,8 @@ impl ActorCounters {
     }
 }
 
-/// Whether a clock counts events. That of last-write holds a time in nanoseconds, which no count comes near.
+/// True if the entries of a clock count events. A last-write-wins clock holds a time in nanoseconds instead, which is far larger than any
+/// count.
 fn is_vector(clock: &[(Actor, u64)]) -> bool {
     !clock.is_empty() && clock.iter().all(|(_, counter)| *counter < 1 << 48)
 }

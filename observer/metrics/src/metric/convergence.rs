@@ -8,37 +8,43 @@ use super::{Metric, ObservedEvent, RunContext};
 use crate::figures::{Convergence as Figures, MaybeMeasured, NamedValue, ReplicaComparison};
 use crate::replica_contents::{ReplicaContents, restarted};
 use std::time::Duration;
-use tidemark_core::event::{Event, FaultSpan, Milestone};
+use tidemark_core::event::{Event, FaultSpan, Milestone, StoreEvent};
 use tidemark_core::id::NodeId;
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::FastSet;
 
+/// Tracks which keys have differing replicas, and when the last of them became equal.
 #[derive(Default)]
 pub(crate) struct Convergence {
+    /// The keys whose replicas differ at present.
     diverged: KeySet,
     healed: Option<Duration>,
     diverged_at_heal: u64,
+    /// True if the replicas of any key were known when the faults ended.
     was_known_at_heal: bool,
-    /// The nodes of which anything is known, and the first that became known only long after healing.
+    /// For a store that is inspected by reads: the nodes that have answered one.
     known_nodes: FastSet<NodeId>,
+    /// The first node whose first answer came too long after healing to show what it held then.
     late_node: Option<NodeId>,
+    /// When `diverged` last became empty.
     equal_since: Duration,
+    /// The partitions that have not ended yet.
     partitions: Vec<FaultSpan>,
-    parted: Option<PartitionAftermath>,
+    aftermath: Option<PartitionAftermath>,
 }
 
-/// How long after healing the first answer of a node still counts as what it held then.
+/// A node's first answer counts as its state at the time of healing if it comes within this time.
 const READ_WITHIN: Duration = Duration::from_secs(1);
 
 /// Keys, by their indices in the holdings.
 type KeySet = FastSet<usize>;
 
-/// What the last partition to end left behind.
+/// The divergence that the most recently ended partition left behind.
 struct PartitionAftermath {
     ended: Duration,
-    /// Keys whose replicas have differed ever since.
+    /// The keys whose replicas have differed ever since the partition ended.
     keys: KeySet,
-    /// When the last of these keys became equal.
+    /// When a key was last removed from `keys` because its replicas had become equal.
     equal: Duration,
 }
 
@@ -54,22 +60,7 @@ impl Metric for Convergence {
                 self.partitions.push((**span).clone());
             }
             Event::Placed { .. } => self.compare(seen.holdings),
-            Event::Stored(stored) => {
-                self.compare(seen.holdings);
-                if stored.method == Method::Get
-                    && self.known_nodes.insert(stored.node)
-                    && self.healed.is_some_and(|at| stored.at > at + READ_WITHIN)
-                {
-                    self.late_node.get_or_insert(stored.node);
-                }
-                if let Some(parted) = &mut self.parted
-                    && let Some((key, _)) = seen.holdings.current()
-                    && !self.diverged.contains(&key)
-                    && parted.keys.remove(&key)
-                {
-                    parted.equal = stored.at;
-                }
-            }
+            Event::Stored(stored) => self.on_stored(stored, seen.holdings),
             Event::Milestone {
                 at,
                 milestone: Milestone::Healed,
@@ -78,6 +69,8 @@ impl Metric for Convergence {
                 let mut keys = seen.holdings.keys().iter();
                 self.was_known_at_heal = keys.any(|key| !key.replicas.is_empty());
             }
+
+            // A restart can change what a node holds of every key.
             event if restarted(event).is_some() => {
                 let keys = seen.holdings.keys().iter().enumerate();
                 let diverged = keys.filter(|(_, key)| !key.is_equal_everywhere());
@@ -105,17 +98,19 @@ impl Metric for Convergence {
                 "the keys could not be read when the faults ended: there were too many, or the nodes did not answer".to_owned(),
             );
         }
-        if let Some(node) = self.late_node.filter(|_| self.diverged.is_empty()) {
+        if let Some(node) = self.late_node
+            && self.diverged.is_empty()
+        {
             return MaybeMeasured::Missing(format!("{node} did not answer when the faults ended"));
         }
         MaybeMeasured::Known(Figures {
             keys,
             diverged_at_heal: self.diverged_at_heal,
             diverged_at_end: self.diverged.len() as u64,
-            after_partition_s: (self.parted.as_ref())
+            after_partition_s: (self.aftermath.as_ref())
                 // What replicas held when the partition ended is not in an inventory.
-                .filter(|parted| parted.keys.is_empty() && !is_inventory)
-                .map(|parted| (parted.equal - parted.ended).as_secs_f64()),
+                .filter(|aftermath| aftermath.keys.is_empty() && !is_inventory)
+                .map(|aftermath| (aftermath.equal - aftermath.ended).as_secs_f64()),
             after_heal_s: (self.diverged.is_empty())
                 .then(|| self.equal_since.saturating_sub(healed).as_secs_f64()),
         })
@@ -123,11 +118,12 @@ impl Metric for Convergence {
 }
 
 impl Convergence {
+    /// The number of keys whose replicas differ at present.
     pub(crate) fn diverged_keys(&self) -> u64 {
         self.diverged.len() as u64
     }
 
-    /// What the last reads found; `None` if the nodes report what they hold.
+    /// For a store that is inspected by final reads: how many keys had differing replicas. `None` if the nodes report what they hold.
     pub(crate) fn last_reads(&self, run: &RunContext<'_>) -> Option<NamedValue> {
         run.holdings.inventory()?;
         let diverged = self.diverged.len() as u64;
@@ -137,12 +133,34 @@ impl Convergence {
         }))
     }
 
+    /// Compares the replicas of a key after one of them has changed or has been read.
+    fn on_stored(&mut self, stored: &StoreEvent, holdings: &ReplicaContents) {
+        self.compare(holdings);
+
+        // If a node is first read long after healing, it is unknown when it caught up.
+        if stored.method == Method::Get
+            && self.known_nodes.insert(stored.node)
+            && self.healed.is_some_and(|at| stored.at > at + READ_WITHIN)
+        {
+            self.late_node.get_or_insert(stored.node);
+        }
+
+        if let Some(aftermath) = &mut self.aftermath
+            && let Some((key, _)) = holdings.current()
+            && !self.diverged.contains(&key)
+            && aftermath.keys.remove(&key)
+        {
+            aftermath.equal = stored.at;
+        }
+    }
+
+    /// If a partition has ended by `now`, starts to wait for the keys that are diverged at this point.
     fn end_partitions(&mut self, now: Duration) {
         let ended = self.partitions.iter().map(|span| span.until);
         let ended = ended.filter(|until| *until <= now).max();
         self.partitions.retain(|span| span.until > now);
         if let Some(ended) = ended {
-            self.parted = Some(PartitionAftermath {
+            self.aftermath = Some(PartitionAftermath {
                 ended,
                 keys: self.diverged.clone(),
                 equal: ended,
@@ -152,11 +170,14 @@ impl Convergence {
 
     /// Compares the replicas of the last event's key.
     fn compare(&mut self, holdings: &ReplicaContents) {
-        match holdings.current() {
-            Some((index, key)) if key.is_equal_everywhere() => self.diverged.remove(&index),
-            Some((index, _)) => self.diverged.insert(index),
-            None => false,
+        let Some((index, key)) = holdings.current() else {
+            return;
         };
+        if key.is_equal_everywhere() {
+            self.diverged.remove(&index);
+        } else {
+            self.diverged.insert(index);
+        }
     }
 }
 

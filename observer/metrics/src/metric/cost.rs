@@ -1,6 +1,6 @@
 //! Messages and bytes per operation: all network traffic after the warm-up, also while the run settles, divided by the load's operations.
 //!
-//! Background traffic such as gossip, hints and sweeps counts too, since it also makes reads fresher. The price of
+//! Background traffic such as gossip, hints and anti-entropy counts too, since it also makes reads fresher. The price of
 //! freshness is computed between the cells of a sweep (`FreshnessCost`), because a single run has nothing to
 //! compare with.
 //!
@@ -38,7 +38,7 @@ pub(super) const DEFINITION: Definition = Definition {
             "the part of the bytes per operation that nodes and gateways send to nodes and gateways in other sites; no value with fewer than two sites",
         ),
     ],
-    // It needs every fate. The history of programs has them, although they report nothing else.
+    // The metric needs every message, but checks that itself: a history of programs has them all, although it has no other detail.
     needs: DetailLevel::None,
     wants: &[EventClass::Operations, EventClass::Fates],
     start: || Box::new(Cost::default()),
@@ -51,20 +51,27 @@ struct Cost {
     bytes: u64,
     has_sites: bool,
     between_sites: u64,
-    /// Whether the history has messages that no fault touched.
+    /// True if the history has messages that no fault touched, which means that it has all messages.
     has_all_fates: bool,
-    /// By sender and receiver.
+    /// The traffic of each link, by sender and receiver.
     traffic: FastMap<(NodeId, NodeId), Vec<MethodTraffic>>,
 }
 
-/// The name of a method, with its messages and their bytes.
-type MethodTraffic = (String, [u64; 2]);
+/// The messages of one method on one link.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct MethodTraffic {
+    method: String,
+    messages: u64,
+    bytes: u64,
+}
 
 impl Cost {
+    /// True if the history has every message, so that the totals are meaningful.
     fn is_complete(&self, run: &RunContext<'_>) -> bool {
         self.has_all_fates || run.detail == DetailLevel::All
     }
 
+    /// Adds a message to the traffic of its link and method.
     fn count(&mut self, message: &MessageRecord) {
         let link = match message.direction {
             Direction::Request => (message.from, message.to),
@@ -73,12 +80,18 @@ impl Cost {
         let methods = self.traffic.entry(link).or_default();
         let index = methods
             .iter()
-            .position(|(method, _)| *method == *message.method);
+            .position(|traffic| traffic.method == *message.method);
         let index = index.unwrap_or_else(|| {
-            methods.push((message.method.to_string(), [0; 2]));
+            methods.push(MethodTraffic {
+                method: message.method.to_string(),
+                messages: 0,
+                bytes: 0,
+            });
             methods.len() - 1
         });
-        let [messages, bytes] = &mut methods[index].1;
+        let MethodTraffic {
+            messages, bytes, ..
+        } = &mut methods[index];
         *messages += 1;
         *bytes += u64::from(message.size);
     }
@@ -110,19 +123,24 @@ impl Metric for Cost {
     fn file(&self, run: &RunContext<'_>) -> Option<(String, String)> {
         let mut rows = Vec::new();
         for (link, methods) in &self.traffic {
-            rows.extend(
-                methods
-                    .iter()
-                    .map(|(method, counts)| (link, method, counts)),
-            );
+            rows.extend(methods.iter().map(|traffic| (link, traffic)));
         }
         rows.sort();
         let mut text = "from,to,method,messages,bytes\n".to_owned();
-        for ((from, to), method, [messages, bytes]) in rows {
-            // Programs name their own types of messages.
-            let method = match method.contains([',', '"', '\n', '\r']) {
-                true => format!("\"{}\"", method.replace('"', "\"\"")),
-                false => method.clone(),
+        for (
+            (from, to),
+            MethodTraffic {
+                method,
+                messages,
+                bytes,
+            },
+        ) in rows
+        {
+            // Programs name their own types of messages, so a name may need CSV quoting.
+            let method = if method.contains([',', '"', '\n', '\r']) {
+                format!("\"{}\"", method.replace('"', "\"\""))
+            } else {
+                method.clone()
             };
             text += &format!("{from},{to},{method},{messages},{bytes}\n");
         }

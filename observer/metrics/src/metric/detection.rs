@@ -13,24 +13,32 @@ use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_stats::spread::{Distribution, MS};
 
+/// Compares the beliefs of the failure detectors with the real crashes.
 #[derive(Default)]
 pub(crate) struct Detection {
-    /// For each node, those that monitor it, each with its wrong belief that the node is down, if it has one.
+    /// For each node, the nodes that monitor it. The value is set while a monitor wrongly believes the node to be down.
     watchers: BTreeMap<NodeId, BTreeMap<NodeId, Option<WrongBelief>>>,
+    /// The nodes that are down at present.
     crashes: BTreeMap<NodeId, Crash>,
+    /// The number of crashes that at least one monitor had to detect.
     crashed: u64,
-    /// Pairs of a crash and a node that monitored the crashed one.
+    /// The number of pairs of a crash and a node that had to detect it.
     watched: u64,
     detected: u64,
+    /// The time from a crash until the first monitor detected it.
     first: Distribution,
+    /// The time from a crash until each monitor detected it.
     each: Distribution,
+    /// The time from a crash until the last monitor detected it.
     all: Distribution,
+    /// The time from a crash until a probe of the node first failed.
     first_probe: Distribution,
-    /// Sum of the same times, each rounded down to whole seconds.
+    /// The sum of the times in `first_probe`, each rounded down to whole seconds.
     first_probe_whole_s: u64,
     errors: DetectorMistakes,
 }
 
+/// How often failure detectors were wrong about a running node, and how long the false positives lasted.
 #[derive(Default)]
 struct DetectorMistakes {
     failed_probes: u64,
@@ -39,15 +47,17 @@ struct DetectorMistakes {
     lasted: Distribution,
 }
 
-/// Since when a belief has been wrong, and whether it began in the measured time.
+/// A node's belief that a running node is down.
 #[derive(Clone, Copy)]
 struct WrongBelief {
     since: Duration,
     is_measured: bool,
 }
 
+/// A crash of a node that has not restarted yet.
 struct Crash {
     at: Duration,
+    /// The monitors that have not detected the crash yet.
     unaware: BTreeSet<NodeId>,
     is_noticed: bool,
     is_probed: bool,
@@ -99,7 +109,8 @@ impl Metric for Detection {
         let lengths = run.phases.iter().map(|phase| phase.until - phase.from);
         let minutes = lengths.sum::<Duration>().as_secs_f64() / 60.0;
         let per_minute = |count: u64| (minutes > 0.0).then(|| count as f64 / minutes);
-        let (errors, probed) = (&self.errors, self.first_probe.count());
+        let errors = &self.errors;
+        let probed = self.first_probe.count();
         MaybeMeasured::Known(Figures {
             crashes: self.crashed,
             detected: deflated((self.detected, self.watched), 1.0),
@@ -119,6 +130,7 @@ impl Metric for Detection {
 }
 
 impl Detection {
+    /// The detection times and the lengths of false positives, with their tags in `histograms.hlog`.
     pub(crate) fn distributions(&self) -> [(String, Distribution); 2] {
         [
             ("time_to_detect", &self.each),
@@ -127,8 +139,10 @@ impl Detection {
         .map(|(name, distribution)| (name.to_owned(), distribution.clone()))
     }
 
+    /// Compares what a node believes or suspects about `peer` with whether `peer` has really crashed.
     fn on_belief(&mut self, upkeep: &MaintenanceEvent, peer: NodeId, is_measured: bool) {
-        let (observer, at) = (upkeep.node, upkeep.at);
+        let observer = upkeep.node;
+        let at = upkeep.at;
         let crash = self.crashes.get_mut(&peer);
         match (upkeep.kind, crash) {
             (MaintenanceKind::BelievesUp, crash) => {
@@ -200,15 +214,19 @@ impl Detection {
         }
     }
 
-    /// Waits for the monitoring nodes to notice. The crashed node's own beliefs end with it.
+    /// Records that a node has crashed, and starts to wait for its monitors to notice.
     fn crash(&mut self, node: NodeId, at: Duration) {
         let mut unaware = BTreeSet::new();
         for (observer, wrong) in self.watchers.entry(node).or_default() {
-            match wrong.take() {
-                Some(wrong) => self.errors.end(Some(wrong), at),
-                None => drop(unaware.insert(*observer)),
+            // A monitor that already believed the node to be down has nothing to detect.
+            if wrong.is_some() {
+                self.errors.end(wrong.take(), at);
+            } else {
+                unaware.insert(*observer);
             }
         }
+
+        // The crashed node no longer monitors others, and cannot detect their crashes.
         for watchers in self.watchers.values_mut() {
             watchers.remove(&node);
         }
@@ -228,7 +246,7 @@ impl Detection {
 }
 
 impl DetectorMistakes {
-    /// Ends a wrong belief, because it changed or came true.
+    /// Records how long a false positive lasted. It ends when the belief changes, or when the node really crashes.
     fn end(&mut self, wrong: Option<WrongBelief>, at: Duration) {
         if let Some(wrong) = wrong.filter(|wrong| wrong.is_measured) {
             self.lasted.add_time(at.saturating_sub(wrong.since));

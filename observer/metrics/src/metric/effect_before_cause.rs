@@ -12,7 +12,7 @@ use crate::tally::{BlockCounts, shares};
 use tidemark_core::event::DetailLevel;
 use tidemark_core::id::OperationId;
 
-/// The figure's name.
+/// The name of the figure for the share of reads that saw an effect before its cause.
 pub const EFFECT_BEFORE_CAUSE: &str = "effect_before_cause";
 
 pub(super) const DEFINITION: Definition = Definition {
@@ -49,7 +49,10 @@ impl Metric for EffectBeforeCause {
         let is_broken = match finding {
             CausalityResult::Kept => false,
             CausalityResult::Misses(_) => true,
-            CausalityResult::Unknown => return self.unknown += 1,
+            CausalityResult::Unknown => {
+                self.unknown += 1;
+                return;
+            }
         };
         self.reads.at(place.phase).add(place.block, is_broken);
         if is_broken && self.examples.len() < EXAMPLES {

@@ -13,13 +13,16 @@ use tidemark_core::id::OperationId;
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_stats::by_operation::RecentOperations;
 
+/// Counts the messages, operations and machines that each fault has affected.
 #[derive(Default)]
 pub(crate) struct FaultExposure {
-    operations: RecentOperations<ActiveFaults>,
+    /// The faults that have touched each recent operation.
+    operations: RecentOperations<TouchedOperation>,
+    /// The number of operations that any fault touched.
     touched: PerPhase<u64>,
     messages: PerPhase<MessageCounts>,
-    /// By the fault's start and name.
-    faults: BTreeMap<(Duration, String), AffectedCounts>,
+    /// What each fault has affected.
+    faults: BTreeMap<FaultId, AffectedCounts>,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -28,6 +31,7 @@ struct MessageCounts {
     touched: u64,
 }
 
+/// What one fault has affected. `machines` counts state changes of machines, or adoptions of a new member list.
 #[derive(Default)]
 struct AffectedCounts {
     messages: u64,
@@ -35,11 +39,29 @@ struct AffectedCounts {
     machines: u64,
 }
 
+/// The faults that have touched the messages of one operation.
 #[derive(Default)]
-struct ActiveFaults {
-    /// The phase in which it began, if it belongs to the load and has returned.
+struct TouchedOperation {
+    /// The phase in which the operation began, if it is measured and has returned.
     phase: Option<usize>,
-    faults: Vec<(Duration, String)>,
+    faults: Vec<FaultId>,
+}
+
+/// Identifies a fault. All repetitions in a series have the same ID.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct FaultId {
+    from: Duration,
+    name: String,
+}
+
+impl FaultId {
+    fn of(span: &FaultSpan) -> Self {
+        let (from, _) = span.extent();
+        Self {
+            from,
+            name: span.name.clone(),
+        }
+    }
 }
 
 pub(crate) struct ExposureResult {
@@ -48,6 +70,7 @@ pub(crate) struct ExposureResult {
     pub(crate) faults: Vec<FaultFigures>,
 }
 
+/// How many messages a phase had, and how many messages and operations a fault touched in it.
 pub(crate) struct PhaseExposure {
     pub(crate) messages: MaybeMeasured<u64>,
     pub(crate) messages_touched: MaybeMeasured<u64>,
@@ -96,14 +119,10 @@ impl Metric for FaultExposure {
     }
 
     fn report(&self, run: &RunContext<'_>) -> ExposureResult {
-        let known = |needed: DetailLevel, count: u64| match run.lacks(needed) {
-            None => MaybeMeasured::Known(count),
-            Some(reason) => MaybeMeasured::Missing(reason),
-        };
         let touches = |messages: MessageCounts, operations: u64| PhaseExposure {
-            messages: known(DetailLevel::All, messages.all),
-            messages_touched: known(DetailLevel::Faults, messages.touched),
-            operations_touched: known(DetailLevel::All, operations),
+            messages: if_recorded(run, DetailLevel::All, messages.all),
+            messages_touched: if_recorded(run, DetailLevel::Faults, messages.touched),
+            operations_touched: if_recorded(run, DetailLevel::All, operations),
         };
         let operations = self.touched.all(run);
         let messages = self.messages.all(run);
@@ -111,37 +130,13 @@ impl Metric for FaultExposure {
             all: messages.iter().map(|messages| messages.all).sum(),
             touched: messages.iter().map(|messages| messages.touched).sum(),
         };
-        let nothing = AffectedCounts::default();
-        let fault = |span: &FaultSpan| {
-            let (from, until) = span.extent();
-            let touched = self
-                .faults
-                .get(&(span.extent().0, span.name.clone()))
-                .unwrap_or(&nothing);
-            let any = known(DetailLevel::Faults, touched.messages);
-            FaultFigures {
-                name: span.name.clone(),
-                kind: span.kind.clone(),
-                about: span.about.clone(),
-                from_s: from.as_secs_f64(),
-                until_s: until.as_secs_f64(),
-                messages: any.clone(),
-                operations: known(DetailLevel::All, touched.operations),
-                machines: touched.machines,
-                // The runner says if a command has failed.
-                vacuous: if span.kind == FaultSpan::COMMAND {
-                    MaybeMeasured::Known(false)
-                } else if is_machines(span) || span.is_change_of_members() {
-                    MaybeMeasured::Known(touched.machines == 0)
-                } else {
-                    any.map(|messages| *messages == 0)
-                },
-            }
-        };
-        let mut told = BTreeSet::new();
+
+        // A repeated fault has one span for each repetition, but is reported once.
+        let mut reported_series = BTreeSet::new();
         let faults = run.faults.iter();
-        let faults =
-            faults.filter(|span| span.series.is_none() || told.insert((span.series, &span.name)));
+        let faults = faults.filter(|span| {
+            span.series.is_none() || reported_series.insert((span.series, &span.name))
+        });
         ExposureResult {
             whole: touches(whole, operations.iter().sum()),
             phases: messages
@@ -149,12 +144,40 @@ impl Metric for FaultExposure {
                 .zip(operations)
                 .map(|(messages, operations)| touches(messages, operations))
                 .collect(),
-            faults: faults.map(fault).collect(),
+            faults: faults.map(|span| self.fault_figures(span, run)).collect(),
         }
     }
 }
 
 impl FaultExposure {
+    /// Reports what one fault affected, and whether it was vacuous because it affected nothing.
+    fn fault_figures(&self, span: &FaultSpan, run: &RunContext<'_>) -> FaultFigures {
+        let nothing = AffectedCounts::default();
+        let affected = self.faults.get(&FaultId::of(span)).unwrap_or(&nothing);
+        let messages = if_recorded(run, DetailLevel::Faults, affected.messages);
+        let vacuous = if span.kind == FaultSpan::COMMAND {
+            // The effect of a command cannot be observed here. The runner says if one has failed.
+            MaybeMeasured::Known(false)
+        } else if is_machine_fault(span) || span.is_change_of_members() {
+            MaybeMeasured::Known(affected.machines == 0)
+        } else {
+            messages.map(|count| *count == 0)
+        };
+
+        let (from, until) = span.extent();
+        FaultFigures {
+            name: span.name.clone(),
+            kind: span.kind.clone(),
+            about: span.about.clone(),
+            from_s: from.as_secs_f64(),
+            until_s: until.as_secs_f64(),
+            messages,
+            operations: if_recorded(run, DetailLevel::All, affected.operations),
+            machines: affected.machines,
+            vacuous,
+        }
+    }
+    /// Counts a message, and attributes it to every fault that touched it.
     fn on_fate(&mut self, seen: &ObservedEvent<'_>, message_record: &MessageRecord) {
         if let Some(place) = seen.phases.place(message_record.at) {
             let messages = self.messages.at(place.phase);
@@ -173,19 +196,23 @@ impl FaultExposure {
         let mut spans: SmallVec<[&FaultSpan; 4]> =
             seen.phases.spans().iter().filter(named).collect();
         spans.sort_by_key(|span| &span.name);
-        for same in spans.chunk_by(|a, b| a.name == b.name) {
-            let begun = same.partition_point(|span| span.from <= message_record.at);
-            let span = same[begun.saturating_sub(1)];
+
+        // A repeated fault has several spans with one name. The message belongs to the last that had begun.
+        for repetitions in spans.chunk_by(|a, b| a.name == b.name) {
+            let begun = repetitions.partition_point(|span| span.from <= message_record.at);
+            let span = repetitions[begun.saturating_sub(1)];
             self.fault(span).messages += 1;
             if let Some(operation) = seen.message.operation {
-                self.touch(operation, span, (message_record.at, seen.memory));
+                self.touch(operation, span, message_record.at, seen.memory);
             }
         }
     }
 
-    fn touch(&mut self, id: OperationId, span: &FaultSpan, (at, memory): (Duration, Duration)) {
+    /// Records that a fault touched a message of an operation. The operation is counted here if it has returned, and otherwise when it
+    /// returns.
+    fn touch(&mut self, id: OperationId, span: &FaultSpan, at: Duration, memory: Duration) {
         let known = self.operations.touch(at, memory, id);
-        let fault = (span.extent().0, span.name.clone());
+        let fault = FaultId::of(span);
         if !known.faults.contains(&fault) {
             if let Some(phase) = known.phase {
                 *self.touched.at(phase) += u64::from(known.faults.is_empty());
@@ -195,14 +222,14 @@ impl FaultExposure {
         }
     }
 
+    /// The counts of the fault that this span belongs to.
     fn fault(&mut self, span: &FaultSpan) -> &mut AffectedCounts {
-        self.faults
-            .entry((span.extent().0, span.name.clone()))
-            .or_default()
+        self.faults.entry(FaultId::of(span)).or_default()
     }
 }
 
-fn is_machines(span: &FaultSpan) -> bool {
+/// True if the fault acts on machines, as a crash does, and not on messages.
+fn is_machine_fault(span: &FaultSpan) -> bool {
     let mut kinds = MachineChange::ALL
         .into_iter()
         .filter_map(MachineChange::fault);
@@ -211,4 +238,12 @@ fn is_machines(span: &FaultSpan) -> bool {
 
 fn in_force(span: &FaultSpan, at: Duration) -> bool {
     span.from <= at && at <= span.until
+}
+
+/// Returns `count` if the run recorded the `needed` detail, and otherwise the reason why the count is unknown.
+fn if_recorded(run: &RunContext<'_>, needed: DetailLevel, count: u64) -> MaybeMeasured<u64> {
+    match run.lacks(needed) {
+        None => MaybeMeasured::Known(count),
+        Some(reason) => MaybeMeasured::Missing(reason),
+    }
 }

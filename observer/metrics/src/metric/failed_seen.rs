@@ -32,8 +32,9 @@ pub(super) const DEFINITION: Definition = Definition {
 #[derive(Default)]
 struct FailedWritesRead {
     reads: PerPhase<BlockCounts>,
-    /// Reads of writes that have not returned.
+    /// For each write in flight, the reads that have returned it. They count if the write fails.
     readers: RecentOperations<Vec<(OperationId, PhaseAndBlock)>>,
+    /// The reads that have been counted, so that a read of several failed writes counts once.
     counted: BTreeSet<OperationId>,
     left_out: u64,
     examples: Vec<String>,
@@ -72,6 +73,7 @@ impl Metric for FailedWritesRead {
 }
 
 impl FailedWritesRead {
+    /// Counts a read if it returned a failed write, and remembers it if it returned a write in flight.
     fn read(&mut self, seen: &ObservedEvent<'_>, read: &Operation, place: PhaseAndBlock) {
         for version in &read.versions {
             match seen.judge.known(&read.key, *version) {
@@ -88,6 +90,7 @@ impl FailedWritesRead {
         }
     }
 
+    /// Counts `read` as having returned the failed `write`, unless the read is counted already.
     fn count(&mut self, read: OperationId, write: OperationId, place: PhaseAndBlock) {
         if self.counted.len() == MOST_KEPT {
             self.left_out += 1;

@@ -15,7 +15,7 @@ pub(crate) struct Failures {
 
 #[derive(Clone, Default)]
 struct FailureTable {
-    /// The failures that count, and whose reason is not known yet.
+    /// The measured operations that have failed, and whose reason is not known yet.
     pending: BTreeSet<OperationId>,
     rows: BTreeMap<FailureReason, FailureRow>,
 }
@@ -30,6 +30,7 @@ impl Failures {
 }
 
 impl FailureTable {
+    /// Counts explained failures under their reasons. Operations that are not measured are skipped.
     fn add(&mut self, failures: Vec<(OperationId, FailureReason)>) {
         for (operation, reason) in failures {
             if !self.pending.remove(&operation) {
@@ -54,9 +55,9 @@ impl Metric for Failures {
     fn observe(&mut self, seen: &ObservedEvent<'_>) {
         let failures = self.evidence.observe_of(seen.event, seen.message.operation);
         self.table.add(failures);
-        if let Some((operation, _)) = seen
-            .load()
-            .filter(|(it, _)| !it.is_served() && is_valid(it))
+        if let Some((operation, _)) = seen.load()
+            && !operation.is_served()
+            && is_valid(operation)
         {
             self.table.pending.insert(operation.id);
         }

@@ -30,6 +30,7 @@ pub(crate) struct Freshness {
     reads: SystematicSample<Read>,
 }
 
+/// A judged read: how old the newest complete write was, and whether the read was fresh.
 #[derive(Clone, Copy)]
 struct Read {
     age_ns: u64,
@@ -37,14 +38,15 @@ struct Read {
     is_fresh: bool,
 }
 
+/// The share of fresh reads as a function of the age of the newest write.
 pub(crate) struct Curve {
     pub(crate) bins: Vec<AgeBin>,
     pub(crate) at_zero: Rate,
-    /// Reads at about each age that is reported.
+    /// The share of fresh reads at about each reported age, by the name of that age.
     pub(crate) at: BTreeMap<String, Rate>,
-    /// Reads at each of these ages or a greater one.
+    /// The share of fresh reads at each reported age or a greater one, by the name of that age.
     pub(crate) after: BTreeMap<String, Rate>,
-    /// In the order of [`PROBABILITIES`].
+    /// The t-visibility at each of [`PROBABILITIES`].
     pub(crate) t_visibility_ms: [MaybeMeasured<f64>; 4],
 }
 
@@ -71,33 +73,12 @@ impl Metric for Freshness {
             .map(|read| (read.age_ns, read.is_fresh))
             .collect();
         let steps = isotonic(&ages);
-        let bins: Vec<&[Read]> = reads
-            .chunk_by(|a, b| bin(a.age_ns) == bin(b.age_ns))
-            .collect();
-        let tallies: Vec<BlockCounts> = bins.iter().map(|bin| tally(bin)).collect();
-        let RatesByPhase { parts, .. } = shares(&tallies, run.seed, "fresh");
-        let bins: Vec<AgeBin> = bins
-            .iter()
-            .zip(&parts)
-            .map(|(reads, fresh)| {
-                let (from, until) = bin(reads[0].age_ns);
-                let mean = |value: &dyn Fn(&Read) -> f64| {
-                    reads.iter().map(value).sum::<f64>() / reads.len() as f64
-                };
-                AgeBin {
-                    from_ms: from as f64 / MS,
-                    until_ms: until as f64 / MS,
-                    mean_ms: mean(&|read| read.age_ns as f64 / MS),
-                    fresh: *fresh,
-                    isotonic: mean(&|read| fitted(&steps, read.age_ns)),
-                }
-            })
-            .collect();
+        let bins = age_bins(&reads, &steps, run.seed);
         let at_zero = match bins.first() {
             Some(first) if first.until_ms <= ZERO_AGE_MS => first.fresh,
             _ => shares(&[], run.seed, "fresh").whole,
         };
-        let about = |age: Span| {
+        let fresh_near = |age: Span| {
             let [from, until] = NEAR.map(|factor| (nanoseconds(age.0) as f64 * factor) as u64);
             let [first, end] =
                 [from, until + 1].map(|edge| reads.partition_point(|read| read.age_ns < edge));
@@ -112,7 +93,7 @@ impl Metric for Freshness {
             bins,
             at_zero,
             at: (ages.clone())
-                .map(|(name, age)| (name.clone(), about(*age)))
+                .map(|(name, age)| (name.clone(), fresh_near(*age)))
                 .collect(),
             after: ages
                 .map(|(name, age)| (name.clone(), after(*age)))
@@ -142,12 +123,43 @@ pub(crate) const EDGES: [u64; 42] = {
     edges
 };
 
+/// Groups reads, which must be sorted by age, into bins. Each bin has its share of fresh reads, both as measured and as fitted by the
+/// isotonic `steps`.
+fn age_bins(reads: &[Read], steps: &[IsotonicStep], seed: u64) -> Vec<AgeBin> {
+    let groups: Vec<&[Read]> = reads
+        .chunk_by(|read, next| bin(read.age_ns) == bin(next.age_ns))
+        .collect();
+    let tallies: Vec<BlockCounts> = groups.iter().map(|group| tally(group)).collect();
+    let RatesByPhase {
+        parts: shares_of_fresh,
+        ..
+    } = shares(&tallies, seed, "fresh");
+
+    let mut bins = Vec::new();
+    for (reads, fresh) in groups.into_iter().zip(shares_of_fresh) {
+        let (from, until) = bin(reads[0].age_ns);
+        let mean = |value: &dyn Fn(&Read) -> f64| {
+            reads.iter().map(value).sum::<f64>() / reads.len() as f64
+        };
+        bins.push(AgeBin {
+            from_ms: from as f64 / MS,
+            until_ms: until as f64 / MS,
+            mean_ms: mean(&|read| read.age_ns as f64 / MS),
+            fresh,
+            isotonic: mean(&|read| fitted(steps, read.age_ns)),
+        });
+    }
+    bins
+}
+
+/// The lower and upper edge of the bin that contains this age, in nanoseconds.
 fn bin(age_ns: u64) -> (u64, u64) {
     let after = EDGES.partition_point(|edge| *edge <= age_ns);
     let from = after.checked_sub(1).map_or(0, |before| EDGES[before]);
     (from, EDGES.get(after).copied().unwrap_or(u64::MAX))
 }
 
+/// Counts the fresh reads among these reads, by time block.
 fn tally(reads: &[Read]) -> BlockCounts {
     let mut tally = BlockCounts::default();
     for read in reads {
@@ -156,11 +168,13 @@ fn tally(reads: &[Read]) -> BlockCounts {
     tally
 }
 
+/// The share of fresh reads at this age, according to the isotonic regression.
 fn fitted(steps: &[IsotonicStep], age_ns: u64) -> f64 {
     let after = steps.partition_point(|step| step.from <= age_ns);
     steps[after - 1].share()
 }
 
+/// The age in milliseconds from which at least the share `p` of reads is fresh, if enough reads support it.
 fn t_visibility(steps: &[IsotonicStep], p: f64) -> MaybeMeasured<f64> {
     let Some(first) = steps.iter().position(|step| step.share() >= p) else {
         return MaybeMeasured::Missing(format!("never {} fresh", level(p)));
@@ -168,16 +182,19 @@ fn t_visibility(steps: &[IsotonicStep], p: f64) -> MaybeMeasured<f64> {
     let reads: u64 = steps[first..].iter().map(|step| step.of).sum();
     let needed = RULE_OF_THREE / (1.0 - p);
     if (reads as f64) < needed.round() {
-        let (reads, needed) = (count(reads), count(needed.round() as u64));
+        let reads = count(reads);
+        let needed = count(needed.round() as u64);
         return MaybeMeasured::Missing(format!("not enough data: {reads} of {needed} reads"));
     }
     let from = if first == 0 { 0 } else { steps[first].from };
     MaybeMeasured::Known(from as f64 / MS)
 }
 
-/// Reads at an age between these multiples of another count as reads at about that age.
+/// A read counts as being at about a given age if its own age lies between these multiples of that age.
 const NEAR: [f64; 2] = [0.8, 1.25];
+/// The E6 series of preferred numbers for the first decade of ages, in nanoseconds.
 const E6: [u64; 6] = [100_000, 150_000, 220_000, 330_000, 470_000, 680_000];
+/// If none of n observations shows an event, the 95% upper bound of its probability is about 3/n.
 const RULE_OF_THREE: f64 = 3.0;
 
 #[cfg(test)]

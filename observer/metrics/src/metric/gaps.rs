@@ -5,10 +5,17 @@ use crate::figures::GapFigures;
 use std::collections::BTreeMap;
 use tidemark_core::event::{Event, EventGap};
 
-/// The number of gaps of each source, and one gap that spans them all.
+/// Sums up the gaps in the history for each source of events.
 #[derive(Default)]
 pub(crate) struct Gaps {
-    sources: BTreeMap<String, (u64, EventGap)>,
+    sources: BTreeMap<String, SourceGaps>,
+}
+
+/// All gaps of one source.
+struct SourceGaps {
+    times: u64,
+    /// One gap from the start of the first to the end of the last, with all their missing events.
+    whole: EventGap,
 }
 
 impl Metric for Gaps {
@@ -18,19 +25,22 @@ impl Metric for Gaps {
         let Event::Gap(gap) = seen.event else {
             return;
         };
+
+        // A source such as `n3~2` is one life of a node. The deaths of a node are reported together.
         let source = match gap.source.split_once('~') {
             Some((node, _)) if gap.is_death() => node,
             Some(_) | None => &gap.source,
         };
         let first = || {
-            let none = EventGap {
+            let whole = EventGap {
                 source: source.to_owned(),
                 count: 0,
                 ..(**gap).clone()
             };
-            (0, none)
+            SourceGaps { times: 0, whole }
         };
-        let (times, whole) = self.sources.entry(source.to_owned()).or_insert_with(first);
+        let SourceGaps { times, whole } =
+            self.sources.entry(source.to_owned()).or_insert_with(first);
         *times += 1;
         whole.from = whole.from.min(gap.from);
         whole.until = whole.until.max(gap.until);
@@ -39,7 +49,7 @@ impl Metric for Gaps {
 
     fn report(&self, _: &RunContext<'_>) -> Vec<GapFigures> {
         let gaps = self.sources.values();
-        gaps.map(|(times, whole)| GapFigures {
+        gaps.map(|SourceGaps { times, whole }| GapFigures {
             source: whole.source.clone(),
             times: *times,
             from_s: whole.from.as_secs_f64(),

@@ -30,12 +30,13 @@ pub(super) const DEFINITION: Definition = Definition {
 struct HotPartition {
     /// The writes of each partition since the last split.
     recent: BTreeMap<KeyRank, u64>,
-    /// The sum of the largest counts before that.
+    /// The writes of the busiest partition in each period between earlier splits, added up.
     earlier: u64,
     writes: u64,
 }
 
 impl HotPartition {
+    /// The number of writes that went to the partition that was the busiest of its period.
     fn busiest(&self) -> u64 {
         self.earlier + self.recent.values().max().unwrap_or(&0)
     }
@@ -52,7 +53,9 @@ impl Metric for HotPartition {
         {
             new.insert(0);
             self.earlier = self.busiest();
-            self.recent.values_mut().for_each(|count| *count = 0);
+            for count in self.recent.values_mut() {
+                *count = 0;
+            }
         } else if let Some((write, _)) = seen.load()
             && write.kind != OperationKind::Get
             && write.outcome == Outcome::Ok
@@ -64,7 +67,9 @@ impl Metric for HotPartition {
     }
 
     fn report(&self, _: &RunContext<'_>) -> Vec<Value> {
-        let (sum, of) = (self.busiest(), self.writes);
-        vec![Value::Mean { sum, of }]
+        vec![Value::Mean {
+            sum: self.busiest(),
+            of: self.writes,
+        }]
     }
 }

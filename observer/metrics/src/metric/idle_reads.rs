@@ -30,16 +30,20 @@ struct IdleReads {
     /// Indexed by the judge's key numbers.
     keys: Vec<KeyActivity>,
     machines_changed: Duration,
+    /// The repairs that were sent for each read that is not known to be idle.
     sent: RecentOperations<u64>,
+    /// The recent idle reads, whose repairs may still be sent after they have returned.
     idle: RecentOperations<()>,
     reads: u64,
     repairs: u64,
 }
 
+/// When a key was last written and read, to tell whether it is idle.
 #[derive(Default)]
 struct KeyActivity {
     /// Writes of the key that have not returned.
     open: u64,
+    /// When a write of the key last began or returned.
     written: Duration,
     /// Start and end of the first read after everything had settled.
     read: Option<(Duration, Duration)>,
@@ -52,14 +56,16 @@ impl Metric for IdleReads {
         match seen.event {
             Event::Invoked(write) if let Some(key) = seen.key => {
                 let key = grown(&mut self.keys, key);
-                (key.open, key.written) = (key.open + 1, write.invoked);
+                key.open += 1;
+                key.written = write.invoked;
             }
             Event::Returned(operation)
                 if operation.kind != OperationKind::Get
                     && let Some(key) = seen.key =>
             {
                 let key = grown(&mut self.keys, key);
-                (key.open, key.written) = (key.open.saturating_sub(1), operation.returned);
+                key.open = key.open.saturating_sub(1);
+                key.written = operation.returned;
             }
             Event::Returned(_) => {
                 if let Some((read, _)) = seen.answered_read()
@@ -97,6 +103,8 @@ impl Metric for IdleReads {
 }
 
 impl IdleReads {
+    /// True if an earlier read could already have repaired the key, so that this read should find nothing to repair. Otherwise, remembers
+    /// this read if it is the first since the key became quiet.
     fn is_idle(&mut self, read: &Operation, key: usize, faults: &[FaultSpan]) -> bool {
         let key = grown(&mut self.keys, key);
         let quiet = key.written.max(self.machines_changed) + SETTLING;
@@ -110,7 +118,7 @@ impl IdleReads {
             return false;
         }
         match key.read {
-            Some((began, over)) if began >= quiet => over + SETTLING <= read.invoked,
+            Some((began, ended_at)) if began >= quiet => ended_at + SETTLING <= read.invoked,
             _ => {
                 key.read = Some((read.invoked, read.returned));
                 false
@@ -119,4 +127,5 @@ impl IdleReads {
     }
 }
 
+/// The time that is allowed for the effects of a write, a fault or a repair to end.
 const SETTLING: Duration = Duration::from_secs(1);

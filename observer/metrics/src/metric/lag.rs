@@ -16,11 +16,13 @@ use tidemark_stats::spread::{Distribution, MS};
 pub(crate) struct Lag {
     knows_placement: bool,
     writes: RecentOperations<WriteProgress>,
+    /// The number of measured writes that were acknowledged.
     complete: u64,
-    /// Indexed by replica, in order of arrival.
+    /// The lag until the first, second, … replica held a write.
     lags: Vec<Distribution>,
 }
 
+/// When a write was acknowledged, and which replicas have stored it, in order of arrival.
 #[derive(Default)]
 struct WriteProgress {
     complete: Option<PackedDuration>,
@@ -62,6 +64,8 @@ impl Metric for Lag {
                     .writes
                     .touch(operation.returned, seen.memory, operation.id);
                 write.complete = Some(PackedDuration::of(operation.returned));
+
+                // The replicas that held the write before its acknowledgement have no lag.
                 for index in 0..write.holders.len() {
                     grown(&mut self.lags, index).add(0);
                 }

@@ -35,12 +35,12 @@ impl Metric for Latency {
     fn report(&self, run: &RunContext<'_>) -> Vec<LatencyRow> {
         let mut rows = Vec::new();
         for ((kind, outcome), phases) in &self.rows {
-            let all = Distribution::merged(&phases.values);
+            let overall = Distribution::merged(&phases.values);
             let names = run.phases.iter().map(|phase| phase.name.as_str());
             let named = names
                 .zip(&phases.values)
                 .map(|(name, part)| (name, part, Vec::new()));
-            let whole = (WHOLE, &all, percentiles(&all));
+            let whole = (WHOLE, &overall, percentiles(&overall));
             for (phase, latencies, percentiles) in std::iter::once(whole).chain(named) {
                 if let Some(ms) = latencies.spread(MS) {
                     rows.push(LatencyRow {
@@ -58,6 +58,7 @@ impl Metric for Latency {
 }
 
 impl Latency {
+    /// The latencies of each kind and outcome, for the whole run and its phases, with their tags in `histograms.hlog`.
     pub(crate) fn distributions(&self, run: &RunContext<'_>) -> Vec<(String, Distribution)> {
         let name = |kind: &OperationKind, outcome: &Outcome| {
             format!("latency_{kind:?}_{outcome:?}").to_lowercase()
@@ -71,13 +72,13 @@ impl Latency {
 
     /// The distributions over all phases as `.hgrm` files in milliseconds: names and contents.
     pub(crate) fn hgrm(&self) -> Vec<(String, String)> {
-        let word = |kind: &OperationKind, outcome: &Outcome| {
+        let file_name = |kind: &OperationKind, outcome: &Outcome| {
             format!("latency-{kind:?}-{outcome:?}.hgrm").to_lowercase()
         };
         let file =
             |((kind, outcome), phases): (&(OperationKind, Outcome), &PerPhase<Distribution>)| {
                 (
-                    word(kind, outcome),
+                    file_name(kind, outcome),
                     hgrm(&Distribution::merged(&phases.values)),
                 )
             };
@@ -85,8 +86,9 @@ impl Latency {
     }
 }
 
-fn percentiles(all: &Distribution) -> Vec<(f64, f64)> {
-    let steps = all.histogram().iter_quantiles(TICKS);
+/// The points of a percentile plot, each a share of operations and a latency in milliseconds.
+fn percentiles(overall: &Distribution) -> Vec<(f64, f64)> {
+    let steps = overall.histogram().iter_quantiles(TICKS);
     steps
         .map(|step| {
             (
@@ -98,8 +100,8 @@ fn percentiles(all: &Distribution) -> Vec<(f64, f64)> {
 }
 
 /// Formats a distribution of nanoseconds in milliseconds, as HdrHistogram's plotter reads it.
-fn hgrm(all: &Distribution) -> String {
-    let histogram = all.histogram();
+fn hgrm(overall: &Distribution) -> String {
+    let histogram = overall.histogram();
     let mut text = format!(
         "{:>12} {:>14} {:>10} {:>14}\n\n",
         "Value", "Percentile", "TotalCount", "1/(1-Percentile)"
@@ -130,7 +132,7 @@ fn hgrm(all: &Distribution) -> String {
     text
 }
 
-/// Points per halving of the distance to 100%.
+/// The number of points in a percentile plot for each halving of the distance to 100%.
 const TICKS: u32 = 5;
 
 #[cfg(test)]

@@ -35,19 +35,20 @@ impl Metric for Lateness {
             && message_record.verdict == DeliveryOutcome::Delivered
             && let Some(achieved) = message_record.achieved
         {
-            match achieved > message_record.intended {
-                true => self.late.add_time(achieved - message_record.intended),
-                false => self.punctual += 1,
+            if achieved > message_record.intended {
+                self.late.add_time(achieved - message_record.intended);
+            } else {
+                self.punctual += 1;
             }
         }
     }
 
     fn report(&self, _: &RunContext<'_>) -> Vec<Value> {
-        let mut all = self.late.clone();
-        all.add_many(0, self.punctual);
-        vec![Value::Spread(all.spread(MS))]
+        let mut lateness = self.late.clone();
+        lateness.add_many(0, self.punctual);
+        vec![Value::Spread(lateness.spread(MS))]
     }
 }
 
-/// The figure's name.
+/// The name of the figure for the mean lateness of messages.
 pub const LATENESS: &str = "lateness_mean_ms";

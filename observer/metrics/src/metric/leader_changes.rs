@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use tidemark_core::event::{DetailLevel, Event};
 use tidemark_core::maintenance::MaintenanceKind;
 
-/// The figure's name.
+/// The name of the figure for the rate of leader changes.
 pub(crate) const LEADER_CHANGES: &str = "leader_changes_per_minute";
 
 pub(super) const DEFINITION: Definition = Definition {

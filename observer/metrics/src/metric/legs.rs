@@ -16,7 +16,9 @@ use tidemark_stats::spread::{Distribution, MS};
 
 #[derive(Default)]
 pub(crate) struct OneWayDelays {
+    /// When each message in flight was sent, by its operation and its [`lane`].
     sent: ExpiringMap<(OperationId, u64), Duration>,
+    /// The delays, in the order of [`LEGS`].
     legs: [Distribution; 4],
 }
 
@@ -76,10 +78,12 @@ impl Metric for OneWayDelays {
     }
 }
 
+/// The four one-way delays of the WARS model, each with the message that it measures.
 const LEGS: [(&str, Method); 4] = [
     ("W", Method::Store),
     ("A", Method::StoreReply),
     ("R", Method::Fetch),
     ("S", Method::FetchReply),
 ];
+/// The number of equal steps in which the quantiles of a delay are reported.
 const PARTS: u32 = 1000;

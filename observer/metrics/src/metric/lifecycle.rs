@@ -21,6 +21,7 @@ use tidemark_core::id::OperationId;
 use tidemark_stats::lookup::{grown, lacking};
 use tidemark_stats::spread::{Distribution, MS};
 
+/// Follows each acknowledged write through the later reads of its key.
 #[derive(Default)]
 pub(crate) struct Lifecycle {
     /// Indexed by the judge's key numbers.
@@ -33,28 +34,31 @@ pub(crate) struct Lifecycle {
     left_out: u64,
 }
 
+/// The reads of one key, and the writes that are waiting for one.
 #[derive(Default)]
 struct KeyReads {
     reads: u64,
-    /// When the last read began.
+    /// When the last read of the key began.
     read: Duration,
-    /// The latest acknowledged writes that no read could have found yet.
+    /// The latest acknowledged writes that no read could have found yet, each with the time of its acknowledgement.
     unread: Vec<(OperationId, Duration)>,
-    /// The number of such writes before these.
+    /// The number of older such writes, which were dropped from `unread` to save memory.
     unread_before: u64,
 }
 
+/// An acknowledged write that at least one read has missed.
 pub(crate) struct MissedWrite {
     key: usize,
     pub(super) finish: Duration,
-    /// The start of the last read that missed it, and that read's number among the reads of the key.
+    /// The start of the last read that missed the write.
     pub(super) absent: Duration,
+    /// The number of that read among the reads of the key, counted from 1.
     number: u64,
-    /// The start of the last earlier read that found it.
+    /// The start of the last read that found the write before it was missed.
     pub(crate) present: Option<Duration>,
-    /// The start of the first read after that one.
+    /// The start of the first read in the latest series of reads that missed the write.
     pub(crate) absent_since: Duration,
-    /// Whether it is an update, and the last read returned an update in its place that had not seen it.
+    /// True if the write is an update, and the last read that missed it returned a concurrent update in its place.
     pub(super) is_lost_update: bool,
 }
 
@@ -109,7 +113,7 @@ impl Metric for Lifecycle {
             stable_latency_ms: stable_latency.spread(MS),
             lost_latency_ms: lost_latency.spread(MS),
             duplicates: self.duplicates,
-            witnesses: named(lost),
+            witnesses: example_names(lost),
             window_ms: super::window::windows(self).spread(MS),
             lost_updates,
             lost_update_witnesses,
@@ -122,53 +126,61 @@ impl Metric for Lifecycle {
 }
 
 impl KeyReads {
-    /// Keeps only the latest writes of a key that nobody reads: the next read finds the older ones, or what superseded them.
+    /// Adds an acknowledged write. If a key is never read, only its latest writes are kept: the next read finds the older ones, or what
+    /// superseded them.
     fn add(&mut self, write: (OperationId, Duration)) {
-        if self.unread.len() == MOST_UNREAD {
-            self.unread.drain(..MOST_UNREAD / 2);
-            self.unread_before += (MOST_UNREAD / 2) as u64;
+        if self.unread.len() == MAX_UNREAD {
+            self.unread.drain(..MAX_UNREAD / 2);
+            self.unread_before += (MAX_UNREAD / 2) as u64;
         }
         self.unread.push(write);
     }
 }
 
 impl Lifecycle {
+    /// The writes that at least one read has missed.
     pub(super) fn missed(&self) -> impl Iterator<Item = (OperationId, &MissedWrite)> {
         self.missed.iter().map(|(id, write)| (*id, write))
     }
 
-    /// What is known of a write that the last read of its key missed.
+    /// The record of a write if it is lost, which means that the last read of its key missed it.
     pub(crate) fn lost(&self, id: OperationId) -> Option<&MissedWrite> {
         self.missed.get(&id).filter(|write| self.is_lost(write))
     }
 
+    /// True if the last read of the write's key missed it.
     pub(super) fn is_lost(&self, write: &MissedWrite) -> bool {
         write.number == self.keys[write.key].reads
     }
 
+    /// Updates the writes of the key with number `index` according to which of them a read found or missed.
     fn read(&mut self, seen: &ObservedEvent<'_>, read: &Operation, index: usize) {
         let versions = &read.versions;
         self.duplicates += u64::from(lacking(versions, &[]).len() < versions.len());
         let key = grown(&mut self.keys, index);
         key.reads += 1;
         key.unread_before = 0;
-        let (missed, before) = (seen.judge.missed(), key.read);
+        let missed = seen.judge.missed();
+        let previous_read = key.read;
         let missing: BTreeSet<OperationId> = missed.iter().map(|(id, _)| *id).collect();
-        // Missed writes that no earlier read could have found.
-        let mut first = BTreeSet::new();
+
+        // A write is no longer unread once a read begins after it, returns it or misses it. If this read misses it, no read has found it.
+        let mut never_found = BTreeSet::new();
         key.unread.retain(|(id, finish)| {
             let is_missed = missing.contains(id);
             if is_missed {
-                first.insert(*id);
+                never_found.insert(*id);
             }
             *finish >= read.invoked && !versions.contains(id) && !is_missed
         });
+
+        // Start or continue the record of every write that this read missed.
         for (id, finish) in missed {
             if self.missed.len() == MOST_KEPT && !self.missed.contains_key(id) {
                 self.left_out += 1;
                 continue;
             }
-            let found = (!first.contains(id)).then_some(before);
+            let last_found = (!never_found.contains(id)).then_some(previous_read);
             let is_lost_update = seen.judge.is_update(*id)
                 && (versions.iter()).any(|other| {
                     seen.judge.is_update(*other) && !seen.judge.supersedes(*id, *other)
@@ -178,16 +190,21 @@ impl Lifecycle {
                 finish: *finish,
                 absent: read.invoked,
                 number: key.reads,
-                present: found,
+                present: last_found,
                 absent_since: read.invoked,
                 is_lost_update,
             });
             if write.number + 1 < key.reads {
-                (write.present, write.absent_since) = (Some(before), read.invoked);
+                // The previous read did not miss the write, so it has disappeared again.
+                write.present = Some(previous_read);
+                write.absent_since = read.invoked;
             }
-            (write.absent, write.number) = (read.invoked.max(write.absent), key.reads);
+            write.absent = read.invoked.max(write.absent);
+            write.number = key.reads;
             write.is_lost_update = is_lost_update;
         }
+
+        // An empty vector would keep its buffer, and a run may have very many keys.
         if key.unread.is_empty() {
             key.unread = Vec::new();
         }
@@ -195,10 +212,12 @@ impl Lifecycle {
     }
 }
 
-pub(super) fn named(writes: Vec<OperationId>) -> Vec<String> {
-    let first = writes.iter().take(WITNESSES);
+/// The names of the first few writes, as examples for the report.
+pub(super) fn example_names(writes: Vec<OperationId>) -> Vec<String> {
+    let first = writes.iter().take(MAX_WITNESSES);
     first.map(OperationId::to_string).collect()
 }
 
-const WITNESSES: usize = 5;
-const MOST_UNREAD: usize = 1 << 10;
+const MAX_WITNESSES: usize = 5;
+/// The maximum number of unread writes that are listed for one key.
+const MAX_UNREAD: usize = 1 << 10;

@@ -33,18 +33,19 @@ pub(super) const DEFINITION: Definition = Definition {
 #[derive(Default)]
 struct LostIncrements {
     keys: BTreeMap<Bytes, IncrementCounts>,
-    /// The combined length of all `later` queues.
+    /// The number of acknowledgement times that are stored for all keys together.
     kept: usize,
     left_out: u64,
 }
 
+/// The increments of one key, and the total that its last read returned.
 #[derive(Default)]
 struct IncrementCounts {
     /// When the last read began, and the total that it returned.
     read: Option<(Duration, i64)>,
-    /// How many increments were acknowledged before that read began.
+    /// The number of increments that were acknowledged before the last read began.
     due: u64,
-    /// When each of the other increments was acknowledged.
+    /// When each of the later increments was acknowledged.
     later: VecDeque<Duration>,
     /// How many increments did not fail.
     possible: u64,
@@ -102,20 +103,25 @@ impl Metric for LostIncrements {
 }
 
 impl LostIncrements {
-    /// Given a key and its total, `wrong` returns the number of wrong increments and the number that were checked.
+    /// Computes a share of increments over all keys that were read. Given a key's counts and its last total, `wrong` returns the number of
+    /// wrong increments and the number that were checked.
     fn share(
         &self,
         name: &str,
         run: &RunContext<'_>,
         wrong: impl Fn(&IncrementCounts, u64) -> (u64, u64),
     ) -> Value {
-        let (mut tally, mut examples) = (BlockCounts::default(), Vec::new());
+        let mut tally = BlockCounts::default();
+        let mut examples = Vec::new();
+        // Each key is one block, so that the interval resamples keys.
         for (block, (key, counted)) in (0..).zip(&self.keys) {
             let Some((_, total)) = counted.read else {
                 continue;
             };
             let (count, of) = wrong(counted, u64::try_from(total).unwrap_or_default());
-            (0..of).for_each(|place| tally.add(block, place < count));
+            for increment in 0..of {
+                tally.add(block, increment < count);
+            }
             if count > 0 && examples.len() < EXAMPLES {
                 let key = String::from_utf8_lossy(key);
                 examples.push(format!("{key} is {total} after {of} increments"));

@@ -6,11 +6,11 @@
 //! Reference: H. Berenson et al., “A critique of ANSI SQL isolation levels”, SIGMOD 1995, §4.1 (P4).
 
 use super::RunContext;
-use super::lifecycle::{Lifecycle, named};
+use super::lifecycle::{Lifecycle, example_names};
 use crate::tally::shares;
 use tidemark_stats::rate::Rate;
 
-/// Returns the lost updates among all updates, `None` if there were no updates, and names the first lost ones.
+/// Returns the share of updates that were lost (`None` if there were no updates), and the names of the first few lost ones.
 pub(crate) fn lost_updates(
     writes: &Lifecycle,
     run: &RunContext<'_>,
@@ -24,5 +24,5 @@ pub(crate) fn lost_updates(
         }
     }
     let rate = shares(&[updates], run.seed, "lost updates").whole;
-    ((rate.of > 0).then_some(rate), named(lost))
+    ((rate.of > 0).then_some(rate), example_names(lost))
 }

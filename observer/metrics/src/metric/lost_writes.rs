@@ -9,7 +9,7 @@
 
 use super::{Metric, ObservedEvent, RunContext};
 use crate::figures::{LostWrites as Figures, MaybeMeasured};
-use crate::replica_contents::has;
+use crate::replica_contents::includes;
 use crate::tally::{BlockCounts, shares};
 use tidemark_core::event::{Event, OperationKind, Outcome, SET_PREFIX};
 
@@ -36,32 +36,43 @@ impl Metric for LostWrites {
         // A node that cannot be read does not matter if the others hold every write.
         let is_kept = |key| run.judge.lost(key, &run.holdings.versions(key)) == (Vec::new(), 0);
         let are_all_kept = || is_foreign && run.judge.keys().all(is_kept);
-        if let Some(reason) = run.lacks_holdings().filter(|_| !are_all_kept()) {
+        if let Some(reason) = run.lacks_holdings()
+            && !are_all_kept()
+        {
             return MaybeMeasured::Missing(reason);
         }
-        let [mut all, mut overwritten, mut with_storage] =
-            [(); 3].map(|()| self.acknowledged.clone());
-        let mut mark = |block, is_gone, is_overwritten| {
-            all.mark(block);
-            if is_gone {
+        let mut all_lost = self.acknowledged.clone();
+        let mut overwritten = self.acknowledged.clone();
+        let mut with_storage = self.acknowledged.clone();
+        let mut mark = |block, went_with_storage, is_overwritten| {
+            all_lost.mark(block);
+            if went_with_storage {
                 with_storage.mark(block);
             } else if is_overwritten {
                 overwritten.mark(block);
             }
         };
-        let (mut examples, mut overwritten_examples) = (Vec::new(), Vec::new());
+        let mut examples = Vec::new();
+        let mut overwritten_examples = Vec::new();
         for key in run.judge.keys() {
             let held = run.holdings.versions(key);
             let gone = run.holdings.gone(key);
             let (lost, forgotten) = run.judge.lost(key, &held);
-            (0..forgotten).for_each(|_| mark(0, !gone.is_empty(), !held.is_empty()));
+            // It is unknown when forgotten writes began, so they count in the first block.
+            for _ in 0..forgotten {
+                mark(0, !gone.is_empty(), !held.is_empty());
+            }
+
+            // The elements of a set do not overwrite each other.
             let is_set = is_foreign && key.starts_with(SET_PREFIX.as_bytes());
             for mut lost in lost {
                 lost.overwritten &= !is_set;
-                let is_gone = gone.iter().any(|last| has(run.judge, *last, lost.write));
-                mark(run.block(lost.begun), is_gone, lost.overwritten);
+                let went_with_storage = gone
+                    .iter()
+                    .any(|last| includes(run.judge, *last, lost.write));
+                mark(run.block(lost.begun), went_with_storage, lost.overwritten);
                 let name = format!("{} of {}", lost.write, String::from_utf8_lossy(key));
-                if lost.overwritten && !is_gone && overwritten_examples.len() < EXAMPLES {
+                if lost.overwritten && !went_with_storage && overwritten_examples.len() < EXAMPLES {
                     overwritten_examples.push(name.clone());
                 }
                 if examples.len() < EXAMPLES {
@@ -70,7 +81,7 @@ impl Metric for LostWrites {
             }
         }
         MaybeMeasured::Known(Figures {
-            lost: shares(&[all], run.seed, "lost writes").whole,
+            lost: shares(&[all_lost], run.seed, "lost writes").whole,
             with_storage: shares(&[with_storage], run.seed, "lost with storage").whole,
             overwritten: shares(&[overwritten], run.seed, "overwritten").whole,
             examples,

@@ -19,22 +19,57 @@ use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::grown;
 
+/// Follows membership changes, and counts the copies of keys that each of them moves.
 #[derive(Default)]
 pub(crate) struct MembershipChanges {
-    born: Vec<Option<Duration>>,
-    /// N and the members when the first change began.
-    before: Option<(usize, BTreeSet<NodeId>)>,
-    /// By the start of the change.
+    /// When each key was first stored. Indexed like the keys of the replica contents.
+    first_stored: Vec<Option<Duration>>,
+    /// The cluster as it was when the first change began.
+    initial: Option<InitialCluster>,
+    /// What each change moved, by the time at which the change began.
     moved: BTreeMap<Duration, MovedKeys>,
-    /// The changes that the ring began itself, each with the number of the configuration that announces it.
-    unplanned: Vec<(FaultSpan, u64)>,
+    unplanned: Vec<UnplannedChange>,
 }
 
+/// The replication factor and the members before any change, as inferred from where keys were stored.
+#[derive(Clone, Default)]
+struct InitialCluster {
+    /// N, taken to be the largest number of nodes that held any one key.
+    replicas: usize,
+    /// The nodes that held any key.
+    members: BTreeSet<NodeId>,
+}
+
+/// A membership change that a self-healing ring began without the plan.
+struct UnplannedChange {
+    /// While the change is running, this ends at the latest adoption of a configuration.
+    span: FaultSpan,
+    /// The number of the configuration that announces the change.
+    announced_in: u64,
+    progress: Progress,
+}
+
+/// How far an unplanned change has come. A change that is still running when the run ends is reported as incomplete.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Progress {
+    Running,
+    Complete,
+}
+
+/// A planned or unplanned change, as it is reported.
+struct Change<'a> {
+    span: &'a FaultSpan,
+    is_complete: bool,
+}
+
+/// What one membership change has moved.
 #[derive(Default)]
 struct MovedKeys {
-    /// The copies that moved, each by its new node and its key.
+    /// The copies that moved, each identified by its new node and its key.
     copies: BTreeSet<(NodeId, Bytes)>,
-    sent: (u64, u64),
+    /// The keys that nodes handed over. A key that is sent twice counts twice.
+    sent_keys: u64,
+    sent_bytes: u64,
 }
 
 impl Metric for MembershipChanges {
@@ -45,24 +80,24 @@ impl Metric for MembershipChanges {
             Event::Fault(span) if span.is_change_of_members() => self.note_members(seen),
             Event::Upkeep(upkeep) if let Some(span) = unplanned_change(upkeep) => {
                 self.note_members(seen);
-                self.unplanned.push((span, upkeep.count));
+                self.unplanned.push(UnplannedChange {
+                    span,
+                    announced_in: upkeep.count,
+                    progress: Progress::Running,
+                });
             }
             Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::MembersChanged => {
-                let open = self.unplanned.iter_mut().rev();
-                for (span, first) in open.take_while(|(span, _)| span.targets.has_failed) {
-                    let is_complete = upkeep.count > *first && is_at_rest(upkeep);
-                    (span.until, span.targets.has_failed) = (upkeep.at, !is_complete);
-                }
+                self.on_adoption(upkeep);
             }
             Event::Stored(stored) if let Some((key, _)) = seen.holdings.current() => {
                 let at = stored.at;
-                let born = *grown(&mut self.born, key).get_or_insert(at);
+                let first_stored = *grown(&mut self.first_stored, key).get_or_insert(at);
                 let is_new = seen.holdings.before().is_empty() && !stored.versions.is_empty();
                 // A node that reports what it holds after its start already held it before.
                 if is_new
                     && stored.method != Method::FetchReply
                     && let Some(from) = self.under_way(seen, at)
-                    && born < from
+                    && first_stored < from
                 {
                     let moved = self.moved.entry(from).or_default();
                     moved.copies.insert((stored.node, stored.key.clone()));
@@ -70,10 +105,11 @@ impl Metric for MembershipChanges {
             }
             Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::HandedOver => {
                 // A node that was away hands over its keys after the change.
-                let latest = self.unplanned.last().map(|(span, _)| span.from);
+                let latest = self.unplanned.last().map(|change| change.span.from);
                 if let Some(from) = self.under_way(seen, upkeep.at).or(latest) {
-                    let sent = &mut self.moved.entry(from).or_default().sent;
-                    *sent = (sent.0 + upkeep.count, sent.1 + upkeep.bytes);
+                    let moved = self.moved.entry(from).or_default();
+                    moved.sent_keys += upkeep.count;
+                    moved.sent_bytes += upkeep.bytes;
                 }
             }
             _ => {}
@@ -81,32 +117,30 @@ impl Metric for MembershipChanges {
     }
 
     fn report(&self, run: &RunContext<'_>) -> Vec<MemberChange> {
-        let spans = run.faults.iter();
-        let spans = spans.filter(|span| span.is_change_of_members());
-        let mut spans: Vec<_> = spans.collect();
-        for (span, _) in &self.unplanned {
-            spans.insert(spans.partition_point(|it| it.from <= span.from), span);
-        }
-        let (n, mut members) = self.before.clone().unwrap_or_default();
+        let InitialCluster {
+            replicas,
+            mut members,
+        } = self.initial.clone().unwrap_or_default();
         let nothing = MovedKeys::default();
-        let change = |span: &FaultSpan| {
+        let change = |Change { span, is_complete }: Change<'_>| {
             let count = members.len() as u64;
-            let targets = &span.targets.nodes;
+
             let holders = if span.kind == "join" {
                 count + 1
             } else {
                 count
             };
-            let is_complete = !span.targets.has_failed;
-            for node in targets.iter().filter(|_| is_complete) {
+            if is_complete {
                 // A joining node was no member, and a leaving one was; of the two nodes in a replacement, one was.
-                if !members.remove(node) {
-                    members.insert(*node);
+                for node in &span.targets.nodes {
+                    if !members.remove(node) {
+                        members.insert(*node);
+                    }
                 }
             }
             let moved = self.moved.get(&span.from).unwrap_or(&nothing);
-            let is_older = |born: &&Duration| **born < span.from;
-            let copies = self.born.iter().flatten().filter(is_older).count() * n;
+            let is_older = |stored: &&Duration| **stored < span.from;
+            let copies = self.first_stored.iter().flatten().filter(is_older).count() * replicas;
             MemberChange {
                 name: span.name.clone(),
                 kind: span.kind.clone(),
@@ -123,34 +157,76 @@ impl Metric for MembershipChanges {
                     }
                 },
                 ideal: 1.0 / holders.max(1) as f64,
-                sent_keys: moved.sent.0,
-                sent_bytes: moved.sent.1,
+                sent_keys: moved.sent_keys,
+                sent_bytes: moved.sent_bytes,
             }
         };
-        spans.into_iter().map(change).collect()
+        self.changes(run).into_iter().map(change).collect()
     }
 }
 
 impl MembershipChanges {
+    /// Records which nodes are members, unless an earlier change has done so.
     fn note_members(&mut self, seen: &ObservedEvent<'_>) {
-        self.before.get_or_insert_with(|| {
+        self.initial.get_or_insert_with(|| {
             let holders = || seen.holdings.keys().iter().map(KeyReplicas::holders);
-            let n = holders().map(|holders| holders.len()).max();
-            (n.unwrap_or(0), holders().flatten().collect())
+            InitialCluster {
+                replicas: holders().map(|holders| holders.len()).max().unwrap_or(0),
+                members: holders().flatten().collect(),
+            }
         });
     }
 
-    /// The start of the change that is under way at a time. A planned one may wait for an unplanned one.
+    /// Updates the running unplanned changes when a node adopts a configuration. A change is complete once a later configuration has no
+    /// change under way.
+    fn on_adoption(&mut self, adoption: &MaintenanceEvent) {
+        let newest_first = self.unplanned.iter_mut().rev();
+        for change in newest_first.take_while(|change| change.progress == Progress::Running) {
+            change.span.until = adoption.at;
+            if adoption.count > change.announced_in && is_at_rest(adoption) {
+                change.progress = Progress::Complete;
+            }
+        }
+    }
+
+    /// The planned and unplanned changes, in the order in which they began.
+    fn changes<'a>(&'a self, run: &RunContext<'a>) -> Vec<Change<'a>> {
+        let planned = run.faults.iter().filter(|span| span.is_change_of_members());
+        let mut changes: Vec<_> = planned
+            .map(|span| Change {
+                span,
+                is_complete: !span.targets.has_failed,
+            })
+            .collect();
+        for UnplannedChange { span, progress, .. } in &self.unplanned {
+            let position = changes.partition_point(|change| change.span.from <= span.from);
+            changes.insert(
+                position,
+                Change {
+                    span,
+                    is_complete: *progress == Progress::Complete,
+                },
+            );
+        }
+        changes
+    }
+
+    /// The start of the membership change that is under way at `at`, if any.
     fn under_way(&self, seen: &ObservedEvent<'_>, at: Duration) -> Option<Duration> {
-        let open = self.unplanned.last().filter(|it| it.0.targets.has_failed);
-        let spans = seen.phases.spans().iter().rev();
-        let mut spans = spans.filter(|span| span.is_change_of_members());
-        let planned = || spans.find(|span| span.from <= at && at <= span.until);
-        Some(open.map(|(span, _)| span).or_else(planned)?.from)
+        // A planned change may have to wait for an unplanned one, so the unplanned one comes first.
+        if let Some(change) = self.unplanned.last()
+            && change.progress == Progress::Running
+        {
+            return Some(change.span.from);
+        }
+        let mut spans = seen.phases.spans().iter();
+        let planned = spans
+            .rfind(|span| span.is_change_of_members() && span.from <= at && at <= span.until)?;
+        Some(planned.from)
     }
 }
 
-/// The change that an event begins. It counts as failed until it is complete.
+/// If this event says that the ring has begun to remove a member or to take one back, returns the span of that change.
 fn unplanned_change(upkeep: &MaintenanceEvent) -> Option<FaultSpan> {
     let node = upkeep.peer?;
     let (kind, name) = match upkeep.kind {
@@ -167,13 +243,13 @@ fn unplanned_change(upkeep: &MaintenanceEvent) -> Option<FaultSpan> {
         series: None,
         targets: FaultTargets {
             nodes: vec![node],
-            has_failed: true,
+            has_failed: false,
         },
     })
 }
 
-/// Whether no change is under way in the configuration that a node of a self-healing ring has adopted. Its number cannot tell, because
-/// a conflict between registrars skips numbers.
+/// True if a node has adopted a configuration in which no membership change is under way. The configuration's number cannot tell this,
+/// because a conflict between registrars skips numbers.
 fn is_at_rest(adoption: &MaintenanceEvent) -> bool {
     #[derive(serde::Deserialize)]
     struct Configuration {

@@ -71,20 +71,22 @@ use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, FaultSpan, Operation};
 use tidemark_stats::lookup::grown;
 
-/// A fold over the events of a run. It can report figures at any time.
+/// Computes figures from the events of a run, which it sees one by one in order of time. It can report at any point.
 pub(crate) trait Metric {
     type Figures;
 
+    /// Processes the next event.
     fn observe(&mut self, seen: &ObservedEvent<'_>);
 
+    /// Computes the figures from the events seen so far.
     fn report(&self, run: &RunContext<'_>) -> Self::Figures;
 
-    /// How many times an operation was not followed because [`MOST_KEPT`] others were.
+    /// How many operations the metric had to ignore, because it was already tracking [`MOST_KEPT`] others.
     fn left_out(&self) -> u64 {
         0
     }
 
-    /// What else the figures leave out, and how many of it.
+    /// Any other cases that the figures leave out: a description for the report, and their number.
     fn excluded(&self) -> Option<(&'static str, u64)> {
         None
     }
@@ -95,27 +97,32 @@ pub(crate) trait Metric {
     }
 }
 
-/// The most operations that a metric follows at once.
+/// The maximum number of operations that a metric tracks at once. It bounds the memory that a long run needs.
 pub const MOST_KEPT: usize = 1 << 20;
 
+/// Describes a *plain* metric: one whose figures are simple shares, means or distributions.
 pub struct Definition {
+    /// The part of the report that shows the figures.
     pub section: ReportSection,
-    /// In the order in which the fold reports their values.
+    /// The metric's figures, in the order in which it reports their values.
     pub figures: &'static [FigureDefinition<'static>],
+    /// The least detail of events with which the metric can be computed.
     pub(crate) needs: DetailLevel,
-    /// The events that the fold is shown.
+    /// The classes of events that are passed to the metric.
     pub(crate) wants: &'static [EventClass],
+    /// Creates the metric for a new run.
     pub(crate) start: fn() -> BoxedMetric,
 }
 
+/// A running plain metric. It reports one value for each figure of its [`Definition`].
 pub(crate) type BoxedMetric = Box<dyn Metric<Figures = Vec<Value>> + Send>;
 
 /// A class of events. Six events in seven are about messages, and few metrics need those.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EventClass {
-    /// The answered reads of the load.
+    /// The successful reads of the measured workload.
     Reads,
-    /// Every operation that begins or returns, including those reads.
+    /// The start or return of any operation. This includes [`Self::Reads`].
     Operations,
     Stored,
     Sent,
@@ -155,11 +162,13 @@ impl EventClass {
         }
     }
 
+    /// True if a metric that wants `self` also gets the events of `class`.
     fn includes(self, class: Self) -> bool {
         self == class || (self, class) == (Self::Operations, Self::Reads)
     }
 }
 
+/// The part of a run's report in which a figure appears.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReportSection {
     Service,
@@ -170,6 +179,7 @@ pub enum ReportSection {
     Cost,
 }
 
+/// Every plain metric, in the order in which their figures are reported.
 pub const DEFINITIONS: &[Definition] = &[
     outage::DEFINITION,
     leader_changes::DEFINITION,
@@ -201,19 +211,19 @@ pub const DEFINITIONS: &[Definition] = &[
     lateness::DEFINITION,
 ];
 
-/// The folds of a run's plain metrics.
+/// The state of every metric in [`DEFINITIONS`] during one run.
 pub(crate) struct PlainMetrics {
-    /// `None` for a metric that needs more detail than the run keeps.
-    folds: Vec<(&'static Definition, Option<BoxedMetric>)>,
-    /// For each class of events, the folds that want it.
+    /// Each definition with its running metric, which is `None` if it needs more detail than the run records.
+    metrics: Vec<(&'static Definition, Option<BoxedMetric>)>,
+    /// For each class of events, the indices of the metrics that want it.
     shown_to: [Vec<usize>; EventClass::ALL.len()],
 }
 
 impl PlainMetrics {
     pub(crate) fn new(detail: DetailLevel) -> Self {
-        let folds = DEFINITIONS.iter().map(|metric| {
-            let fold = (detail >= metric.needs).then(metric.start);
-            (metric, fold)
+        let metrics = DEFINITIONS.iter().map(|metric| {
+            let state = (detail >= metric.needs).then(metric.start);
+            (metric, state)
         });
         let wanting = |class| {
             let wants = |index: &usize| {
@@ -223,40 +233,42 @@ impl PlainMetrics {
             (0..DEFINITIONS.len()).filter(wants).collect()
         };
         Self {
-            folds: folds.collect(),
+            metrics: metrics.collect(),
             shown_to: EventClass::ALL.map(wanting),
         }
     }
 
     pub(crate) fn observe(&mut self, seen: &ObservedEvent<'_>) {
         for index in &self.shown_to[EventClass::of(seen) as usize] {
-            if let (_, Some(fold)) = &mut self.folds[*index] {
-                fold.observe(seen);
+            if let (_, Some(state)) = &mut self.metrics[*index] {
+                state.observe(seen);
             }
         }
     }
 
     pub(crate) fn left_out(&self) -> u64 {
-        let folds = self.folds.iter().filter_map(|(_, fold)| fold.as_ref());
-        folds.map(|fold| fold.left_out()).sum()
+        let metrics = self.metrics.iter().filter_map(|(_, state)| state.as_ref());
+        metrics.map(|state| state.left_out()).sum()
     }
 
     pub(crate) fn excluded(&self) -> Vec<(&'static str, u64)> {
-        let folds = self.folds.iter().filter_map(|(_, fold)| fold.as_ref());
-        folds.filter_map(|fold| fold.excluded()).collect()
+        let metrics = self.metrics.iter().filter_map(|(_, state)| state.as_ref());
+        metrics.filter_map(|state| state.excluded()).collect()
     }
 
+    /// The name and content of every file that a plain metric writes.
     pub(crate) fn files(&self, run: &RunContext<'_>) -> Vec<(String, String)> {
-        let folds = self.folds.iter().filter_map(|(_, fold)| fold.as_ref());
-        folds.filter_map(|fold| fold.file(run)).collect()
+        let metrics = self.metrics.iter().filter_map(|(_, state)| state.as_ref());
+        metrics.filter_map(|state| state.file(run)).collect()
     }
 
     pub(crate) fn report(&self, run: &RunContext<'_>) -> Vec<NamedValue> {
-        let named = |(metric, fold): &(&'static Definition, Option<BoxedMetric>)| {
-            let values = fold.as_ref().map(|fold| fold.report(run));
+        let named = |(metric, state): &(&'static Definition, Option<BoxedMetric>)| {
+            let values = state.as_ref().map(|state| state.report(run));
             let mut values = values.into_iter().flatten();
-            // A fold that reports nothing has found that it lacks events.
-            let needs = if fold.is_some() {
+
+            // A metric that runs but reports no values has found that it needs every event.
+            let needs = if state.is_some() {
                 DetailLevel::All
             } else {
                 metric.needs
@@ -271,32 +283,33 @@ impl PlainMetrics {
             });
             figures.collect::<Vec<_>>()
         };
-        self.folds.iter().flat_map(named).collect()
+        self.metrics.iter().flat_map(named).collect()
     }
 }
 
-/// An event, and what is known when a metric sees it.
+/// An event, together with the shared state that metrics need to interpret it.
 pub(crate) struct ObservedEvent<'a> {
     pub(crate) event: &'a Event,
     pub(crate) phases: &'a Phases,
     pub(crate) sites: &'a Sites,
     /// How long metrics remember what later events may refer to.
     pub(crate) memory: Duration,
-    /// Where an operation that returned had started, if it belongs to the load and the measured time.
+    /// If the event is the return of a measured operation: the phase and time block in which the operation started.
     pub(crate) place: Option<PhaseAndBlock>,
     /// The judge's number for the key of an operation that begins or returns. Every write and every answered read has one.
     pub(crate) key: Option<usize>,
-    /// What is known of a message whose fate this is.
+    /// If the event is the fate of a message: its method, and the operation that it serves.
     pub(crate) message: Message,
-    /// Only for an answered read of the load.
+    /// If the event is a successful, measured read: whether it was stale.
     pub(crate) verdict: Option<&'a Verdict>,
-    /// Has already seen the event, as have the holdings.
+    /// The judge, which has already seen this event.
     pub(crate) judge: &'a StalenessJudge,
+    /// What each replica holds after this event.
     pub(crate) holdings: &'a ReplicaContents,
 }
 
 impl<'a> ObservedEvent<'a> {
-    /// The operation that returned, and where it started, if it belongs to the load and the measured time.
+    /// If the event is the return of a measured operation: that operation, and the phase and time block in which it started.
     pub(crate) fn load(&self) -> Option<(&'a Operation, PhaseAndBlock)> {
         match self.event {
             Event::Returned(operation) => Some((operation, self.place?)),
@@ -304,21 +317,26 @@ impl<'a> ObservedEvent<'a> {
         }
     }
 
+    /// Like [`Self::load`], but only for a successful read whose answer says something about the store's consistency.
     pub(crate) fn answered_read(&self) -> Option<(&'a Operation, PhaseAndBlock)> {
         self.load()
             .filter(|(operation, _)| operation.is_replica_read())
     }
 }
 
+/// What metrics need to know about the whole run when they report.
 pub(crate) struct RunContext<'a> {
     pub(crate) seed: u64,
     /// How many nodes held keys at the start; 0 if that is not known.
     pub(crate) nodes: u16,
+    /// True if nodes hold keys that appear in no event, as after a bulk load.
     pub(crate) has_hidden_keys: bool,
     pub(crate) detail: DetailLevel,
     pub(crate) phases: &'a [Phase],
+    /// The faults and milestones of the run, from which `phases` was computed.
     pub(crate) course: &'a Phases,
     pub(crate) faults: &'a [FaultSpan],
+    /// When the load ended and all faults were lifted; `None` if the run did not get that far.
     pub(crate) healed: Option<Duration>,
     /// The time of the last event.
     pub(crate) end: Duration,
@@ -332,7 +350,7 @@ impl RunContext<'_> {
         self.course.block(at)
     }
 
-    /// Why a figure that needs this much detail is missing; `None` if the run keeps enough.
+    /// If the run recorded less detail than `needed`, returns the message that explains why a figure is missing.
     pub(crate) fn lacks(&self, needed: DetailLevel) -> Option<String> {
         let name = match needed {
             DetailLevel::None => "none",
@@ -372,6 +390,7 @@ pub(crate) struct PerPhase<T> {
 }
 
 impl<T: Clone + Default> PerPhase<T> {
+    /// The value of the phase with this index, which is created if necessary.
     pub(crate) fn at(&mut self, phase: usize) -> &mut T {
         grown(&mut self.values, phase)
     }
@@ -380,6 +399,7 @@ impl<T: Clone + Default> PerPhase<T> {
         &self.values
     }
 
+    /// A copy of the values, with defaults for the phases in which nothing was seen.
     pub(crate) fn all(&self, run: &RunContext<'_>) -> Vec<T> {
         let mut values = self.values.clone();
         values.resize(run.phases.len().max(values.len()), T::default());

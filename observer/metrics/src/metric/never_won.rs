@@ -27,15 +27,16 @@ pub(super) const DEFINITION: Definition = Definition {
 
 #[derive(Default)]
 struct NeverWinningWrites {
-    /// Writes that some replica has held, for when they return later.
+    /// The recent writes that some replica has held. This is looked up when a write returns.
     won: RecentOperations<()>,
     acknowledged: BlockCounts,
-    /// Acknowledged writes that an older one has kept out of every replica so far, by the time block of their start.
+    /// The acknowledged writes that an older write has kept out of every replica so far, each with the time block of its start.
     unheld: BTreeMap<OperationId, u32>,
     left_out: u64,
 }
 
 impl NeverWinningWrites {
+    /// Counts an acknowledged put. If no replica has held it, and one that answered holds an older write, it has not won so far.
     fn acknowledge(&mut self, seen: &ObservedEvent<'_>, write: &Operation, block: u32) {
         self.acknowledged.add(block, false);
         if self.won.get(write.id).is_some() {
@@ -78,7 +79,9 @@ impl Metric for NeverWinningWrites {
 
     fn report(&self, run: &RunContext<'_>) -> Vec<Value> {
         let mut never = self.acknowledged.clone();
-        self.unheld.values().for_each(|block| never.mark(*block));
+        for block in self.unheld.values() {
+            never.mark(*block);
+        }
         vec![shares(&[never], run.seed, "never won").whole.into()]
     }
 

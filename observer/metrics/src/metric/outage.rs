@@ -10,10 +10,11 @@
 use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
 use crate::figure::{FigureDefinition, Unit};
 use crate::figures::Value;
+use crate::judge::Moment;
 use std::collections::VecDeque;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Operation};
-use tidemark_core::id::{NodeId, OperationId, Role};
+use tidemark_core::id::{NodeId, Role};
 use tidemark_stats::lookup::FastMap;
 use tidemark_stats::spread::{Distribution, MS};
 
@@ -30,29 +31,35 @@ pub(super) const DEFINITION: Definition = Definition {
 
 #[derive(Default)]
 struct Outages {
+    /// The index of each client in `states`.
     clients: FastMap<NodeId, usize>,
-    /// Indexed by the values of `clients`.
-    seen: Vec<Client>,
+    states: Vec<Client>,
     lengths: Distribution,
 }
 
+/// The recent operations of one client, and whether it is in an outage.
 #[derive(Default)]
 struct Client {
     /// Recent operations by intended start. An operation that was due earlier may still return.
     recent: VecDeque<RecentRequest>,
+    /// When the client's current outage began; `None` if its last evaluated operation succeeded.
     since: Option<Duration>,
 }
 
 struct RecentRequest {
-    wanted: (Duration, OperationId),
-    /// When it returned, if it succeeded.
+    /// When the operation was scheduled to start.
+    intended: Moment,
+    /// When the operation returned; `None` if it did not succeed.
     returned: Option<Duration>,
 }
 
 impl RecentRequest {
-    fn settle(&self, since: &mut Option<Duration>, lengths: &mut Distribution) {
+    /// Begins an outage if this request failed, or ends the one that has lasted `since` and adds it to `lengths`.
+    fn update_outage(&self, since: &mut Option<Duration>, lengths: &mut Distribution) {
         match self.returned {
-            None => drop(since.get_or_insert(self.wanted.0)),
+            None => {
+                since.get_or_insert(self.intended.at);
+            }
             Some(returned) => {
                 if let Some(since) = since.take() {
                     lengths.add_time(returned - since);
@@ -71,31 +78,39 @@ impl Metric for Outages {
         let Some(operation) = load.filter(is_client) else {
             return;
         };
-        let next = self.seen.len();
+        let next = self.states.len();
         let index = *self.clients.entry(operation.id.issuer()).or_insert(next);
         if index == next {
-            self.seen.push(Client::default());
+            self.states.push(Client::default());
         }
-        let client = &mut self.seen[index];
-        let one = RecentRequest {
-            wanted: (operation.intended, operation.id),
+        let client = &mut self.states[index];
+        let request = RecentRequest {
+            intended: Moment::new(operation.intended, operation.id),
             returned: operation.is_served().then_some(operation.returned),
         };
         let later = client.recent.iter().rev();
-        let later = later.take_while(|other| other.wanted > one.wanted).count();
-        client.recent.insert(client.recent.len() - later, one);
+        let later = later
+            .take_while(|other| other.intended > request.intended)
+            .count();
+        client.recent.insert(client.recent.len() - later, request);
+
+        // Requests are evaluated in the order of their schedule, so each must wait until no earlier one can still return.
         let until = operation.returned.saturating_sub(seen.memory);
-        while let Some(first) = client.recent.pop_front_if(|first| first.wanted.0 < until) {
-            first.settle(&mut client.since, &mut self.lengths);
+        while let Some(first) = client
+            .recent
+            .pop_front_if(|first| first.intended.at < until)
+        {
+            first.update_outage(&mut client.since, &mut self.lengths);
         }
     }
 
     fn report(&self, _: &RunContext<'_>) -> Vec<Value> {
         let mut lengths = self.lengths.clone();
-        for client in &self.seen {
+        for client in &self.states {
             let mut since = client.since;
-            let recent = client.recent.iter();
-            recent.for_each(|one| one.settle(&mut since, &mut lengths));
+            for request in &client.recent {
+                request.update_outage(&mut since, &mut lengths);
+            }
         }
         vec![Value::Spread(lengths.spread(MS))]
     }

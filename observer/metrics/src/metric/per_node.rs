@@ -20,16 +20,17 @@ impl Metric for PerNode {
         if let Event::Machine { node, .. } = seen.event
             && node.role() != Role::Client
         {
-            self.of(*node);
+            // This lists the node even if it is never sent a request.
+            self.requests_at(*node);
         }
         // A write is never sent if the read before it fails.
         let Some((operation, _)) = seen
             .load()
-            .filter(|(it, _)| is_valid(it) && it.attempts > 0)
+            .filter(|(operation, _)| is_valid(operation) && operation.attempts > 0)
         else {
             return;
         };
-        let asked = self.of(operation.asked);
+        let asked = self.requests_at(operation.asked);
         asked.sent += 1;
         if !operation.is_served() {
             return;
@@ -38,9 +39,9 @@ impl Metric for PerNode {
         self.served += 1;
         let coordinator = operation
             .coordinator
-            .filter(|it| !operation.answered.contains(it));
+            .filter(|node| !operation.answered.contains(node));
         for node in operation.answered.iter().copied().chain(coordinator) {
-            self.of(node).answered += 1;
+            self.requests_at(node).answered += 1;
         }
     }
 
@@ -51,7 +52,8 @@ impl Metric for PerNode {
 }
 
 impl PerNode {
-    fn of(&mut self, node: NodeId) -> &mut NodeRequests {
+    /// The counts of a node, which are created if necessary.
+    fn requests_at(&mut self, node: NodeId) -> &mut NodeRequests {
         self.nodes
             .entry(node)
             .or_insert_with(|| NodeRequests::new(node))

@@ -11,7 +11,7 @@ use crate::tally::{BlockCounts, shares};
 use tidemark_core::event::{OperationKind, Outcome};
 use tidemark_stats::spread::{Distribution, MS};
 
-/// The names of a site's values, without the site. The other numbers of a distribution are named after its mean.
+/// The figures that are computed for each site, without the suffix that names the site. A latency is listed under the name of its mean.
 pub const VALUES: [&str; 4] = [
     "availability",
     "stale",
@@ -71,24 +71,26 @@ impl Metric for PerSite {
         for (site, counts) in self.sites.names().iter().zip(&self.counts) {
             let of_shares = |tallies: &PerPhase<BlockCounts>, name: &str| -> Vec<Value> {
                 let shares = shares(&tallies.all(run), run.seed, &format!("{name}{IN}{site}"));
-                let all = [shares.whole].into_iter().chain(shares.parts);
-                all.map(Value::from).collect()
+                let whole_and_phases = [shares.whole].into_iter().chain(shares.parts);
+                whole_and_phases.map(Value::from).collect()
             };
             let of_times = |times: &PerPhase<Distribution>| -> Vec<Value> {
                 let whole = Distribution::merged(times.values());
-                let all = [&whole].into_iter().chain(times.values());
-                all.map(|times| Value::Spread(times.spread(MS))).collect()
+                let whole_and_phases = [&whole].into_iter().chain(times.values());
+                whole_and_phases
+                    .map(|times| Value::Spread(times.spread(MS)))
+                    .collect()
             };
-            let found = [
+            let site_values = [
                 of_shares(&counts.served, VALUES[0]),
                 of_shares(&counts.stale, VALUES[1]),
                 of_times(&counts.gets),
                 of_times(&counts.puts),
             ];
-            for (name, found) in VALUES.into_iter().zip(found) {
+            for (name, site_values) in VALUES.into_iter().zip(site_values) {
                 let phases = run.phases.iter();
                 let phases = phases.map(|phase| format!("{DURING}{}", phase.name));
-                let parts = [String::new()].into_iter().chain(phases).zip(found);
+                let parts = [String::new()].into_iter().chain(phases).zip(site_values);
                 values.extend(parts.map(|(phase, value)| NamedValue {
                     name: format!("{name}{IN}{site}{phase}"),
                     value: MaybeMeasured::Known(value),

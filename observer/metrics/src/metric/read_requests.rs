@@ -25,11 +25,13 @@ pub(super) const DEFINITION: Definition = Definition {
 
 #[derive(Default)]
 struct ReadRequests {
+    /// The number of requests that were sent for each read that has not been answered.
     sent: RecentOperations<u64>,
+    /// The recently answered reads, for which further requests may still be sent.
     answered: RecentOperations<()>,
     reads: u64,
     requests: u64,
-    /// The messages of a whole protocol do not say which of them are requests.
+    /// True if a custom protocol has sent messages. These do not say whether they are requests, so they cannot be counted.
     has_protocol: bool,
 }
 

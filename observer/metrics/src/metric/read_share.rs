@@ -9,19 +9,19 @@ use tidemark_core::id::OperationId;
 
 struct ReadShare {
     name: &'static str,
-    says: ReadPredicate,
+    predicate: ReadPredicate,
     reads: PerPhase<BlockCounts>,
     examples: Vec<OperationId>,
 }
 
-/// Whether a read counts; `None` if it could not have.
+/// Tells whether a read shows the anomaly that is counted; `None` if the read could not have shown it.
 type ReadPredicate = fn(&Operation, &Judgement) -> Option<bool>;
 
-/// Creates the fold of a share of reads. The name seeds the resampling for its interval.
-pub(super) fn start(name: &'static str, says: ReadPredicate) -> BoxedMetric {
+/// Creates a metric for the share of reads for which `predicate` holds. `name` seeds the resampling for its interval.
+pub(super) fn start(name: &'static str, predicate: ReadPredicate) -> BoxedMetric {
     Box::new(ReadShare {
         name,
-        says,
+        predicate,
         reads: PerPhase::default(),
         examples: Vec::new(),
     })
@@ -33,10 +33,10 @@ impl Metric for ReadShare {
     fn observe(&mut self, seen: &ObservedEvent<'_>) {
         if let Some((read, place)) = seen.answered_read()
             && let Some(Verdict::Judged(judgement)) = seen.verdict
-            && let Some(is_so) = (self.says)(read, judgement)
+            && let Some(is_counted) = (self.predicate)(read, judgement)
         {
-            self.reads.at(place.phase).add(place.block, is_so);
-            if is_so && self.examples.len() < EXAMPLES {
+            self.reads.at(place.phase).add(place.block, is_counted);
+            if is_counted && self.examples.len() < EXAMPLES {
                 self.examples.push(read.id);
             }
         }

@@ -17,40 +17,40 @@ use tidemark_core::event::DetailLevel;
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Freshness,
     figures: &[
-        behind(
+        regular_share(
             "k_regular_1",
             "reads that missed no write (single-value check)",
         )
         .means("concurrent writes do not count as missed"),
-        behind(
+        regular_share(
             "k_regular_2",
             "reads that missed at most 1 write (single-value check)",
         ),
-        behind(
+        regular_share(
             "k_regular_3",
             "reads that missed at most 2 writes (single-value check)",
         ),
-        behind(
+        regular_share(
             "k_regular_5",
             "reads that missed at most 4 writes (single-value check)",
         ),
-        behind(
+        regular_share(
             "k_regular_10",
             "reads that missed at most 9 writes (single-value check)",
         ),
-        behind(
+        regular_share(
             "delta_regular_1_ms",
             "reads at most 1 ms behind (single-value check)",
         ),
-        behind(
+        regular_share(
             "delta_regular_10_ms",
             "reads at most 10 ms behind (single-value check)",
         ),
-        behind(
+        regular_share(
             "delta_regular_100_ms",
             "reads at most 100 ms behind (single-value check)",
         ),
-        behind(
+        regular_share(
             "delta_regular_1000_ms",
             "reads at most 1 s behind (single-value check)",
         ),
@@ -88,18 +88,20 @@ impl Metric for Regularity {
     }
 
     fn report(&self, run: &RunContext<'_>) -> Vec<Value> {
-        let all = self.k.iter().chain(&self.delta);
+        let tallies = self.k.iter().chain(&self.delta);
         let value = |reads: &PerPhase<BlockCounts>| {
             shares(&reads.all(run), run.seed, "regular").whole.into()
         };
-        all.map(value).collect()
+        tallies.map(value).collect()
     }
 }
 
-const fn behind(name: &'static str, label: &'static str) -> FigureDefinition<'static> {
+/// Defines the figure for the share of reads that are within some bound of being fresh.
+const fn regular_share(name: &'static str, label: &'static str) -> FigureDefinition<'static> {
     FigureDefinition::plain(name, label, Unit::Share)
 }
 
-/// In the order of the figures, like `DELTA_MS`.
+/// The bounds on the number of missed writes, in the order of the figures.
 const K: [u64; 5] = [1, 2, 3, 5, 10];
+/// The bounds on the age of a missed write, in the order of the figures.
 const DELTA_MS: [u64; 4] = [1, 10, 100, 1_000];

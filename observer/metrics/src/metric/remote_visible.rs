@@ -20,7 +20,7 @@ use tidemark_stats::lookup::FastMap;
 use tidemark_stats::rate::DistributionSummary;
 use tidemark_stats::spread::{Distribution, MS, NEVER};
 
-/// The name of the distribution among a run's values. A number in it that is [`is_never`] has no value.
+/// The name under which the distribution of remote visibility is stored. A number in it for which [`is_never`] holds is infinite.
 pub const SPREAD: &str = "remote_visible_mean_ms";
 /// The name of the share of writes that a site still lacks at the end.
 pub const NEVER_VISIBLE: &str = REMOTE_NEVER_VISIBLE;
@@ -35,14 +35,16 @@ pub fn is_never(ms: f64) -> bool {
 pub(crate) struct RemoteVisibility {
     sites: Sites,
     times: Distribution,
-    /// All pairs of a write and a site, none of them counted as never visible.
+    /// Counts all pairs of a write and a remote site. The pairs that never became visible are marked only when reporting.
     pairs: BlockCounts,
-    /// The writes that a site lacks, by the holdings' number of their key and by that site.
+    /// The writes that a site still lacks, by the index of their key and the index of the site.
     awaited: FastMap<(usize, usize), Vec<AwaitedWrite>>,
-    count: usize,
+    /// The total number of entries in `awaited`.
+    awaited_count: usize,
     left_out: u64,
 }
 
+/// An acknowledged write that a remote site still lacks.
 struct AwaitedWrite {
     write: OperationId,
     acknowledged: Duration,
@@ -60,12 +62,13 @@ impl RemoteVisibility {
     /// All times, with [`NEVER`] for the writes that a site still lacks. `None` if there are no times.
     pub(crate) fn distribution(&self) -> Option<(String, Distribution)> {
         let mut times = self.times.clone();
-        if self.count > 0 {
-            times.add_many(NEVER, self.count as u64);
+        if self.awaited_count > 0 {
+            times.add_many(NEVER, self.awaited_count as u64);
         }
         (times.count() > 0).then(|| (REMOTE_VISIBLE.to_owned(), times))
     }
 
+    /// For each remote site with a replica of the key: records a time of 0 if the site has the write, and otherwise starts to wait.
     fn acknowledged(&mut self, write: &Operation, block: u32, seen: &ObservedEvent<'_>) {
         let Some((number, key)) = seen.holdings.current() else {
             return;
@@ -77,11 +80,11 @@ impl RemoteVisibility {
         sites.retain(|site| Some(*site) != self.sites.of(write.asked));
         for site in sites {
             let replicas = key.replicas.iter();
-            let mut there = replicas.filter(|node| self.sites.of(**node) == Some(site));
-            if there.any(|node| shows(seen.judge, seen.holdings.held(*node), write.id)) {
+            let mut replicas_in_site = replicas.filter(|node| self.sites.of(**node) == Some(site));
+            if replicas_in_site.any(|node| shows(seen.judge, seen.holdings.held(*node), write.id)) {
                 self.times.add(0);
-            } else if self.count < MOST_KEPT {
-                self.count += 1;
+            } else if self.awaited_count < MOST_KEPT {
+                self.awaited_count += 1;
                 self.awaited
                     .entry((number, site))
                     .or_default()
@@ -98,23 +101,31 @@ impl RemoteVisibility {
         }
     }
 
-    fn stored(&mut self, stored: &StoreEvent, seen: &ObservedEvent<'_>) -> Option<()> {
-        let (number, key) = seen.holdings.current()?;
-        let site = self.sites.of(stored.node)?;
-        let place = key
-            .replicas
-            .contains(&stored.node)
-            .then_some((number, site))?;
-        let awaited = self.awaited.get_mut(&place)?;
-        let is_shown = |it: &mut AwaitedWrite| shows(seen.judge, &stored.versions, it.write);
-        for shown in awaited.extract_if(.., is_shown) {
-            self.count -= 1;
-            (self.times).add_time(stored.at.saturating_sub(shown.acknowledged));
+    /// Records the times of the awaited writes that a replica has just made visible in its site.
+    fn stored(&mut self, stored: &StoreEvent, seen: &ObservedEvent<'_>) {
+        let Some((number, key)) = seen.holdings.current() else {
+            return;
+        };
+        let Some(site) = self.sites.of(stored.node) else {
+            return;
+        };
+        if !key.replicas.contains(&stored.node) {
+            return;
+        }
+        let Some(awaited) = self.awaited.get_mut(&(number, site)) else {
+            return;
+        };
+
+        let is_visible =
+            |awaited: &mut AwaitedWrite| shows(seen.judge, &stored.versions, awaited.write);
+        for visible in awaited.extract_if(.., is_visible) {
+            self.awaited_count -= 1;
+            self.times
+                .add_time(stored.at.saturating_sub(visible.acknowledged));
         }
         if awaited.is_empty() {
-            self.awaited.remove(&place);
+            self.awaited.remove(&(number, site));
         }
-        Some(())
     }
 }
 
@@ -140,7 +151,9 @@ impl Metric for RemoteVisibility {
             return Vec::new();
         }
         let spread = self.distribution().and_then(|(_, times)| times.spread(MS));
-        let spread = spread.map(|spread| match self.count {
+
+        // If any write never became visible, the mean is infinite, like the maximum.
+        let spread = spread.map(|spread| match self.awaited_count {
             0 => spread,
             _ => DistributionSummary {
                 mean: spread.max,
@@ -173,7 +186,7 @@ impl Metric for RemoteVisibility {
     }
 }
 
-/// Whether a read of these versions would not miss the write.
+/// True if a read that returned these versions would not have missed the write.
 fn shows(judge: &StalenessJudge, versions: &[OperationId], write: OperationId) -> bool {
     versions.iter().any(|version| {
         judge.brings(*version, write)

@@ -14,18 +14,22 @@ use tidemark_core::id::OperationId;
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::Method;
 
+/// Counts what each repair mechanism has sent and mended.
 #[derive(Default)]
 pub(crate) struct RepairTraffic {
-    paths: [RepairCounts; PATHS.len()],
-    /// When repairs were sent since everything was healed and the last operation returned.
+    paths: [RepairCounts; Path::ALL.len()],
+    /// When each repair was sent, since everything was healed and the last operation returned.
     since_heal: Vec<Duration>,
     is_healed: bool,
+    /// When the last operation returned.
     returned: Duration,
+    /// The number of keys that anti-entropy has compared.
     compared: u64,
     compared_after_heal: u64,
     pub(crate) hints: HintLedger,
 }
 
+/// How often one mechanism changed what a replica holds, and the messages and bytes that it sent.
 #[derive(Clone, Copy, Default)]
 struct RepairCounts {
     mended: u64,
@@ -34,7 +38,7 @@ struct RepairCounts {
 }
 
 impl RepairTraffic {
-    /// Repairs sent although nothing differed; `after_heal_s` is when the replicas became equal, in seconds after healing.
+    /// Counts the repairs that were sent although no replicas differed. `after_heal_s` is when they became equal, in seconds after healing.
     pub(crate) fn at_idle(
         &self,
         run: &RunContext<'_>,
@@ -52,9 +56,11 @@ impl RepairTraffic {
         MaybeMeasured::Known(at_idle.count() as u64)
     }
 
-    fn message(&mut self, path: usize, bytes: u32) {
-        self.paths[path].messages += 1;
-        self.paths[path].bytes += u64::from(bytes);
+    /// Counts a message of this size for a repair mechanism.
+    fn message(&mut self, path: Path, bytes: u32) {
+        let counts = &mut self.paths[path as usize];
+        counts.messages += 1;
+        counts.bytes += u64::from(bytes);
     }
 }
 
@@ -65,7 +71,7 @@ impl Metric for RepairTraffic {
         match seen.event {
             Event::Stored(stored) => {
                 if let Some(path) = path(stored.method, stored.operation) {
-                    self.paths[path].mended += 1;
+                    self.paths[path as usize].mended += 1;
                 }
             }
             Event::Sent {
@@ -108,11 +114,11 @@ impl Metric for RepairTraffic {
             Some(reason) => MaybeMeasured::Missing(reason),
             None => MaybeMeasured::Known(count),
         };
-        let paths = PATHS
+        let paths = Path::ALL
             .iter()
             .zip(&self.paths)
-            .map(|(name, path)| RepairPath {
-                name: (*name).to_owned(),
+            .map(|(kind, path)| RepairPath {
+                name: kind.name().to_owned(),
                 mended: path.mended,
                 messages: messages(path.messages),
                 bytes: messages(path.bytes),
@@ -121,21 +127,48 @@ impl Metric for RepairTraffic {
             paths: paths.collect(),
             compared: self.compared,
             compared_after_heal: self.compared_after_heal,
-            hints: self.hints.totals().0,
+            hints: self.hints.totals().counts,
         })
     }
 }
 
-/// The strategy that sends messages of this method. A repair without an operation belongs to a sweep, not to a read.
-fn path(method: Method, operation: OperationId) -> Option<usize> {
+/// The repair mechanism that sends messages of this method. A repair without an operation belongs to anti-entropy, not to a read.
+fn path(method: Method, operation: OperationId) -> Option<Path> {
     match method {
-        Method::Repair if !operation.is_none() => Some(0),
-        Method::Handoff | Method::HandoffReply => Some(1),
-        Method::Repair | Method::Sweep => Some(2),
-        Method::Bulk | Method::BulkReply => Some(3),
+        Method::Repair if !operation.is_none() => Some(Path::ReadRepair),
+        Method::Handoff | Method::HandoffReply => Some(Path::HintedHandoff),
+        Method::Repair | Method::Sweep => Some(Path::AntiEntropy),
+        Method::Bulk | Method::BulkReply => Some(Path::Pull),
         _ => None,
     }
 }
 
-const PATHS: [&str; 4] = ["read", "hint", "sweep", "pull"];
+/// A mechanism that repairs replicas.
+#[derive(Clone, Copy)]
+enum Path {
+    ReadRepair,
+    HintedHandoff,
+    AntiEntropy,
+    Pull,
+}
+
+impl Path {
+    const ALL: [Self; 4] = [
+        Self::ReadRepair,
+        Self::HintedHandoff,
+        Self::AntiEntropy,
+        Self::Pull,
+    ];
+
+    /// The name of the mechanism in `metrics.json`, and in the names of figures.
+    fn name(self) -> &'static str {
+        match self {
+            Self::ReadRepair => "read",
+            Self::HintedHandoff => "hint",
+            Self::AntiEntropy => "sweep",
+            Self::Pull => "pull",
+        }
+    }
+}
+/// The time that earlier reads and exchanges get to finish before the cluster counts as idle.
 const SETTLING: Duration = Duration::from_secs(1);

@@ -28,8 +28,9 @@ pub(super) const DEFINITION: Definition = Definition {
 struct ScanCost {
     /// The pages that were requested and are not answered yet.
     requested: RecentOperations<()>,
-    /// The latest reads, which all ended at this time. A page that takes no time comes before its request in the history.
-    latest: (Duration, Vec<AnsweredRead>),
+    /// The reads that returned at `latest_at`. A page that takes no time comes before its request in the history.
+    latest: Vec<AnsweredRead>,
+    latest_at: Duration,
     /// The scans that may get more pages, by their start and their client.
     recent: BTreeSet<(Duration, NodeId)>,
     scans: u64,
@@ -44,9 +45,14 @@ struct AnsweredRead {
 }
 
 impl ScanCost {
+    /// Counts the nodes that answered a page, given its first read. The first page of a scan also counts the scan.
     fn add_page(&mut self, first: AnsweredRead, memory: Duration) {
         let forgotten = first.intended.saturating_sub(memory);
-        while self.recent.first().is_some_and(|it| it.0 < forgotten) {
+        while self
+            .recent
+            .first()
+            .is_some_and(|(start, _)| *start < forgotten)
+        {
             self.recent.pop_first();
         }
         self.scans += u64::from(self.recent.insert((first.intended, first.id.issuer())));
@@ -65,32 +71,35 @@ impl Metric for ScanCost {
             ..
         } = seen.event
         {
-            match self.latest.1.iter().position(|it| it.id == *operation) {
+            match self.latest.iter().position(|read| read.id == *operation) {
                 Some(index) => {
-                    let first = self.latest.1.swap_remove(index);
+                    let first = self.latest.swap_remove(index);
                     self.add_page(first, seen.memory);
                 }
-                None => _ = self.requested.touch(*at, seen.memory, *operation),
+                None => {
+                    self.requested.touch(*at, seen.memory, *operation);
+                }
             }
         } else if let Some((read, _)) = seen.answered_read() {
-            let (id, intended, nodes) = (read.id, read.intended, read.answered.len());
             let answered = AnsweredRead {
-                id,
-                intended,
-                nodes,
+                id: read.id,
+                intended: read.intended,
+                nodes: read.answered.len(),
             };
-            if self.requested.remove(id).is_some() {
+            if self.requested.remove(read.id).is_some() {
                 return self.add_page(answered, seen.memory);
             }
-            if std::mem::replace(&mut self.latest.0, read.returned) != read.returned {
-                self.latest.1.clear();
+            if std::mem::replace(&mut self.latest_at, read.returned) != read.returned {
+                self.latest.clear();
             }
-            self.latest.1.push(answered);
+            self.latest.push(answered);
         }
     }
 
     fn report(&self, _: &RunContext<'_>) -> Vec<Value> {
-        let (sum, of) = (self.nodes, self.scans);
-        vec![Value::Mean { sum, of }]
+        vec![Value::Mean {
+            sum: self.nodes,
+            of: self.scans,
+        }]
     }
 }

@@ -31,17 +31,25 @@ use tidemark_stats::spread::{Distribution, MS, ONE};
 
 #[derive(Default)]
 pub(crate) struct Sessions {
-    kept: [GuaranteeTally; GUARANTEES.len()],
+    tallies: [GuaranteeTally; GUARANTEES.len()],
 }
 
+/// The reads that kept or broke one session guarantee.
 #[derive(Default)]
 struct GuaranteeTally {
     reads: PerPhase<BlockCounts>,
     t: Distribution,
     k: Distribution,
     /// For each session, how many reads broke the guarantee, and how many could have.
-    sessions: BTreeMap<NodeId, (u64, u64)>,
+    sessions: BTreeMap<NodeId, SessionCounts>,
     witnesses: Vec<OperationId>,
+}
+
+/// The reads of one session that could have broken a guarantee, and how many of them did.
+#[derive(Default)]
+struct SessionCounts {
+    broken: u64,
+    reads: u64,
 }
 
 impl Metric for Sessions {
@@ -52,30 +60,33 @@ impl Metric for Sessions {
             return;
         };
         let guarantees = seen.judge.guarantees();
-        for ((_, guarantee), kept) in GUARANTEES.iter().zip(&mut self.kept) {
+        for ((_, guarantee), tally) in GUARANTEES.iter().zip(&mut self.tallies) {
             if let Some(guarantee) = guarantee(&guarantees) {
-                kept.add(read, place, guarantee);
+                tally.add(read, place, guarantee);
             }
         }
     }
 
     fn report(&self, run: &RunContext<'_>) -> Vec<GuaranteeFigures> {
-        let all = GUARANTEES.iter().zip(&self.kept);
-        all.map(|((name, _), kept)| kept.figures(name, run))
+        let tallies = GUARANTEES.iter().zip(&self.tallies);
+        tallies
+            .map(|((name, _), tally)| tally.figures(name, run))
             .collect()
     }
 }
 
 impl GuaranteeTally {
+    /// Counts a read that could have broken the guarantee.
     fn add(&mut self, read: &Operation, place: PhaseAndBlock, guarantee: GuaranteeResult) {
         let is_broken = guarantee != GuaranteeResult::Kept;
         self.reads.at(place.phase).add(place.block, is_broken);
         let session = self.sessions.entry(read.id.issuer()).or_default();
-        *session = (session.0 + u64::from(is_broken), session.1 + 1);
+        session.broken += u64::from(is_broken);
+        session.reads += 1;
         if let GuaranteeResult::Broken(missing) = guarantee {
             self.t.add_time(missing.t);
             self.k.add(missing.k);
-            if self.witnesses.len() < WITNESSES {
+            if self.witnesses.len() < MAX_WITNESSES {
                 self.witnesses.push(read.id);
             }
         }
@@ -83,13 +94,13 @@ impl GuaranteeTally {
 
     fn figures(&self, name: &str, run: &RunContext<'_>) -> GuaranteeFigures {
         let sessions = self.sessions.iter();
-        let mut worst: Vec<_> = sessions.filter(|(_, (broken, _))| *broken > 0).collect();
+        let mut worst: Vec<_> = sessions.filter(|(_, counts)| counts.broken > 0).collect();
         let sessions_broken = worst.len() as u64;
-        worst.sort_by_key(|(session, (broken, _))| (std::cmp::Reverse(*broken), **session));
-        let share = |(session, (broken, of)): (&NodeId, &(u64, u64))| SessionShare {
+        worst.sort_by_key(|(session, counts)| (std::cmp::Reverse(counts.broken), **session));
+        let share = |(session, counts): (&NodeId, &SessionCounts)| SessionShare {
             session: session.to_string(),
-            broken: *broken,
-            of: *of,
+            broken: counts.broken,
+            of: counts.reads,
         };
         GuaranteeFigures {
             name: name.to_owned(),
@@ -98,7 +109,11 @@ impl GuaranteeTally {
             k: self.k.spread(ONE),
             sessions: self.sessions.len() as u64,
             sessions_broken,
-            worst: worst.into_iter().take(WORST).map(share).collect(),
+            worst: worst
+                .into_iter()
+                .take(MAX_WORST_SESSIONS)
+                .map(share)
+                .collect(),
             witnesses: self.witnesses.iter().map(OperationId::to_string).collect(),
         }
     }
@@ -106,17 +121,19 @@ impl GuaranteeTally {
 
 type GuaranteeSelector = fn(&SessionGuarantees) -> Option<GuaranteeResult>;
 
+/// The name of each guarantee, and how to get its result from the judge's findings.
 const GUARANTEES: [(&str, GuaranteeSelector); 6] = [
-    ("read_your_writes", |says| says.read_your_writes),
-    ("read_your_writes_single_value", |says| {
-        says.read_your_writes_single_value
+    ("read_your_writes", |results| results.read_your_writes),
+    ("read_your_writes_single_value", |results| {
+        results.read_your_writes_single_value
     }),
-    ("monotonic_reads", |says| says.monotonic_reads),
-    ("monotonic_reads_single_value", |says| {
-        says.monotonic_reads_single_value
+    ("monotonic_reads", |results| results.monotonic_reads),
+    ("monotonic_reads_single_value", |results| {
+        results.monotonic_reads_single_value
     }),
-    ("monotonic_writes", |says| says.monotonic_writes),
-    ("writes_follow_reads", |says| says.writes_follow_reads),
+    ("monotonic_writes", |results| results.monotonic_writes),
+    ("writes_follow_reads", |results| results.writes_follow_reads),
 ];
-const WITNESSES: usize = 5;
-const WORST: usize = 3;
+const MAX_WITNESSES: usize = 5;
+/// How many of the sessions with the most violations are listed.
+const MAX_WORST_SESSIONS: usize = 3;

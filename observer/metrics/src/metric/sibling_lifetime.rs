@@ -28,6 +28,7 @@ pub(super) const DEFINITION: Definition = Definition {
 
 #[derive(Default)]
 struct SiblingLifetime {
+    /// For each key whose last read returned siblings: when a read first did.
     since: BTreeMap<Bytes, Duration>,
     lifetimes: Distribution,
 }

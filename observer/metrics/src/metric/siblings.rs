@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 
 #[derive(Default)]
 pub(crate) struct Siblings {
+    /// The number of reads, by the number of versions that they returned.
     versions: BTreeMap<u64, u64>,
+    /// The reads that returned more than one version, among all reads.
     several: PerPhase<BlockCounts>,
 }
 

@@ -22,7 +22,7 @@ pub(super) const DEFINITION: Definition = Definition {
 
 #[derive(Default)]
 struct SiblingsAtEnd {
-    /// Indexed by the judge's key numbers.
+    /// The number of versions that the last read of each key returned, indexed by the judge's key numbers.
     last: Vec<Option<u64>>,
 }
 
@@ -37,10 +37,9 @@ impl Metric for SiblingsAtEnd {
 
     fn report(&self, _: &RunContext<'_>) -> Vec<Value> {
         let mut versions = Distribution::default();
-        self.last
-            .iter()
-            .flatten()
-            .for_each(|last| versions.add(*last));
+        for count in self.last.iter().flatten() {
+            versions.add(*count);
+        }
         vec![Value::Spread(versions.spread(ONE))]
     }
 }

@@ -16,30 +16,39 @@ use tidemark_core::maintenance::MaintenanceKind;
 
 pub(crate) struct PartitionSides {
     sides: Vec<SideCounts>,
+    /// For each node, the nodes that it believes to be down.
     down: BTreeMap<NodeId, BTreeSet<NodeId>>,
 }
 
+/// The operations on one side of one partition, before and after the asked node had detected it.
 struct SideCounts {
     side: Side,
     /// The nodes that hold keys on the other sides of the partition.
     others: BTreeSet<NodeId>,
     /// The clients on any side of the partition, and whether each is on this one.
     clients: BTreeMap<NodeId, bool>,
-    /// When each node of this side last believed all of these to be down: from, and until if that is over.
-    aware: BTreeMap<NodeId, (Duration, Option<Duration>)>,
+    /// For each node of this side: the latest period in which it believed all nodes of the other sides to be down.
+    aware: BTreeMap<NodeId, AwarePeriod>,
     undetected: BlockCounts,
     detected: BlockCounts,
 }
 
+/// A period in which a node had detected the partition.
+struct AwarePeriod {
+    from: Duration,
+    /// `None` while the period lasts.
+    until: Option<Duration>,
+}
+
 impl PartitionSides {
     pub(crate) fn new(sides: &[Side]) -> Self {
-        let half = |side: &Side| {
+        let counts = |side: &Side| {
             let others = sides
                 .iter()
                 .filter(|other| other.fault == side.fault && other.nodes != side.nodes)
                 .flat_map(|other| other.holders());
-            let all = sides.iter().filter(|other| other.fault == side.fault);
-            let clients = all
+            let same_partition = sides.iter().filter(|other| other.fault == side.fault);
+            let clients = same_partition
                 .flat_map(|other| &other.nodes)
                 .filter(|id| id.role() == Role::Client);
             SideCounts {
@@ -52,39 +61,54 @@ impl PartitionSides {
             }
         };
         Self {
-            sides: sides.iter().map(half).collect(),
+            sides: sides.iter().map(counts).collect(),
             down: BTreeMap::new(),
         }
     }
 
+    /// Applies `change` to the set of nodes that `node` believes to be down, and notes whether it has now detected each partition.
     fn believe(&mut self, node: NodeId, at: Duration, change: impl FnOnce(&mut BTreeSet<NodeId>)) {
         let down = self.down.entry(node).or_default();
         change(down);
-        let own = |half: &&mut SideCounts| half.side.nodes.contains(&node);
-        for half in self.sides.iter_mut().filter(own) {
-            let is_aware = half.others.is_subset(down);
-            match half.aware.get_mut(&node) {
-                Some((_, until @ None)) if !is_aware => *until = Some(at),
-                None | Some((_, Some(_))) if is_aware => {
-                    half.aware.insert(node, (at, None));
+        let has_node = |counts: &&mut SideCounts| counts.side.nodes.contains(&node);
+        for counts in self.sides.iter_mut().filter(has_node) {
+            let is_aware = counts.others.is_subset(down);
+            let current = counts
+                .aware
+                .get_mut(&node)
+                .filter(|period| period.until.is_none());
+            match current {
+                Some(period) if !is_aware => period.until = Some(at),
+                None if is_aware => {
+                    counts.aware.insert(
+                        node,
+                        AwarePeriod {
+                            from: at,
+                            until: None,
+                        },
+                    );
                 }
-                _ => {}
+                Some(_) | None => {}
             }
         }
     }
 }
 
 impl SideCounts {
+    /// True if an operation belongs to this side: by its client if the partition cuts clients off, and otherwise by the node asked.
     fn has(&self, operation: &Operation) -> bool {
         let client = self.clients.get(&operation.id.issuer()).copied();
         client.unwrap_or_else(|| self.side.nodes.contains(&operation.asked))
     }
 
+    /// True if the node that was asked had detected the partition when the operation began.
     fn is_aware(&self, operation: &Operation) -> bool {
         // A write begins with the read before it.
         let begun = operation.intended;
         let aware = self.aware.get(&operation.asked);
-        aware.is_some_and(|(from, until)| *from <= begun && until.is_none_or(|end| begun < end))
+        aware.is_some_and(|period| {
+            period.from <= begun && period.until.is_none_or(|end| begun < end)
+        })
     }
 }
 
@@ -112,28 +136,28 @@ impl Metric for PartitionSides {
             return;
         };
         let begun = operation.invoked;
-        for half in &mut self.sides {
+        for counts in &mut self.sides {
             let is_split = seen.phases.spans().iter().any(|span| {
-                span.name == half.side.fault && span.from <= begun && begun < span.until
+                span.name == counts.side.fault && span.from <= begun && begun < span.until
             });
-            if !is_split || !half.has(operation) {
+            if !is_split || !counts.has(operation) {
                 continue;
             }
             let is_ok = operation.outcome == Outcome::Ok;
-            if half.is_aware(operation) {
-                half.detected.add(place.block, is_ok);
+            if counts.is_aware(operation) {
+                counts.detected.add(place.block, is_ok);
             } else {
-                half.undetected.add(place.block, is_ok);
+                counts.undetected.add(place.block, is_ok);
             }
         }
     }
 
     fn report(&self, run: &RunContext<'_>) -> Vec<SideFigures> {
-        let figures = self.sides.iter().enumerate().map(|(number, half)| {
-            let tallies = [half.undetected.clone(), half.detected.clone()];
+        let figures = self.sides.iter().enumerate().map(|(number, counts)| {
+            let tallies = [counts.undetected.clone(), counts.detected.clone()];
             let shares = shares(&tallies, run.seed, &format!("side {number}"));
             let (clients, nodes): (Vec<_>, Vec<_>) =
-                (half.side.nodes.iter()).partition(|id| id.role() == Role::Client);
+                (counts.side.nodes.iter()).partition(|id| id.role() == Role::Client);
             let mut nodes: Vec<_> = nodes.into_iter().map(NodeId::to_string).collect();
             match clients[..] {
                 [] => {}
@@ -141,9 +165,9 @@ impl Metric for PartitionSides {
                 _ => nodes.push(format!("{} clients", clients.len())),
             }
             SideFigures {
-                fault: half.side.fault.clone(),
+                fault: counts.side.fault.clone(),
                 nodes: nodes.join(", "),
-                expected: half.side.expected,
+                expected: counts.side.expected,
                 available: shares.whole,
                 undetected: shares.parts[0],
                 detected: shares.parts[1],

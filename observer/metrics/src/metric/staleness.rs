@@ -24,6 +24,7 @@ pub(crate) struct Staleness {
     excused: u64,
 }
 
+/// The judged reads of one phase.
 #[derive(Clone, Default)]
 struct ReadCounts {
     stale: BlockCounts,
@@ -31,10 +32,11 @@ struct ReadCounts {
     concurrent: u64,
     t: Distribution,
     k: Distribution,
-    /// When the last read began that missed a write of an earlier phase.
+    /// The start of the last read that missed a write of an earlier phase.
     behind: Option<Duration>,
 }
 
+/// The staleness of the reads of one phase, or of the whole run.
 pub(crate) struct StaleReads {
     pub(crate) stale: Rate,
     pub(crate) single_value: Rate,
@@ -44,6 +46,7 @@ pub(crate) struct StaleReads {
     pub(crate) behind: Option<Duration>,
 }
 
+/// The stale reads of the whole run and of each phase, and the numbers of reads whose verdict is missing or uncertain.
 pub(crate) struct StaleShares {
     pub(crate) whole: StaleReads,
     pub(crate) phases: Vec<StaleReads>,
@@ -52,7 +55,7 @@ pub(crate) struct StaleShares {
     pub(crate) nothing_written: u64,
     /// Reads that returned a version whose write is unknown.
     pub(crate) unmatched: u64,
-    /// Those and all other reads that were not judged.
+    /// All reads that were not judged, including the `unmatched` ones.
     pub(crate) unjudged: Option<UnjudgedReads>,
     /// Reads that depend on something beyond the judge's horizon.
     pub(crate) at_least: u64,
@@ -141,17 +144,21 @@ impl Metric for Staleness {
 }
 
 impl Staleness {
+    /// The t- and k-staleness of the whole run and its phases, with their tags in `histograms.hlog`.
     pub(crate) fn distributions(&self, run: &RunContext<'_>) -> Vec<(String, Distribution)> {
-        let (reads, phases) = (self.phases.values().iter(), run.phases.len());
-        let mut all = hlog::tagged("t_staleness", reads.clone().map(|it| &it.t), phases);
-        all.extend(hlog::tagged(
+        let reads = self.phases.values().iter();
+        let phases = run.phases.len();
+        let mut distributions =
+            hlog::tagged("t_staleness", reads.clone().map(|counts| &counts.t), phases);
+        distributions.extend(hlog::tagged(
             hlog::K_STALENESS,
-            reads.map(|it| &it.k),
+            reads.map(|counts| &counts.k),
             phases,
         ));
-        all
+        distributions
     }
 
+    /// The t-staleness of the stale reads of all phases.
     fn t(&self) -> Distribution {
         Distribution::merged(self.phases.values().iter().map(|reads| &reads.t))
     }

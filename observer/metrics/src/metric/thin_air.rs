@@ -39,10 +39,12 @@ struct ThinAirReads {
     reads: PerPhase<BlockCounts>,
     /// Versions that no known write had written when they were read, and their readers.
     awaited: BTreeMap<(OperationId, Bytes), Vec<PendingRead>>,
+    /// The reads that returned a write before it began, each with that write.
     future: Vec<(PendingRead, OperationId)>,
     left_out: u64,
 }
 
+/// A read that returned a version whose write was not known at the time.
 #[derive(Clone, Copy)]
 struct PendingRead {
     id: OperationId,
@@ -65,6 +67,8 @@ impl Metric for ThinAirReads {
             return;
         };
         self.reads.at(place.phase).add(place.block, false);
+
+        // A read that was judged returned only known versions.
         if matches!(seen.verdict, Some(Verdict::Judged(_)) | None) {
             return;
         }
@@ -106,7 +110,8 @@ impl Metric for ThinAirReads {
 }
 
 impl ThinAirReads {
-    /// Notes that a write is known: reads that returned before it began are from the future, for others the report was late.
+    /// Resolves the reads that had returned this write before it was known. A read that returned before the write began is from the future.
+    /// For any other, the write was only reported late.
     fn begun(&mut self, write: OperationId, key: &Bytes, begun: Duration) {
         if self.awaited.is_empty() {
             return;
@@ -117,6 +122,7 @@ impl ThinAirReads {
         self.future.extend(early.map(|reader| (reader, write)));
     }
 
+    /// The share of all reads that are among `reads`, each of which is given with the offending version.
     fn share(
         &self,
         name: &str,

@@ -21,15 +21,15 @@ pub(super) const DEFINITION: Definition = Definition {
     .means("how many distinct versions the replicas of a key held at the moment of a read")],
     needs: DetailLevel::Arrivals,
     wants: &[EventClass::Reads],
-    start: || Box::new(ClockWidth::default()),
+    start: || Box::new(DivergenceWidth::default()),
 };
 
 #[derive(Default)]
-struct ClockWidth {
+struct DivergenceWidth {
     widths: Distribution,
 }
 
-impl Metric for ClockWidth {
+impl Metric for DivergenceWidth {
     type Figures = Vec<Value>;
 
     fn observe(&mut self, seen: &ObservedEvent<'_>) {

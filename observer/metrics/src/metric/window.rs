@@ -8,6 +8,7 @@
 use super::lifecycle::Lifecycle;
 use tidemark_stats::spread::Distribution;
 
+/// The inconsistency window of every write that some read missed.
 pub(crate) fn windows(writes: &Lifecycle) -> Distribution {
     let mut windows = Distribution::default();
     for (_, write) in writes.missed() {

@@ -35,12 +35,13 @@ pub struct RunFacts {
     pub oracles: Vec<Oracle>,
     /// The plan's `cluster.nodes`.
     pub nodes: u16,
-    /// Whether nodes hold keys that no event is about.
+    /// True if nodes hold keys that appear in no event, as after a bulk load.
     pub has_hidden_keys: bool,
-    /// The plan's `[[phase]]` tables and its `time_step`, in the run's time.
+    /// The spans of time that the plan names in its `[[phase]]` tables, in the run's time.
     pub windows: Vec<Window>,
+    /// The length of a bin in the timeline, in the run's time, if the plan sets one.
     pub time_step: Option<Duration>,
-    /// `None` if there is no plan to tell.
+    /// The kind of store; `None` if the run has no plan.
     pub store: Option<StoreTraits>,
     /// Where keys and faults are, as far as the plan tells.
     pub layout: ClusterLayout,

@@ -10,16 +10,16 @@ use tidemark_history::{RANKS, rank};
 /// Observes a run that reports its events in order of time, as the simulator does. The results are the same as those of
 /// [`observe_files`](super::observe_files).
 pub struct OnlineObserver {
-    /// `None` after an event that came too late.
-    observation: Option<RunObserver>,
+    /// `None` once an event has come out of order, after which there are no results.
+    observer: Option<RunObserver>,
     /// The time of the latest event.
     now: Duration,
-    /// All events at that time, by rank. They are observed in the order that they have in files.
+    /// The events of the instant `now`, by rank. They are held back so that they are observed in the order that they have in files.
     waiting: [Vec<Event>; RANKS],
-    ahead: Lookahead,
+    lookahead: Lookahead,
 }
 
-/// Is told of every operation that returns, and whether `stale.csv` has a row for it.
+/// A callback for every operation that returns. The flag is true if the operation is a stale read with a row in `stale.csv`.
 pub type ReturnCallback<'a> = &'a mut dyn FnMut(&Operation, bool);
 
 impl OnlineObserver {
@@ -27,19 +27,19 @@ impl OnlineObserver {
     #[must_use]
     pub fn new(facts: RunFacts) -> Self {
         Self {
-            observation: Some(RunObserver::new(facts)),
+            observer: Some(RunObserver::new(facts)),
             now: Duration::ZERO,
             waiting: Default::default(),
-            ahead: Lookahead::default(),
+            lookahead: Lookahead::default(),
         }
     }
 
-    /// Takes in the next event.
+    /// Records the next event of the run.
     pub fn observe(&mut self, event: Event) {
         self.on_event(event, &mut |_, _| {});
     }
 
-    /// Takes in the next events.
+    /// Processes and removes all `events`, and calls `on_return` for each operation whose return has been observed.
     pub fn observe_all(&mut self, events: &mut Vec<Event>, on_return: ReturnCallback<'_>) {
         for event in events.drain(..) {
             self.on_event(event, on_return);
@@ -53,63 +53,73 @@ impl OnlineObserver {
         self.report_with(&mut |_, _| {})
     }
 
-    /// Like [`Self::report`], after [`Self::observe_all`].
+    /// Like [`Self::report`], but calls `on_return` for the operations that were still held back.
     pub fn report_with(mut self, on_return: ReturnCallback<'_>) -> Option<RunResults> {
-        self.settle(on_return);
-        let observation = self.observation.as_mut()?;
-        self.ahead.end();
-        catch_up(observation, &mut self.ahead, on_return);
-        Some(observation.report())
+        self.flush_instant(on_return);
+        let observer = self.observer.as_mut()?;
+        self.lookahead.end();
+        drain_lookahead(observer, &mut self.lookahead, on_return);
+        Some(observer.report())
     }
 
+    /// Holds an event back until its instant is over. Gives up if the event is earlier than the one before.
     #[inline]
     fn on_event(&mut self, event: Event, on_return: ReturnCallback<'_>) {
-        let Some(observation) = &mut self.observation else {
+        let Some(observer) = &mut self.observer else {
             return;
         };
         let at = event.at();
         match at.cmp(&self.now) {
-            // It has no time. It only has to come before the first write of its key.
+            // A placement has no time. It only has to come before the first write of its key.
             Ordering::Less if matches!(event, Event::Placed { .. }) => {
-                return observation.observe(&event);
+                return observer.observe(&event);
             }
-            Ordering::Less => return self.observation = None,
+            Ordering::Less => {
+                self.observer = None;
+                return;
+            }
             Ordering::Equal => {}
             Ordering::Greater => {
-                self.settle(on_return);
+                self.flush_instant(on_return);
                 self.now = at;
             }
         }
         self.waiting[usize::from(rank(&event))].push(event);
     }
 
-    /// Observes the events of one moment.
-    fn settle(&mut self, on_return: ReturnCallback<'_>) {
-        let Some(observation) = &mut self.observation else {
+    /// Observes the waiting events of the instant that has ended.
+    fn flush_instant(&mut self, on_return: ReturnCallback<'_>) {
+        let Some(observer) = &mut self.observer else {
             return;
         };
-        for events in self.waiting.iter_mut().filter(|it| !it.is_empty()) {
+        for events in self.waiting.iter_mut().filter(|events| !events.is_empty()) {
             for event in events.drain(..) {
-                if self.ahead.lets_pass(&observation.judge, &event) {
-                    show(observation, &event, on_return);
+                if self.lookahead.lets_pass(&observer.judge, &event) {
+                    deliver(observer, &event, on_return);
                 } else {
-                    self.ahead.push(event);
-                    catch_up(observation, &mut self.ahead, on_return);
+                    self.lookahead.push(event);
+                    drain_lookahead(observer, &mut self.lookahead, on_return);
                 }
             }
         }
     }
 }
 
-fn catch_up(observation: &mut RunObserver, ahead: &mut Lookahead, on_return: ReturnCallback<'_>) {
-    while let Some(event) = ahead.pop(&mut observation.judge) {
-        show(observation, &event, on_return);
+/// Observes every event that the lookahead no longer needs to hold back.
+fn drain_lookahead(
+    observer: &mut RunObserver,
+    lookahead: &mut Lookahead,
+    on_return: ReturnCallback<'_>,
+) {
+    while let Some(event) = lookahead.pop(&mut observer.judge) {
+        deliver(observer, &event, on_return);
     }
 }
 
-fn show(observation: &mut RunObserver, event: &Event, on_return: ReturnCallback<'_>) {
-    observation.observe(event);
+/// Passes one event to the observer, and calls `on_return` if it is the return of an operation.
+fn deliver(observer: &mut RunObserver, event: &Event, on_return: ReturnCallback<'_>) {
+    observer.observe(event);
     if let Event::Returned(operation) = event {
-        on_return(operation, observation.stale_reads.ends_with(operation.id));
+        on_return(operation, observer.stale_reads.ends_with(operation.id));
     }
 }

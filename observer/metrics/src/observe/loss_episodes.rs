@@ -6,30 +6,44 @@
 use crate::figures::LossEpisode;
 use crate::metric::RunContext;
 use crate::metric::lifecycle::Lifecycle;
+use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tidemark_core::id::OperationId;
 use tidemark_core::time::nanoseconds;
 use tidemark_history::Key;
 use tidemark_stats::literal;
 
+/// The name of the table of lost writes in a run's folder.
 pub(super) const FILE: &str = "lost.csv";
 
-/// The lost writes by the faults around them, the most first, and a table of all of them. `None` for Tidemark's own nodes, and if none
-/// is known to be lost.
-pub(super) fn of(reads: &Lifecycle, run: &RunContext<'_>) -> Option<(Vec<LossEpisode>, String)> {
-    run.holdings
-        .inventory()
-        .filter(|_| run.lacks_holdings().is_none())?;
-    let mut lost = Vec::new();
-    for key in run.judge.keys() {
-        let (writes, _) = run.judge.lost(key, &run.holdings.versions(key));
-        lost.extend(writes.into_iter().map(|it| (it.begun, it.write, key)));
+/// The lost writes of a run.
+pub(super) struct Losses {
+    /// The writes grouped by the faults around them, the largest group first.
+    pub(super) episodes: Vec<LossEpisode>,
+    /// The contents of [`FILE`], with one row for each write.
+    pub(super) table: String,
+}
+
+/// A lost write. Ordered by its start.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Loss<'a> {
+    begun: Duration,
+    id: OperationId,
+    key: &'a Bytes,
+}
+
+/// Finds the writes that another store has lost, and the faults that were in force when each disappeared. `None` for Tidemark's own nodes,
+/// and if no write is known to be lost.
+pub(super) fn find(reads: &Lifecycle, run: &RunContext<'_>) -> Option<Losses> {
+    if run.holdings.inventory().is_none() || run.lacks_holdings().is_some() {
+        return None;
     }
-    lost.sort();
+
     let mut episodes = BTreeMap::new();
     let mut csv = csv::Writer::from_writer(Vec::new());
-    let mut write = |cells: [&str; 6]| csv.write_record(cells).expect("memory takes every row");
-    write([
+    let mut write_row = |cells: [&str; 6]| csv.write_record(cells).expect("memory takes every row");
+    write_row([
         "op",
         "key",
         "invoked_ns",
@@ -37,56 +51,84 @@ pub(super) fn of(reads: &Lifecycle, run: &RunContext<'_>) -> Option<(Vec<LossEpi
         "missing_since_ns",
         "faults",
     ]);
-    for (begun, id, key) in lost {
+
+    for Loss { begun, id, key } in lost_writes(run) {
         let missed = reads.lost(id);
-        let (found, missing) = (
-            missed.and_then(|it| it.present),
-            missed.map(|it| it.absent_since),
-        );
-        let (from, until) = (
-            found.unwrap_or(begun),
-            missing.map_or(Duration::MAX, |it| it + LAG),
-        );
-        let spans = run
-            .faults
-            .iter()
-            .filter(|it| it.from <= until && from <= it.until);
-        let mut faults = Vec::new();
-        for span in spans {
-            if !faults.contains(&span.name) {
-                faults.push(span.name.clone());
-            }
-        }
-        let [invoked, found, missing] = [Some(begun), found, missing]
-            .map(|at| at.map(|at| nanoseconds(at).to_string()).unwrap_or_default());
-        let names = faults.join(" + ");
-        write([
+        let last_found = missed.and_then(|write| write.present);
+        let missing_since = missed.map(|write| write.absent_since);
+        let from = last_found.unwrap_or(begun);
+        let until = missing_since.map_or(Duration::MAX, |at| at + LAG);
+        let faults = faults_between(run, from, until);
+        let fault_names = faults.join(" + ");
+
+        write_row([
             &id.to_string(),
             &Key(key).cell(),
-            &invoked,
-            &found,
-            &missing,
-            &literal::cell(&names),
+            &time_cell(Some(begun)),
+            &time_cell(last_found),
+            &time_cell(missing_since),
+            &literal::cell(&fault_names),
         ]);
-        let key = Key(key).to_string();
-        let episode = episodes.entry(names).or_insert_with(|| LossEpisode {
+
+        let episode = episodes.entry(fault_names).or_insert_with(|| LossEpisode {
             faults,
             writes: 0,
             from_s: begun.as_secs_f64(),
             until_s: 0.0,
             examples: Vec::new(),
         });
-        (episode.writes, episode.until_s) = (episode.writes + 1, begun.as_secs_f64());
-        episode
-            .examples
-            .extend((episode.examples.len() < EXAMPLES).then(|| format!("{id} of {key}")));
+        episode.writes += 1;
+        episode.until_s = begun.as_secs_f64();
+        if episode.examples.len() < EXAMPLES {
+            let key = Key(key).to_string();
+            episode.examples.push(format!("{id} of {key}"));
+        }
     }
+    if episodes.is_empty() {
+        return None;
+    }
+
     let mut episodes = Vec::from_iter(episodes.into_values());
-    episodes.sort_by_key(|it| std::cmp::Reverse(it.writes));
+    episodes.sort_by_key(|episode| std::cmp::Reverse(episode.writes));
     let table = csv.into_inner().expect("memory takes every row");
-    (!episodes.is_empty()).then(|| (episodes, String::from_utf8_lossy(&table).into_owned()))
+    Some(Losses {
+        episodes,
+        table: String::from_utf8_lossy(&table).into_owned(),
+    })
 }
 
-/// A read may miss a write shortly before the fault that destroys it, only because the replica lags.
+/// The acknowledged writes that no node holds at the end, in the order in which they began.
+fn lost_writes<'a>(run: &RunContext<'a>) -> Vec<Loss<'a>> {
+    let mut losses = Vec::new();
+    for key in run.judge.keys() {
+        let (writes, _) = run.judge.lost(key, &run.holdings.versions(key));
+        losses.extend(writes.into_iter().map(|lost| Loss {
+            begun: lost.begun,
+            id: lost.write,
+            key,
+        }));
+    }
+    losses.sort();
+    losses
+}
+
+/// The names of the faults that were in force at some time from `from` to `until`, each name once.
+fn faults_between(run: &RunContext<'_>, from: Duration, until: Duration) -> Vec<String> {
+    let mut names = Vec::new();
+    for fault in run.faults {
+        if fault.from <= until && from <= fault.until && !names.contains(&fault.name) {
+            names.push(fault.name.clone());
+        }
+    }
+    names
+}
+
+/// A time as a CSV cell in nanoseconds; empty for `None`.
+fn time_cell(at: Option<Duration>) -> String {
+    at.map(|at| nanoseconds(at).to_string()).unwrap_or_default()
+}
+
+/// A fault that begins up to this long after a read missed a write may still have destroyed it, since that read may only have met a lagging
+/// replica.
 const LAG: Duration = Duration::from_millis(500);
 const EXAMPLES: usize = 3;

@@ -6,7 +6,7 @@ use crate::oracle::Oracle;
 use tidemark_stats::rate::rate;
 
 impl Figures {
-    /// For a run in which every write is a compare-and-set. Its goals are judged again.
+    /// Adapts the figures to a run in which every write is a compare-and-set: withdraws the atomicity scores, and judges the goals again.
     pub fn of_cas_registers(&mut self, oracles: &[Oracle]) {
         // As plain writes, two that replace the same value would look linearizable.
         let reason =
@@ -16,16 +16,18 @@ impl Figures {
         self.oracles = check_run(oracles, self);
     }
 
-    /// The same for a run whose keys are sets. Their elements are no siblings.
+    /// Adapts the figures to a run whose keys are sets. Like [`Self::of_cas_registers`], but also withdraws the figures about siblings,
+    /// because the elements of a set are not siblings.
     pub fn of_sets(&mut self, oracles: &[Oracle]) {
         self.siblings.clear();
         for phase in self.phases.iter_mut().chain([&mut self.whole]) {
             phase.siblings = rate(0, 0);
         }
         self.values
-            .retain(|it| !OF_SIBLINGS.iter().any(|name| it.name.starts_with(name)));
+            .retain(|value| !OF_SIBLINGS.iter().any(|name| value.name.starts_with(name)));
         self.of_cas_registers(oracles);
     }
 }
 
+/// The prefixes of the figures that are about siblings.
 const OF_SIBLINGS: [&str; 3] = ["sibling", "false_concurrency", "divergence_width"];

@@ -11,7 +11,7 @@ use crate::metric::freshness::PROBABILITIES;
 use crate::metric::staleness::{StaleReads, StaleShares};
 use crate::metric::{Metric as _, RunContext};
 use crate::phases::Phase;
-use crate::tally::{BLOCK, BlockCounts, deflated};
+use crate::tally::{BLOCK, BlockCounts, Tally, deflated};
 use std::time::Duration;
 use tidemark_core::event::DetailLevel;
 use tidemark_history::clocks;
@@ -37,6 +37,7 @@ impl RunObserver {
         }
     }
 
+    /// Combines the two estimates of freshness: the one from the verdicts on reads, and the one from arrivals at replicas.
     pub(super) fn freshness_figures(&self, run: &RunContext<'_>) -> Freshness {
         let curve = self.freshness.report(run);
         let (arrivals, from_arrivals) = self.arrivals.report(run);
@@ -74,6 +75,7 @@ impl RunObserver {
     }
 }
 
+/// Converts pairs of a description and a count into figures, leaving out those with a count of 0.
 pub(super) fn excluded(counts: &[(&str, u64)]) -> Vec<ExcludedCount> {
     let counts = counts.iter().filter(|(_, count)| *count > 0);
     let excluded = counts.map(|(what, count)| ExcludedCount {
@@ -83,6 +85,7 @@ pub(super) fn excluded(counts: &[(&str, u64)]) -> Vec<ExcludedCount> {
     excluded.collect()
 }
 
+/// Combines what several metrics report about one phase.
 pub(super) fn phase(
     span: &Phase,
     served: &AvailabilityResult,
@@ -119,7 +122,8 @@ pub(super) fn phase(
     }
 }
 
-/// The measured time in equal bins of whole blocks. A bin is half a second, or a sixtieth of the time if that is longer.
+/// Availability and stale reads in equal bins of the measured time. A bin lasts half a second, or a sixtieth of the time if that is longer,
+/// rounded up to whole blocks.
 pub(super) fn over_time(
     whole: &Phase,
     served: &AvailabilityByPhase,
@@ -135,8 +139,8 @@ pub(super) fn over_time(
             let sums = parts
                 .iter()
                 .map(|part| part.sum(first..first.saturating_add(width)));
-            let sum = sums.fold((0, 0), |sum, part| (sum.0 + part.0, sum.1 + part.1));
-            deflated(sum, design_effect)
+            let total = sums.fold(Tally::default(), Tally::plus);
+            deflated(total.pair(), design_effect)
         };
         let availability = rate(&served.over_time, served.design_effect);
         TimeBin {

@@ -10,7 +10,7 @@ use tidemark_core::time::nanoseconds;
 use tidemark_history::Key;
 use tidemark_stats::literal;
 
-/// Its name in a run's folder.
+/// The name of the table of stale reads in a run's folder.
 pub(crate) const FILE: &str = "stale.csv";
 
 #[derive(Default)]
@@ -18,25 +18,26 @@ pub(crate) struct StaleReads {
     rows: Vec<Row>,
 }
 
+/// One stale read.
 struct Row {
     read: OperationId,
     key: Bytes,
     invoked: Duration,
     phase: usize,
     staleness: Staleness,
-    /// The newest write that it missed.
+    /// The newest write that the read missed.
     missed: OperationId,
-    /// `None` if the run does not keep enough events to tell.
+    /// Why the read was stale; `None` if the run does not record enough events to tell.
     blame: Option<Attribution>,
 }
 
 impl StaleReads {
-    /// Whether this read was the last stale one.
+    /// True if the last row of the table is about this read.
     pub(crate) fn ends_with(&self, read: OperationId) -> bool {
         self.rows.last().is_some_and(|row| row.read == read)
     }
 
-    /// Adds why the last read was stale.
+    /// Adds a cause to the last row, if that row is about the given read and has no cause yet.
     pub(crate) fn explain(&mut self, (read, blame): &(OperationId, Attribution)) {
         if let Some(row) = self.rows.last_mut().filter(|row| row.read == *read)
             && row.blame.is_none()
@@ -52,8 +53,9 @@ impl Metric for StaleReads {
 
     fn observe(&mut self, seen: &ObservedEvent<'_>) {
         let newest = seen.judge.missed().iter().max_by_key(|(_, finish)| *finish);
-        if let (Some((read, place)), Some(Verdict::Judged(judgement)), Some((missed, _))) =
-            (seen.answered_read(), seen.verdict, newest)
+        if let Some((read, place)) = seen.answered_read()
+            && let Some(Verdict::Judged(judgement)) = seen.verdict
+            && let Some((missed, _)) = newest
             && let Some(staleness) = judgement.staleness
             && self.rows.len() < MOST_KEPT
         {

@@ -12,34 +12,53 @@ use crate::metric::{Metric as _, ObservedEvent, RunContext};
 use crate::phases::{PhaseAndBlock, Window};
 use tidemark_stats::spread::Distribution;
 
-pub(super) struct WindowObservers(Vec<(Window, (Availability, Staleness, Siblings, Latency))>);
+/// The metrics of every window, which is a span of time that the plan has named.
+pub(super) struct WindowObservers {
+    observers: Vec<WindowObserver>,
+}
+
+/// The metrics of one window. They see only the operations that began in it, and treat it as the only phase of a run.
+struct WindowObserver {
+    window: Window,
+    availability: Availability,
+    staleness: Staleness,
+    siblings: Siblings,
+    latency: Latency,
+}
 
 impl WindowObservers {
     pub(super) fn new(windows: &[Window]) -> Self {
-        Self(
-            windows
-                .iter()
-                .map(|it| (it.clone(), Default::default()))
-                .collect(),
-        )
+        let observers = windows.iter().map(|window| WindowObserver {
+            window: window.clone(),
+            availability: Availability::default(),
+            staleness: Staleness::default(),
+            siblings: Siblings::default(),
+            latency: Latency::default(),
+        });
+        Self {
+            observers: observers.collect(),
+        }
     }
 
+    /// Passes a measured operation to the metrics of every window in which it began.
     pub(super) fn observe(&mut self, seen: &ObservedEvent<'_>) {
-        for (window, (availability, staleness, siblings, latency)) in &mut self.0 {
-            if let Some((_, place)) = seen.load().filter(|it| window.span.contains(&it.0.invoked)) {
+        for observer in &mut self.observers {
+            if let Some((operation, place)) = seen.load()
+                && observer.window.span.contains(&operation.invoked)
+            {
                 let seen = ObservedEvent {
                     place: Some(PhaseAndBlock { phase: 0, ..place }),
                     ..*seen
                 };
-                availability.observe(&seen);
-                staleness.observe(&seen);
-                siblings.observe(&seen);
-                latency.observe(&seen);
+                observer.availability.observe(&seen);
+                observer.staleness.observe(&seen);
+                observer.siblings.observe(&seen);
+                observer.latency.observe(&seen);
             }
         }
     }
 
-    /// Adds their figures, and returns their distributions.
+    /// Adds the figures of every window to `figures`, and returns the windows' distributions with their tags.
     pub(super) fn report(
         &self,
         run: &RunContext<'_>,
@@ -53,37 +72,35 @@ impl WindowObservers {
             operations_touched: missing(),
         };
         let mut distributions = Vec::new();
-        for (index, (window, (availability, staleness, siblings, latency))) in
-            self.0.iter().enumerate()
-        {
-            let phases = [window.phase(run.end)];
+        for (index, observer) in self.observers.iter().enumerate() {
+            let window = observer.window.phase(run.end);
             let run = RunContext {
-                phases: &phases,
+                phases: std::slice::from_ref(&window),
                 ..*run
             };
-            let (served, mut stale) = (
-                availability.report(&run).whole,
-                staleness.report(&run).whole,
-            );
+
+            let served = observer.availability.report(&run).whole;
+            let siblings = observer.siblings.report(&run).several.whole;
+            let mut stale = observer.staleness.report(&run).whole;
+            // Catching up is measured against the phase before, and a window has none.
             stale.behind = None;
-            figures.windows.push(phase(
-                &phases[0],
-                &served,
-                &stale,
-                siblings.report(&run).several.whole,
-                &exposure,
-            ));
-            figures.latency.extend(
-                latency
-                    .report(&run)
-                    .into_iter()
-                    .filter(|it| it.phase != WHOLE),
-            );
-            let own = [latency.distributions(&run), staleness.distributions(&run)].concat();
-            distributions.extend(
-                own.into_iter()
-                    .map(|(tag, times)| (hlog::window_tag(&tag, index), times)),
-            );
+            figures
+                .windows
+                .push(phase(&window, &served, &stale, siblings, &exposure));
+
+            // The rows for the whole run would only repeat those of the window.
+            let latencies = observer.latency.report(&run).into_iter();
+            figures
+                .latency
+                .extend(latencies.filter(|row| row.phase != WHOLE));
+
+            let tagged = [
+                observer.latency.distributions(&run),
+                observer.staleness.distributions(&run),
+            ];
+            for (tag, times) in tagged.into_iter().flatten() {
+                distributions.push((hlog::window_tag(&tag, index), times));
+            }
         }
         distributions
     }

@@ -9,6 +9,7 @@ use tidemark_core::event::MachineChange;
 use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 
+/// Keeps count of the hints of every node, so that each hint that was kept is accounted for.
 #[derive(Default)]
 pub(crate) struct HintLedger {
     counts: HintCounts,
@@ -19,10 +20,20 @@ pub(crate) struct HintLedger {
     wiped: BTreeSet<NodeId>,
 }
 
+/// What has become of all hints so far.
+pub(crate) struct HintTotals {
+    pub(crate) counts: HintCounts,
+    pub(crate) ends: OtherHintEnds,
+}
+
 impl HintLedger {
+    /// Counts an event about a hint. The event says how many hints its node keeps afterwards.
     pub(super) fn on_upkeep(&mut self, upkeep: &MaintenanceEvent) {
-        let (node, count) = (upkeep.node, upkeep.count);
+        let node = upkeep.node;
+        let count = upkeep.count;
         let held = self.held.get(&node).copied().unwrap_or(0);
+
+        // Find the total that the event adds to, and how many hints the node must have kept before the event.
         let (total, before) = match upkeep.kind {
             MaintenanceKind::HintKept if count == held || count == 0 => {
                 self.ends.merged += 1;
@@ -41,6 +52,7 @@ impl HintLedger {
         self.held.insert(node, count);
     }
 
+    /// Records a wipe of a node's storage. Its hints are booked as lost when it restarts empty.
     pub(super) fn on_machine(&mut self, node: NodeId, change: MachineChange) {
         if change == MachineChange::Wiped {
             self.wiped.insert(node);
@@ -50,8 +62,10 @@ impl HintLedger {
         }
     }
 
-    pub(crate) fn totals(&self) -> (HintCounts, OtherHintEnds) {
-        let (mut counts, mut ends) = (self.counts, self.ends);
+    /// The totals so far. Hints that nodes still keep count as outstanding, or as lost if the node was wiped.
+    pub(crate) fn totals(&self) -> HintTotals {
+        let mut counts = self.counts;
+        let mut ends = self.ends;
         for (node, held) in &self.held {
             let total = if self.wiped.contains(node) {
                 &mut ends.lost
@@ -60,13 +74,14 @@ impl HintLedger {
             };
             *total = total.saturating_add(*held);
         }
-        (counts, ends)
+        HintTotals { counts, ends }
     }
 
-    /// Books the difference between the hints that a node should keep and those that it does keep.
+    /// Corrects the number of hints that a node keeps to `actual`. Missing hints count as lost, and surplus ones as kept.
     fn reconcile(&mut self, node: NodeId, actual: u64) {
         let expected = self.held.insert(node, actual).unwrap_or(0);
-        let (lost, kept) = (&mut self.ends.lost, &mut self.counts.kept);
+        let lost = &mut self.ends.lost;
+        let kept = &mut self.counts.kept;
         *lost = lost.saturating_add(expected.saturating_sub(actual));
         *kept = kept.saturating_add(actual.saturating_sub(expected));
     }

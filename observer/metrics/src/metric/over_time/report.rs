@@ -1,0 +1,256 @@
+//! Turns the counts over time into the timeline, the rates of each phase, and the distributions of a strategy's timings.
+
+use super::series::{Counts, Series};
+use super::{OverTime, WindowCounts};
+use crate::figure::{DURING, FigureDefinition, own};
+use crate::figures::{MaybeMeasured, NamedValue, RateFigure, Value, WHOLE};
+use crate::hlog;
+use crate::metric::RunContext;
+use crate::timeline::{FORMAT, Timeline, quotient};
+use std::time::Duration;
+use tidemark_core::event::DetailLevel;
+use tidemark_core::maintenance::MaintenanceKind;
+use tidemark_stats::spread::{Distribution, MS};
+
+/// A series, with the name under which it is reported.
+struct NamedSeries {
+    series: Series,
+    name: String,
+    /// True if the observations are durations, which have a histogram.
+    is_time: bool,
+}
+
+/// The counts of the whole load, of a phase or of a window.
+struct MeasuredSpan<'a> {
+    name: &'a str,
+    length: Duration,
+    counts: &'a Counts,
+}
+
+/// The times of one of a strategy's timings in the whole run, in a phase or in a window.
+struct Timing<'a> {
+    /// The name of the figure for the mean.
+    figure: String,
+    /// The name of the distribution in `histograms.hlog`.
+    tag: String,
+    times: &'a Distribution,
+}
+
+impl OverTime {
+    /// The series for which the run has recorded the necessary events.
+    fn measured_series(&self, run: &RunContext<'_>) -> Vec<NamedSeries> {
+        let mut measured = Vec::new();
+        for (series, name) in Series::built_in() {
+            let is_measured = match series {
+                Series::Messages | Series::Bytes => {
+                    self.has_all_fates || run.detail == DetailLevel::All
+                }
+                Series::DivergedKeys | Series::WaitingHints => run.detail >= DetailLevel::Arrivals,
+                _ => true,
+            };
+            if is_measured {
+                measured.push(NamedSeries {
+                    series,
+                    name: name.to_owned(),
+                    is_time: series.is_built_in_time(),
+                });
+            }
+        }
+        for ((kind, name), custom) in &self.custom {
+            measured.push(NamedSeries {
+                series: custom.series,
+                name: custom_name(*kind, name),
+                is_time: *kind == MaintenanceKind::Timed,
+            });
+        }
+        measured
+    }
+
+    /// The contents of `timeline.json`: the totals and histograms of every bin.
+    pub(crate) fn timeline(&self, run: &RunContext<'_>) -> Timeline {
+        let mut timeline = Timeline {
+            format: FORMAT,
+            step_s: self.step_ns as f64 / 1e9,
+            from_s: run.course.started().as_secs_f64(),
+            until_s: run.healed.unwrap_or(run.end).as_secs_f64(),
+            ended_s: run.end.as_secs_f64(),
+            ..Timeline::default()
+        };
+        for NamedSeries {
+            series,
+            mut name,
+            is_time,
+        } in self.measured_series(run)
+        {
+            if is_time {
+                let histograms = self.bins.iter().map(|bin| bin.histogram(series));
+                timeline
+                    .histograms
+                    .insert(name.clone(), histograms.collect());
+                name += "_mean_ms";
+            }
+            let totals = self.bins.iter().map(|bin| bin.total(series).to_array());
+            timeline.sums.insert(name, totals.collect());
+        }
+        timeline
+    }
+
+    /// The figures of load, traffic, levels and custom counters, for the whole load and for each phase and window.
+    pub(crate) fn rates(&self, run: &RunContext<'_>) -> Vec<RateFigure> {
+        let whole = Counts::merged(&self.phases);
+        let empty = Counts::default();
+        let spans = self.spans(run, &whole, &empty);
+
+        let mut rates = Vec::new();
+        for NamedSeries {
+            series,
+            name,
+            is_time,
+        } in self.measured_series(run)
+        {
+            if is_time || series.is_reported_elsewhere() {
+                continue;
+            }
+
+            // A strategy's counter has two figures, a rate and a total. For a built-in series, only the second name is defined.
+            let names = [format!("{name}{}", own::PER_SECOND), name];
+            for figure in names
+                .iter()
+                .filter_map(|name| FigureDefinition::named(name))
+            {
+                for span in &spans {
+                    if span.name == WHOLE || figure.has_phases() {
+                        rates.push(self.rate(series, &figure, span));
+                    }
+                }
+            }
+        }
+        rates
+    }
+
+    /// The whole load, then each phase, then each window. A phase in which nothing was counted gets the counts `empty`.
+    fn spans<'a>(
+        &'a self,
+        run: &RunContext<'a>,
+        whole: &'a Counts,
+        empty: &'a Counts,
+    ) -> Vec<MeasuredSpan<'a>> {
+        let mut spans = vec![MeasuredSpan {
+            name: WHOLE,
+            length: run
+                .phases
+                .iter()
+                .map(|phase| phase.until - phase.from)
+                .sum(),
+            counts: whole,
+        }];
+        for (index, phase) in run.phases.iter().enumerate() {
+            spans.push(MeasuredSpan {
+                name: &phase.name,
+                length: phase.until - phase.from,
+                counts: self.phases.get(index).unwrap_or(empty),
+            });
+        }
+        for WindowCounts { window, counts } in &self.windows {
+            spans.push(MeasuredSpan {
+                name: &window.name,
+                length: window.phase(run.end).until - window.span.start,
+                counts,
+            });
+        }
+        spans
+    }
+
+    /// Computes one figure of a series for one span of time.
+    fn rate(
+        &self,
+        series: Series,
+        figure: &FigureDefinition<'_>,
+        span: &MeasuredSpan<'_>,
+    ) -> RateFigure {
+        // The total of a strategy's counter includes the time after the load. Its rate does not.
+        let mut total = span.counts.total(series);
+        if span.name == WHOLE && own::is_own(figure.name) && figure.is_total() {
+            total.sum = total.sum.saturating_add(self.settling.total(series).sum);
+        }
+        RateFigure {
+            metric: figure.name.to_owned(),
+            phase: span.name.to_owned(),
+            value: quotient(figure, total.to_array(), span.length.as_secs_f64()),
+            count: span.counts.total(Series::OfferedLoad).observations,
+        }
+    }
+
+    /// Every timing of a strategy, for the whole run and for each phase and window in which it was reported.
+    fn timings(&self, run: &RunContext<'_>) -> Vec<Timing<'_>> {
+        let mut timings = Vec::new();
+        for ((kind, name), custom) in &self.custom {
+            if *kind != MaintenanceKind::Timed {
+                continue;
+            }
+            let tag = custom_name(*kind, name);
+            let figure_during = |span: &str| format!("{tag}_mean_ms{DURING}{span}");
+            timings.push(Timing {
+                figure: format!("{tag}_mean_ms"),
+                tag: tag.clone(),
+                times: &custom.times,
+            });
+            for (index, (phase, counts)) in run.phases.iter().zip(&self.phases).enumerate() {
+                if let Some(times) = counts.timing(custom.series) {
+                    timings.push(Timing {
+                        figure: figure_during(&phase.name),
+                        tag: hlog::phase_tag(&tag, index),
+                        times,
+                    });
+                }
+            }
+            for (index, WindowCounts { window, counts }) in self.windows.iter().enumerate() {
+                if let Some(times) = counts.timing(custom.series) {
+                    timings.push(Timing {
+                        figure: figure_during(&window.name),
+                        tag: hlog::window_tag(&tag, index),
+                        times,
+                    });
+                }
+            }
+        }
+        timings
+    }
+
+    /// The distributions of the strategies' timings, each with its tag in `histograms.hlog`.
+    pub(crate) fn distributions(
+        &self,
+        run: &RunContext<'_>,
+    ) -> impl Iterator<Item = (String, Distribution)> {
+        self.timings(run)
+            .into_iter()
+            .map(|timing| (timing.tag, timing.times.clone()))
+    }
+
+    /// The means and percentiles of the strategies' timings, as figures.
+    pub(crate) fn timing_values(&self, run: &RunContext<'_>) -> impl Iterator<Item = NamedValue> {
+        self.timings(run).into_iter().map(|timing| NamedValue {
+            name: timing.figure,
+            value: MaybeMeasured::Known(Value::Spread(timing.times.spread(MS))),
+        })
+    }
+}
+
+/// The name of the figure for a strategy's counter or timing, such as `counter.retries`.
+fn custom_name(kind: MaintenanceKind, name: &[u8]) -> String {
+    let prefix = if kind == MaintenanceKind::Timed {
+        own::TIMING
+    } else {
+        own::COUNTER
+    };
+
+    // A history may have been edited, and the tag of a histogram must not contain a blank.
+    let sanitize = |byte: &u8| {
+        if byte.is_ascii_alphanumeric() {
+            char::from(*byte)
+        } else {
+            '_'
+        }
+    };
+    prefix.chars().chain(name.iter().map(sanitize)).collect()
+}

@@ -1,0 +1,211 @@
+//! The quantities that are counted over time, and their counts in one span of time.
+
+use crate::timeline::{self, OF_CLUSTER, OF_LOAD, TIMES};
+use std::collections::BTreeMap;
+use tidemark_core::event::OperationKind;
+use tidemark_stats::lookup::{FastMap, grown};
+use tidemark_stats::spread::Distribution;
+
+/// A quantity that is counted over time.
+#[derive(Clone, Copy)]
+pub(super) enum Series {
+    /// 1 for each stale read, 0 for each fresh one.
+    Stale,
+    /// 1 for each operation that was served, 0 for any other.
+    Availability,
+    ReadsAvailable,
+    WritesAvailable,
+    /// 1 for each read that returned several versions, 0 for any other successful read.
+    Siblings,
+    Goodput,
+    OfferedLoad,
+    ServedLoad,
+    Attempts,
+    Messages,
+    Bytes,
+    /// The number of keys whose replicas differ, multiplied by the microseconds for which that number held.
+    DivergedKeys,
+    /// The number of undelivered hints, multiplied by the microseconds for which that number held.
+    WaitingHints,
+    GetLatency,
+    PutLatency,
+    DeleteLatency,
+    /// The t-staleness of stale reads.
+    Staleness,
+    /// A strategy's counter or timing. They are numbered in the order of their first reports.
+    Custom(usize),
+}
+
+impl Series {
+    /// The built-in series, in the order of their names in [`OF_LOAD`], [`OF_CLUSTER`] and [`TIMES`].
+    const BUILT_IN: [Self; OF_LOAD.len() + OF_CLUSTER.len() + TIMES.len()] = [
+        Self::Stale,
+        Self::Availability,
+        Self::ReadsAvailable,
+        Self::WritesAvailable,
+        Self::Siblings,
+        Self::Goodput,
+        Self::OfferedLoad,
+        Self::ServedLoad,
+        Self::Attempts,
+        Self::Messages,
+        Self::Bytes,
+        Self::DivergedKeys,
+        Self::WaitingHints,
+        Self::GetLatency,
+        Self::PutLatency,
+        Self::DeleteLatency,
+        Self::Staleness,
+    ];
+
+    /// Every built-in series, with the name of its figure.
+    pub(super) fn built_in() -> impl Iterator<Item = (Self, &'static str)> {
+        let names = OF_LOAD.into_iter().chain(OF_CLUSTER).chain(TIMES);
+        Self::BUILT_IN.into_iter().zip(names)
+    }
+
+    /// The series for the latency of successful operations of this kind.
+    pub(super) fn latency_of(kind: OperationKind) -> Self {
+        match kind {
+            OperationKind::Get => Self::GetLatency,
+            OperationKind::Put => Self::PutLatency,
+            OperationKind::Delete => Self::DeleteLatency,
+        }
+    }
+
+    /// True for a built-in series whose observations are durations.
+    pub(super) fn is_built_in_time(self) -> bool {
+        matches!(
+            self,
+            Self::GetLatency | Self::PutLatency | Self::DeleteLatency | Self::Staleness
+        )
+    }
+
+    /// True if another metric computes this figure for each phase, so that the series is needed only for plots.
+    pub(super) fn is_reported_elsewhere(self) -> bool {
+        matches!(
+            self,
+            Self::Stale
+                | Self::Availability
+                | Self::ReadsAvailable
+                | Self::WritesAvailable
+                | Self::Siblings
+                | Self::Goodput
+        )
+    }
+
+    /// The position of the series in [`Counts`]. A vector is used there because counts are updated for nearly every event.
+    fn index(self) -> usize {
+        match self {
+            Self::Stale => 0,
+            Self::Availability => 1,
+            Self::ReadsAvailable => 2,
+            Self::WritesAvailable => 3,
+            Self::Siblings => 4,
+            Self::Goodput => 5,
+            Self::OfferedLoad => 6,
+            Self::ServedLoad => 7,
+            Self::Attempts => 8,
+            Self::Messages => 9,
+            Self::Bytes => 10,
+            Self::DivergedKeys => 11,
+            Self::WaitingHints => 12,
+            Self::GetLatency => 13,
+            Self::PutLatency => 14,
+            Self::DeleteLatency => 15,
+            Self::Staleness => 16,
+            Self::Custom(number) => Self::BUILT_IN.len() + number,
+        }
+    }
+}
+
+/// The sum and the number of the observations of one series.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Total {
+    pub(super) sum: u64,
+    pub(super) observations: u64,
+}
+
+impl Total {
+    fn add(&mut self, sum: u64, observations: u64) {
+        self.sum = self.sum.saturating_add(sum);
+        self.observations += observations;
+    }
+
+    /// The form in which `timeline.json` stores a total.
+    pub(super) fn to_array(self) -> [u64; 2] {
+        [self.sum, self.observations]
+    }
+}
+
+/// The observations of all series in one bin, phase or window.
+#[derive(Clone, Default)]
+pub(super) struct Counts {
+    /// Indexed by [`Series::index`].
+    totals: Vec<Total>,
+    /// The number of durations, by the index of the series and the [bucket](timeline::bucket). Only bins have these.
+    histograms: FastMap<(usize, u16), u32>,
+    /// A strategy's timings, by the index of the series. Only phases and windows have these.
+    timings: BTreeMap<usize, Distribution>,
+}
+
+impl Counts {
+    /// Adds one observation to each of the listed series, except where the value is `None`.
+    pub(super) fn add_all(&mut self, observations: &[(Series, Option<u64>)]) {
+        for (series, value) in observations {
+            if let Some(value) = value {
+                grown(&mut self.totals, series.index()).add(*value, 1);
+            }
+        }
+    }
+
+    /// Adds a duration of `ns` nanoseconds to the total and the histogram of a series.
+    pub(super) fn add_to_histogram(&mut self, series: Series, ns: u64) {
+        let index = series.index();
+        grown(&mut self.totals, index).add(ns, 1);
+        *self
+            .histograms
+            .entry((index, timeline::bucket(ns)))
+            .or_default() += 1;
+    }
+
+    /// Adds a duration of `ns` nanoseconds to the distribution of a strategy's timing.
+    pub(super) fn add_timing(&mut self, series: Series, ns: u64) {
+        self.timings.entry(series.index()).or_default().add(ns);
+    }
+
+    pub(super) fn total(&self, series: Series) -> Total {
+        self.totals.get(series.index()).copied().unwrap_or_default()
+    }
+
+    /// The buckets of a series that are not empty, in ascending order, each with its count.
+    pub(super) fn histogram(&self, series: Series) -> Vec<(u16, u32)> {
+        let mut buckets = Vec::new();
+        for (&(index, bucket), &count) in &self.histograms {
+            if index == series.index() {
+                buckets.push((bucket, count));
+            }
+        }
+        buckets.sort_unstable();
+        buckets
+    }
+
+    /// The distribution of a strategy's timing; `None` if it has no observations here.
+    pub(super) fn timing(&self, series: Series) -> Option<&Distribution> {
+        self.timings.get(&series.index())
+    }
+
+    /// Adds up the totals and histograms of several spans of time. Their timings are left out.
+    pub(super) fn merged(parts: &[Self]) -> Self {
+        let mut merged = Self::default();
+        for part in parts {
+            for (index, total) in part.totals.iter().enumerate() {
+                grown(&mut merged.totals, index).add(total.sum, total.observations);
+            }
+            for (bucket, count) in &part.histograms {
+                *merged.histograms.entry(*bucket).or_default() += count;
+            }
+        }
+        merged
+    }
+}

@@ -1,0 +1,202 @@
+//! Collects the reports of all metrics into the figures and files of a run.
+
+use super::parts::{excluded, over_time, phase};
+use super::{RunObserver, RunResults, loss_episodes, oracles, stale_reads};
+use crate::figures::{ExcludedCount, Figures, MaybeMeasured, NamedValue, WHOLE};
+use crate::metric::staleness::StaleShares;
+use crate::metric::{Metric as _, RunContext};
+use crate::phases::Phase;
+use crate::{hlog, timeline};
+use tidemark_stats::spread::Distribution;
+
+impl RunObserver {
+    /// Computes the results from the events seen so far.
+    #[must_use]
+    pub fn report(&self) -> RunResults {
+        let phases = self.phases.all(self.end);
+        let run = RunContext {
+            seed: self.facts.seed,
+            nodes: self.facts.nodes,
+            has_hidden_keys: self.facts.has_hidden_keys,
+            detail: self.facts.detail,
+            phases: &phases,
+            course: &self.phases,
+            faults: self.phases.spans(),
+            healed: self.phases.healed(),
+            end: self.end,
+            judge: &self.judge,
+            holdings: &self.holdings,
+        };
+        let whole = Phase {
+            name: WHOLE.to_owned(),
+            from: self.phases.started(),
+            until: phases.last().map_or(self.end, |last| last.until),
+            fault: false,
+        };
+
+        let mut figures = self.figures(&run, &whole);
+        let window_distributions = self.windows.report(&run, &mut figures);
+        let mut files = self.files(&run, &whole, window_distributions);
+        if let Some(losses) = loss_episodes::find(&self.lifecycle, &run) {
+            figures.loss_episodes = losses.episodes;
+            files.push((loss_episodes::FILE.to_owned(), losses.table));
+        }
+        files.extend(self.plain.files(&run));
+
+        // Predictions and goals are compared with the finished figures, so they come last.
+        figures.oracles = oracles::check_run(&self.facts.oracles, &figures);
+        RunResults { figures, files }
+    }
+
+    /// All figures except those of windows, loss episodes and oracles. `whole` is the measured time as one phase.
+    fn figures(&self, run: &RunContext<'_>, whole: &Phase) -> Figures {
+        let served = self.availability.report(run);
+        let stale = self.staleness.report(run);
+        let siblings = self.siblings.report(run);
+        let exposed = self.exposure.report(run);
+        let convergence = self.convergence.report(run);
+        let equal_after = convergence.known().and_then(|known| known.after_heal_s);
+        let (coverage, service_incidents) = self.coverage.report(run);
+
+        // Each of these reports has an entry for every phase.
+        let phases = run.phases.iter().enumerate().map(|(index, span)| {
+            phase(
+                span,
+                &served.phases[index],
+                &stale.phases[index],
+                siblings.several.parts[index],
+                &exposed.phases[index],
+            )
+        });
+
+        Figures {
+            store: self.facts.store,
+            coverage: Some(coverage),
+            service_incidents,
+            windows: Vec::new(),
+            rates: self.over_time.rates(run),
+            run: self.run_figures(whole),
+            whole: phase(
+                whole,
+                &served.whole,
+                &stale.whole,
+                siblings.several.whole,
+                &exposed.whole,
+            ),
+            phases: phases.collect(),
+            faults: exposed.faults,
+            over_time: over_time(whole, &served, &stale),
+            freshness: self.freshness_figures(run),
+            latency: self.latency.report(run),
+            siblings: siblings.counts,
+            values: self.named_values(run),
+            guarantees: self.sessions.report(run),
+            lifecycle: self.lifecycle.report(run),
+            causes: self.causes.report(run),
+            failures: Some(self.failures.report(run)),
+            timed_by_nodes: self.timed_by_nodes.try_into().ok(),
+            unjudged_reads: stale.unjudged.clone(),
+            atomicity: MaybeMeasured::Known(self.atomicity.report(run)),
+            divergence: self.divergence_figures(run),
+            legs: self.legs.report(run),
+            lost_writes: self.lost_writes.report(run),
+            shows_every_loss: false,
+            loss_episodes: Vec::new(),
+            sides: self.sides.report(run),
+            oracles: Vec::new(),
+            member_changes: self.members.report(run),
+            convergence,
+            repairs: self.repair.report(run),
+            other_hint_ends: self.repair.hints.totals().ends,
+            repairs_at_idle: self.repair.at_idle(run, equal_after),
+            replication_lag: self.lag.report(run),
+            detection: self.detection.report(run),
+            gaps: self.gaps.report(run),
+            clocks: self.clocks.clone(),
+            excluded: self.excluded_counts(&stale),
+        }
+    }
+
+    /// The figures that are stored as a name and a single share, mean or distribution.
+    fn named_values(&self, run: &RunContext<'_>) -> Vec<NamedValue> {
+        let mut values = self.plain.report(run);
+        values.extend(self.remote_visible.report(run));
+        values.extend(self.per_site.report(run));
+        values.extend(self.per_node.report(run));
+        values.extend(self.convergence.last_reads(run));
+        values.extend(self.over_time.timing_values(run));
+        values
+    }
+
+    /// Counts the reads, writes and keys that the figures leave out or could not fully check.
+    fn excluded_counts(&self, stale: &StaleShares) -> Vec<ExcludedCount> {
+        let mut counts = excluded(&[
+            (
+                "reads of keys that had no complete write yet",
+                stale.nothing_written,
+            ),
+            ("reads of values whose writes are unknown", stale.unmatched),
+            (
+                "reads that were not judged, because it is unknown what a write replaced",
+                stale.unjudged.as_ref().map_or(0, |reads| reads.count) - stale.unmatched,
+            ),
+            (
+                "local reads at a node that is not a replica of the key",
+                self.off_replica_reads,
+            ),
+            ("operations during the warm-up", self.early),
+            ("writes whose outcome is missing", self.judge.unfinished()),
+            (
+                "keys not checked for lost writes, because a node holds a value of unknown origin",
+                self.judge.strange_keys(|key| self.holdings.versions(key)),
+            ),
+            (
+                "keys not fully checked for lost writes, because it is unknown what a write replaced",
+                self.judge
+                    .keys_with_unknown_replacements(|key| self.holdings.versions(key)),
+            ),
+            (
+                "reads that may be staler than reported, because older operations are no longer in memory",
+                stale.at_least,
+            ),
+            (
+                "empty reads that count as fresh, because a delete that timed out may have happened",
+                stale.excused,
+            ),
+            (
+                "contexts and responses skipped because their operations are too old to track",
+                self.judge.forgotten(),
+            ),
+            (
+                "writes left out of the analysis: it tracks at most a million missed or unknown writes",
+                self.lifecycle.left_out() + self.plain.left_out() + self.remote_visible.left_out(),
+            ),
+        ]);
+        counts.extend(excluded(&self.plain.excluded()));
+        counts
+    }
+
+    /// The name and content of the files that every run has: latency plots, the timeline, the histogram log and the stale reads.
+    fn files(
+        &self,
+        run: &RunContext<'_>,
+        whole: &Phase,
+        window_distributions: Vec<(String, Distribution)>,
+    ) -> Vec<(String, String)> {
+        let mut distributions = self.latency.distributions(run);
+        distributions.extend(self.staleness.distributions(run));
+        distributions.push(("t_star".to_owned(), self.arrivals.t_star()));
+        distributions.extend(self.detection.distributions());
+        distributions.extend(self.remote_visible.distribution());
+        distributions.extend(window_distributions);
+        distributions.extend(self.over_time.distributions(run));
+        let log = hlog::write(whole.from, whole.until - whole.from, &distributions);
+        let bins = serde_json::to_string(&self.over_time.timeline(run));
+
+        let mut files = self.latency.hgrm();
+        files.push((timeline::FILE.to_owned(), bins.expect("its keys are text")));
+        files.push((hlog::FILE.to_owned(), log));
+        files.push((stale_reads::FILE.to_owned(), self.stale_reads.report(run)));
+        files
+    }
+}
