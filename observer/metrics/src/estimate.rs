@@ -13,7 +13,7 @@ pub struct Estimate {
     pub low: Option<f64>,
     /// The upper end of the interval. An end that the runs cannot bound is infinite, which JSON writes as `null`.
     pub high: Option<f64>,
-    /// The number of seeds that it rests on: those whose runs have a value; for percentiles, all complete ones.
+    /// The number of seeds behind the value: those whose runs have a value or, for a percentile, all whose runs are complete.
     pub seeds: u64,
     /// The number of seeds whose runs are complete.
     #[serde(default)]
@@ -23,13 +23,14 @@ pub struct Estimate {
 }
 
 impl Estimate {
+    /// Replaces the interval with the given lower and upper end.
     #[doc(hidden)]
     pub fn within(self, interval: Option<(f64, f64)>) -> Self {
         let (low, high) = interval.unzip();
         Self { low, high, ..self }
     }
 
-    /// The ratio that this difference of logarithms stands for.
+    /// Converts an estimate of a difference of logarithms into an estimate of the ratio.
     #[doc(hidden)]
     pub fn exp(self) -> Self {
         let [value, low, high] = [self.value, self.low, self.high].map(|end| end.map(f64::exp));

@@ -20,9 +20,9 @@ pub struct FigureDefinition<'a> {
     /// The name in `summary.csv` and in plans.
     pub name: &'a str,
     label: &'static str,
-    /// Its definition in one phrase; empty if the report explains it elsewhere.
+    /// The figure's definition in one phrase; empty if the report explains it elsewhere.
     pub meaning: &'static str,
-    /// The unit of its values.
+    /// The unit of the figure's values.
     pub unit: Unit,
     /// How the runs of a cell are combined into one value.
     pub over_seeds: Aggregation,
@@ -38,9 +38,9 @@ pub struct FigureDefinition<'a> {
 /// When tables for people show a figure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Visibility {
-    /// Whenever a cell has a value.
+    /// The figure is shown whenever it has a value.
     Always,
-    /// Only if the plan asks about it.
+    /// The figure is shown only if the plan asks about it.
     IfAsked,
 }
 
@@ -95,7 +95,7 @@ impl Unit {
 pub enum Aggregation {
     /// The mean of the runs' values.
     Mean,
-    /// This quantile of the runs' distributions of this name, merged. The quantile 1 is the maximum.
+    /// A quantile of the runs' pooled observations. The fields are the name of the distribution and the quantile, where 1 is the maximum.
     Quantile(&'static str, f64),
     /// The mean share of fresh reads this long after the newest write.
     FreshAt(Span),
@@ -109,71 +109,85 @@ impl<'a> FigureDefinition<'a> {
     /// a site, as in `stale in eu-west-1` and `stale in eu-west-1 during partition-1`.
     #[must_use]
     pub fn named(name: &'a str) -> Option<Self> {
-        BY_NAME.get(name).copied().or_else(|| {
-            if let Some((of_whole, _)) = name.split_once(DURING) {
-                let figure = FigureDefinition::named(of_whole)?;
-                return figure.has_phases().then_some(FigureDefinition {
-                    name,
-                    shown: Visibility::IfAsked,
-                    ..figure
-                });
-            }
-            if let Some((of_all, _)) = name.split_once(IN) {
-                let figure = BY_NAME.get(of_all).filter(|figure| figure.has_sites())?;
-                let is_averaged = figure.percentile.is_some_and(|it| it < 1.0);
-                return Some(FigureDefinition {
-                    name,
-                    meaning: match is_averaged {
-                        true => "latency of the successful operations of the site's clients, averaged over seeds",
-                        false => figure.meaning,
-                    },
-                    over_seeds: if is_averaged { Aggregation::Mean } else { figure.over_seeds },
-                    shown: Visibility::IfAsked,
-                    ..*figure
-                });
-            }
-            if own::is_own(name) {
-                return own::named(name);
-            }
-            if let Some(number) = number_in(name) {
-                let pattern = name.replacen(&format!("_{number}_"), "_N_", 1);
-                return BY_NAME.get(pattern.as_str()).map(|it| FigureDefinition { name, ..*it });
-            }
-            if let Some(age) = name.strip_prefix(FRESH_AFTER) {
-                let age: Span = age.parse().ok()?;
-                return Some(Self {
-                    label: "fresh after",
-                    meaning: "share of fresh reads, among reads that began at least this long after the newest write completed",
-                    over_seeds: Aggregation::FreshAfter(age),
-                    ..fresh_at(name, age)
-                });
-            }
-            let age: Span = name.strip_prefix(FRESH_AT)?.parse().ok()?;
-            Some(fresh_at(name, age))
+        if let Some(figure) = BY_NAME.get(name) {
+            return Some(*figure);
+        }
+        if let Some((base, _phase)) = name.split_once(DURING) {
+            return Self::for_phase(name, base);
+        }
+        if let Some((base, _site)) = name.split_once(IN) {
+            return Self::for_site(name, base);
+        }
+        if own::is_own(name) {
+            return own::named(name);
+        }
+
+        // Numbered figures, such as `side_3_available`, are defined once with an `N` in place of the number.
+        if let Some(number) = number_in(name) {
+            let pattern = name.replacen(&format!("_{number}_"), "_N_", 1);
+            let figure = BY_NAME.get(pattern.as_str())?;
+            return Some(FigureDefinition { name, ..*figure });
+        }
+        if let Some(age) = name.strip_prefix(FRESH_AFTER) {
+            return Some(fresh_after(name, age.parse().ok()?));
+        }
+        let age: Span = name.strip_prefix(FRESH_AT)?.parse().ok()?;
+        Some(fresh_at(name, age))
+    }
+
+    /// The figure `name`, which limits the figure `base` to one phase. `None` if `base` is not computed for phases.
+    fn for_phase(name: &'a str, base: &'a str) -> Option<Self> {
+        let figure = Self::named(base)?;
+        figure.has_phases().then_some(Self {
+            name,
+            shown: Visibility::IfAsked,
+            ..figure
         })
     }
 
-    /// Whether it is also computed for each phase of a run.
+    /// The figure `name`, which limits the figure `base` to the clients of one site. `None` if `base` is not computed for sites.
+    fn for_site(name: &'a str, base: &str) -> Option<Self> {
+        let base = BY_NAME.get(base).filter(|figure| figure.has_sites())?;
+        let mut figure = Self {
+            name,
+            shown: Visibility::IfAsked,
+            ..*base
+        };
+
+        // Runs keep no histograms for sites, so percentiles cannot be pooled over seeds. A maximum needs none.
+        if base.percentile.is_some_and(|percentile| percentile < 1.0) {
+            figure.meaning =
+                "latency of the successful operations of the site's clients, averaged over seeds";
+            figure.over_seeds = Aggregation::Mean;
+        }
+        Some(figure)
+    }
+
+    /// True if the figure is also computed for each phase of a run.
     #[must_use]
     pub fn has_phases(&self) -> bool {
-        let is_of = |stem: &&str| self.name.starts_with(stem);
-        let is_phased = self.shown == Visibility::Always
-            && !matches!(self.over_seeds, Aggregation::FreshAt(_))
+        let has_prefix = |stem: &&str| self.name.starts_with(stem);
+        let is_main_figure =
+            self.shown == Visibility::Always && !matches!(self.over_seeds, Aggregation::FreshAt(_));
+        let is_phased = is_main_figure
             || self.site().is_some()
             || PHASED.contains(&self.name)
-            || PHASED_FAMILIES.iter().any(is_of);
+            || PHASED_FAMILIES.iter().any(has_prefix);
         is_phased && !self.name.contains(DURING)
     }
 
-    /// Whether it is also computed for the clients of each site.
+    /// True if the figure is also computed for the clients of each site.
     #[doc(hidden)]
     #[must_use]
     pub fn has_sites(&self) -> bool {
-        let is_of = |stem: &&str| self.name.starts_with(stem);
-        OF_SITES.contains(&self.name) || ["latency_get_ok_", "latency_put_ok_"].iter().any(is_of)
+        let has_prefix = |stem: &&str| self.name.starts_with(stem);
+        OF_SITES.contains(&self.name)
+            || ["latency_get_ok_", "latency_put_ok_"]
+                .iter()
+                .any(has_prefix)
     }
 
-    /// The percentile of a distribution that it is, from 0 to 1.
+    /// If the figure is a percentile of a distribution: which one, from 0 to 1.
     #[doc(hidden)]
     #[must_use]
     pub fn percentile(&self) -> Option<f64> {
@@ -194,18 +208,18 @@ impl<'a> FigureDefinition<'a> {
         })
     }
 
-    /// Whether it is a whole number in every run, and no mean or ratio.
+    /// True if the figure is a whole number in every run, and not a mean or a ratio.
     #[doc(hidden)]
     #[must_use]
     pub fn is_total(&self) -> bool {
         let name = self.name.split(' ').next().unwrap_or_default();
         let is_ratio = ["_mean", "_per_", "copies_moved", "_balance"]
             .iter()
-            .any(|it| name.contains(it));
+            .any(|marker| name.contains(marker));
         self.unit == Unit::Count && (!is_ratio || own::is_own(name))
     }
 
-    /// Whether it counts things or adds them up, so that it is 0 in a span of time in which nothing happens.
+    /// True if the figure counts events or adds them up, so that it is 0 for a span of time in which nothing happens.
     #[doc(hidden)]
     #[must_use]
     pub fn is_sum(&self) -> bool {
@@ -214,19 +228,21 @@ impl<'a> FigureDefinition<'a> {
         self.is_total() && self.percentile.is_none() && !is_level
     }
 
-    /// The phase that it is limited to.
+    /// The phase that the figure is limited to, as in `stale during partition-1`.
     #[doc(hidden)]
     #[must_use]
     pub fn phase(&self) -> Option<&'a str> {
-        Some(self.name.split_once(DURING)?.1)
+        let (_, phase) = self.name.split_once(DURING)?;
+        Some(phase)
     }
 
-    /// The site to whose clients it is limited.
+    /// The site to whose clients the figure is limited, as in `stale in eu-west-1`.
     #[doc(hidden)]
     #[must_use]
     pub fn site(&self) -> Option<&'a str> {
-        let of_whole = self.name.split(DURING).next()?;
-        Some(of_whole.split_once(IN)?.1)
+        let without_phase = self.name.split(DURING).next()?;
+        let (_, site) = without_phase.split_once(IN)?;
+        Some(site)
     }
 
     /// The label shown to people, including the age, the site or the phase if there is one.
@@ -272,32 +288,38 @@ impl<'a> FigureDefinition<'a> {
 fn number_in(name: &str) -> Option<u16> {
     let mut stems = ["side_", "replication_lag_"].into_iter();
     let rest = stems.find_map(|stem| name.strip_prefix(stem))?;
-    rest.split_once('_')?.0.parse().ok()
+    let (number, _) = rest.split_once('_')?;
+    number.parse().ok()
 }
 
+/// Every figure with a fixed name.
 static BY_NAME: LazyLock<BTreeMap<&str, FigureDefinition<'static>>> = LazyLock::new(|| {
-    let all = extended::figures().chain(FigureDefinition::all().copied());
-    all.map(|figure| (figure.name, figure)).collect()
+    let figures = extended::figures().chain(FigureDefinition::all().copied());
+    figures.map(|figure| (figure.name, figure)).collect()
 });
 
 impl FigureDefinition<'static> {
     /// [`FigureDefinition::all`], followed by the other figures that a run can have.
     #[doc(hidden)]
     pub fn known() -> impl DoubleEndedIterator<Item = &'static Self> {
-        let is_new = |it: &&Self| Self::all().all(|other| other.name != it.name);
-        let others = BY_NAME.values().filter(|it| !it.name.contains("_N_"));
+        let is_new = |figure: &&Self| Self::all().all(|other| other.name != figure.name);
+        let others = BY_NAME
+            .values()
+            .filter(|figure| !figure.name.contains("_N_"));
         Self::all().chain(others.filter(is_new))
     }
 
-    /// A figure of a plain metric, which tables show only if the plan asks about it.
+    /// Defines a figure of a simple share, mean or distribution. Tables show it only if the plan asks about it.
     pub(crate) const fn plain(name: &'static str, label: &'static str, unit: Unit) -> Self {
         asked(name, label, unit)
     }
 
+    /// Adds the phrase that defines the figure for readers of the report.
     pub(crate) const fn means(self, meaning: &'static str) -> Self {
         Self { meaning, ..self }
     }
 
+    /// Marks the figure as counting errors of the store, so that any value above 0 is reported in the verdict on a run.
     pub(crate) const fn wrong(self) -> Self {
         Self {
             is_wrong: true,
@@ -310,13 +332,13 @@ impl FigureDefinition<'static> {
 pub const FRESH_AT: &str = "fresh_at_";
 /// The prefix of the figures for all greater ages together.
 pub const FRESH_AFTER: &str = "fresh_after_";
-/// Between the name of a figure and the phase of the run that it is limited to.
+/// Separates the name of a figure from the phase that it is limited to, as in `stale during partition-1`.
 pub const DURING: &str = " during ";
-/// The name for all phases with a fault together, unless a fault has this name.
+/// The name of the pseudo-phase that combines all phases with a fault. A real fault of this name takes precedence.
 pub const FAULTS: &str = "faults";
 /// Another name for [`FAULTS`].
 pub const THE_FAULT: &str = "the fault";
-/// The figures of each phase, beside the main figures and [`PHASED_FAMILIES`].
+/// Figures that are computed for each phase, in addition to the main figures and [`PHASED_FAMILIES`].
 const PHASED: [&str; 14] = [
     "keys_diverged",
     "hints_waiting",
@@ -333,6 +355,7 @@ const PHASED: [&str; 14] = [
     "messages_touched",
     "operations_touched",
 ];
+/// Every figure whose name begins with one of these prefixes is computed for each phase.
 const PHASED_FAMILIES: [&str; 5] = [
     own::COUNTER,
     own::TIMING,
@@ -340,7 +363,7 @@ const PHASED_FAMILIES: [&str; 5] = [
     "k_staleness_",
     "latency_",
 ];
-/// Between the name of a figure and the site to whose clients it is limited.
+/// Separates the name of a figure from the site to whose clients it is limited, as in `stale in eu-west-1`.
 pub const IN: &str = " in ";
 /// The figures that are also computed for each site.
 pub const OF_SITES: [&str; 6] = [
@@ -356,6 +379,7 @@ pub const T_STAR: &str = "t_star";
 /// Tolerance for floating-point errors in quantiles.
 const ROUNDING: f64 = 1e-9;
 
+/// Defines a share that tables always show.
 const fn share(name: &'static str, label: &'static str) -> FigureDefinition<'static> {
     FigureDefinition {
         name,
@@ -370,6 +394,7 @@ const fn share(name: &'static str, label: &'static str) -> FigureDefinition<'sta
     }
 }
 
+/// Defines an availability: a share that tables always show, and that is compared in percentage points.
 const fn available(name: &'static str, label: &'static str) -> FigureDefinition<'static> {
     FigureDefinition {
         compared: ComparisonStyle::Difference,
@@ -377,6 +402,7 @@ const fn available(name: &'static str, label: &'static str) -> FigureDefinition<
     }
 }
 
+/// Defines a figure that tables show only if the plan asks about it.
 const fn asked(name: &'static str, label: &'static str, unit: Unit) -> FigureDefinition<'static> {
     FigureDefinition {
         unit,
@@ -386,6 +412,7 @@ const fn asked(name: &'static str, label: &'static str, unit: Unit) -> FigureDef
     }
 }
 
+/// Defines a quantile of a distribution of times, which is pooled over seeds.
 const fn time(
     name: &'static str,
     label: &'static str,
@@ -401,6 +428,7 @@ const fn time(
     }
 }
 
+/// Defines a quantile of the latency of successful operations.
 const fn latency(
     name: &'static str,
     label: &'static str,
@@ -411,6 +439,7 @@ const fn latency(
         .means("latency of successful operations, measured from their scheduled start and pooled across seeds")
 }
 
+/// Defines the share of fresh reads at this age of the newest write.
 const fn fresh_at(name: &str, age: Span) -> FigureDefinition<'_> {
     FigureDefinition {
         name,
@@ -425,7 +454,17 @@ const fn fresh_at(name: &str, age: Span) -> FigureDefinition<'_> {
     }
 }
 
-/// The age from which this share of reads sees a write.
+/// The share of fresh reads among those that began at least `age` after the newest write.
+const fn fresh_after(name: &str, age: Span) -> FigureDefinition<'_> {
+    FigureDefinition {
+        label: "fresh after",
+        meaning: "share of fresh reads, among reads that began at least this long after the newest write completed",
+        over_seeds: Aggregation::FreshAfter(age),
+        ..fresh_at(name, age)
+    }
+}
+
+/// A t-visibility: the age of a write from which the share `quantile` of reads sees it.
 const fn visible(
     name: &'static str,
     label: &'static str,
@@ -438,6 +477,7 @@ const fn visible(
     .means("how long until a write is visible to this share of reads")
 }
 
+/// Defines a quantile of the time until a write is visible in another site.
 const fn remote(
     name: &'static str,
     label: &'static str,
@@ -452,4 +492,5 @@ const fn remote(
 
 /// The name in `histograms.hlog` of the times until writes are visible in another site.
 pub(crate) const REMOTE_VISIBLE: &str = "remote_visible";
+/// The name of the share of writes that another site still lacks when the run ends.
 pub(crate) const REMOTE_NEVER_VISIBLE: &str = "remote_never_visible";

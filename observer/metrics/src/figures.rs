@@ -40,9 +40,9 @@ use tidemark_verdict::{Coverage, Incident};
 /// All figures of one run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Figures {
-    /// What was run, and how it ended.
+    /// The plan, the seed and the course of the run.
     pub run: RunFigures,
-    /// What kind of store it had. `None` in the figures of earlier releases.
+    /// The kind of store that was tested. `None` in the figures of earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store: Option<StoreTraits>,
     /// The faults, in order of their start.
@@ -54,7 +54,7 @@ pub struct Figures {
     /// The spans of time that the plan has named.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub windows: Vec<PhaseFigures>,
-    /// Load, traffic, mean levels and a strategy's counters, by phase.
+    /// For each phase: the load, the traffic, the mean numbers of diverged keys and waiting hints, and the strategies' counters.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rates: Vec<RateFigure>,
     /// The measured time in bins of equal length.
@@ -65,7 +65,7 @@ pub struct Figures {
     pub latency: Vec<LatencyRow>,
     /// The number of reads that returned each number of versions, in ascending order of versions.
     pub siblings: Vec<SiblingCount>,
-    /// The plain figures, each a share, a mean or a distribution, in the order of their metrics.
+    /// The figures that are a single share, mean or distribution, each with its name.
     pub values: Vec<NamedValue>,
     /// How many reads broke each session guarantee.
     #[serde(default)]
@@ -79,7 +79,7 @@ pub struct Figures {
     /// Why operations did not succeed, the most frequent reason first. `None` in the figures of earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failures: Option<Vec<FailureRow>>,
-    /// How many operations were observed only in the node that was asked, if any.
+    /// How many operations were timed only by the node that was asked, and not at the client. `None` if there were none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub timed_by_nodes: Option<NonZero<u64>>,
     /// The reads that were not judged, if any.
@@ -95,10 +95,10 @@ pub struct Figures {
     pub legs: MaybeMeasured<Vec<OneWayDelay>>,
     /// Acknowledged writes that no replica holds any more.
     pub lost_writes: MaybeMeasured<LostWrites>,
-    /// For another store: those writes by the faults around them, the most first.
+    /// For a store other than Tidemark's own: the lost writes, grouped by the faults around them, the largest group first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub loss_episodes: Vec<LossEpisode>,
-    /// Whether no later write can hide a lost one, because each adds to a set or is a compare-and-set.
+    /// True if no later write can hide a lost one, because every write adds to a set or is a compare-and-set.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shows_every_loss: bool,
     /// Membership changes, in chronological order.
@@ -128,10 +128,11 @@ pub struct Figures {
     /// Clocks other than the observer's.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub clocks: Vec<ClockFigures>,
-    /// The chances that claims had to break, if every fault did what it should. `None` in the figures of earlier releases.
+    /// How many opportunities the run gave each claim to break, and whether every fault had its effect. `None` in the figures of earlier
+    /// releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub coverage: Option<Coverage>,
-    /// That initial keys were not written, or that the store did not recover.
+    /// Problems with the service as a whole: the initial keys could not be written, or the store did not recover.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub service_incidents: Vec<Incident>,
     /// What the figures above leave out.
@@ -145,6 +146,7 @@ impl Figures {
     }
 }
 
+/// The value of a figure that is missing from the stored results of an earlier release.
 fn not_computed<T>() -> MaybeMeasured<T> {
     MaybeMeasured::Missing("it was not computed when the run was observed".to_owned())
 }
@@ -185,7 +187,7 @@ impl<T> MaybeMeasured<T> {
     }
 }
 
-/// What was run, and how it ended. Times are seconds since the run's epoch.
+/// The plan, the seed and the course of the run. Times are seconds since the run's epoch.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunFigures {
     /// The plan's name.
@@ -212,7 +214,7 @@ pub struct RunFigures {
     pub unfinished: u64,
     /// Number of events of all kinds.
     pub events: u64,
-    /// Whether operations were issued by hand. They belong to no client, but to the node that was asked.
+    /// True if operations were sent by hand. Such operations belong to no client, but to the node that was asked.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub by_hand: bool,
 }
@@ -226,22 +228,22 @@ pub struct FaultFigures {
     pub kind: String,
     /// The nodes or links that it applies to, in words.
     pub about: String,
-    /// When it began, in seconds since the run's epoch.
+    /// When the fault began, in seconds since the run's epoch.
     pub from_s: f64,
-    /// When it ended.
+    /// When the fault ended, in seconds since the run's epoch.
     pub until_s: f64,
     /// Messages touched by the fault.
     pub messages: MaybeMeasured<u64>,
     /// Operations of the load that had a message touched by the fault.
     pub operations: MaybeMeasured<u64>,
-    /// Machine state changes that it caused; for a membership change, how often a node adopted new members.
+    /// The number of machine state changes that the fault caused. For a membership change, how often a node adopted a new member list.
     pub machines: u64,
     /// Whether the fault touched nothing, in which case the run says nothing about it.
     pub vacuous: MaybeMeasured<bool>,
 }
 
 impl FaultFigures {
-    /// Whether it is a partition that closes connections.
+    /// True if the fault is a partition that closes connections.
     #[must_use]
     pub fn closes_connections(&self) -> bool {
         self.about.contains(FaultSpan::CLOSES)
@@ -253,9 +255,9 @@ impl FaultFigures {
 pub struct PhaseFigures {
     /// Names of the faults in force, joined by ` + `; `quiet` before the first fault, `after <fault>` once none is in force.
     pub name: String,
-    /// When it began, in seconds since the run's epoch.
+    /// When the phase began, in seconds since the run's epoch.
     pub from_s: f64,
-    /// When it ended.
+    /// When the phase ended, in seconds since the run's epoch.
     pub until_s: f64,
     /// Whether a fault was in force.
     pub fault: bool,
@@ -275,11 +277,12 @@ pub struct PhaseFigures {
     pub writes_available: Rate,
     /// Reads that could have been stale: a write of their key was complete when they started.
     pub reads: u64,
-    /// Stale reads among these reads, judged in the view that fits the store. This is the headline figure.
+    /// The share of stale reads among the reads that could have been stale, judged by the rule that fits the store. This is the headline
+    /// figure.
     pub stale: Rate,
-    /// Stale reads among the same reads, always in the single-value view.
+    /// The share of stale reads if writes are ordered only by real time, as in a store with one value per key.
     pub stale_single_value: Rate,
-    /// How many of the same reads overlapped a write of their key, so that either answer is correct.
+    /// The number of judged reads that overlapped a write of their key, so that either answer is correct.
     pub concurrent: u64,
     /// t-staleness: how long the oldest write that a stale read missed had been complete.
     pub t_staleness_ms: Option<DistributionSummary>,
@@ -298,7 +301,7 @@ pub struct PhaseFigures {
     pub operations_touched: MaybeMeasured<u64>,
 }
 
-/// What was counted in a phase, as a rate, a mean over time, or a total.
+/// One figure of one phase that comes from counting: a rate, a mean over time, or a total.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RateFigure {
     pub metric: String,
@@ -311,13 +314,13 @@ pub struct RateFigure {
 /// One bin of the measured time.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TimeBin {
-    /// When it began, in seconds since the run's epoch.
+    /// When the bin began, in seconds since the run's epoch.
     pub from_s: f64,
-    /// When it ended.
+    /// When the bin ended, in seconds since the run's epoch.
     pub until_s: f64,
-    /// Operations of the load that started in it.
+    /// The number of measured operations that started in the bin.
     pub operations: u64,
-    /// Successful operations among them.
+    /// The share of the bin's operations that succeeded.
     pub availability: Rate,
     /// Stale reads among the reads that could have been stale.
     pub stale: Rate,
@@ -361,7 +364,8 @@ pub struct Detection {
     pub all_ms: Option<DistributionSummary>,
     /// Time from a crash until the first probe of the crashed node failed; `None` without probes.
     pub first_failed_probe_ms: Option<DistributionSummary>,
-    /// Mean of the same times, each rounded down to whole seconds: full probe periods, if the period is 1 s.
+    /// The mean time from a crash to the first failed probe, with each time rounded down to whole seconds. With a probe period of 1 s, this
+    /// counts full periods.
     #[serde(default)]
     pub first_failed_probe_whole_s: Option<f64>,
     /// False positives in the measured time: how often a node began to believe that a running node was down.
@@ -396,18 +400,18 @@ pub struct SideFigures {
 /// Reads that count neither as stale nor as fresh, because the history lacks what their verdict depends on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnjudgedReads {
-    /// How many there are.
+    /// The number of reads that were not judged.
     pub count: u64,
-    /// The name of the first.
+    /// The ID of the first read that was not judged.
     pub first: String,
 }
 
-/// Something that the figures leave out.
+/// A kind of operation, key or event that the figures leave out, and how often it occurred.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExcludedCount {
     /// What was left out, worded to follow the count.
     pub what: String,
-    /// How many.
+    /// The number of cases that were left out.
     pub count: u64,
 }
 

@@ -29,13 +29,17 @@ pub(crate) fn write(
     length: Duration,
     distributions: &[(String, Distribution)],
 ) -> String {
-    let (mut text, mut serializer) = (Vec::new(), V2DeflateSerializer::new());
+    let mut text = Vec::new();
+    let mut serializer = V2DeflateSerializer::new();
     let mut builder = IntervalLogWriterBuilder::new();
     builder
         .add_comment("values in nanoseconds, but k_staleness in writes; start and length of the interval in seconds")
         .with_max_value_divisor(1e6);
+
+    // Other tools would take `NEVER` for a real time, so writes that never became visible are counted in a comment instead.
     let t_star = distributions.iter().find(|(name, _)| name == T_STAR);
-    let (mut finite, mut never) = (Distribution::default(), 0);
+    let mut finite = Distribution::default();
+    let mut never = 0;
     if let Some((_, times)) = t_star {
         for step in times.histogram().iter_recorded() {
             match step.value_iterated_to() {
@@ -61,7 +65,8 @@ pub(crate) fn write(
     String::from_utf8(text).expect("it is base64 and figures")
 }
 
-/// The distribution of a whole run under this tag, and those of its phases if it has several. Empty phases are left out.
+/// Names the distributions of one quantity: the merged `parts` get `tag`, and each phase gets a [`phase_tag`]. Phases are left out if they
+/// are empty, or if the run has only one.
 pub(crate) fn tagged<'a>(
     tag: &str,
     parts: impl Iterator<Item = &'a Distribution> + Clone,
@@ -80,7 +85,7 @@ pub fn phase_tag(tag: &str, phase: usize) -> String {
     format!("{tag}.phase{}", phase + 1)
 }
 
-/// The same for a span of time that the plan has named.
+/// The tag of a distribution in the window with this index. A window is a span of time that the plan has named.
 #[must_use]
 pub fn window_tag(tag: &str, window: usize) -> String {
     format!("{tag}.window{}", window + 1)
@@ -102,6 +107,7 @@ pub fn predicted(prediction: &Prediction) -> String {
     write(Duration::ZERO, Duration::ZERO, &distributions)
 }
 
+/// Parses a histogram log into its histograms, by tag. Writes that never became visible are put back into `t_star`, as `NEVER`.
 pub fn read(text: &str) -> Result<BTreeMap<String, Histogram<u64>>, HlogError> {
     let mut histograms = BTreeMap::<String, Histogram<u64>>::new();
     for (line, entry) in (1..).zip(IntervalLogIterator::new(text.as_bytes())) {
@@ -138,7 +144,7 @@ pub fn read(text: &str) -> Result<BTreeMap<String, Histogram<u64>>, HlogError> {
 
 /// The name of the log in a run's folder.
 pub const FILE: &str = "histograms.hlog";
-/// The tag of the only distribution that is not one of times.
+/// The tag of the k-staleness distribution. Its values are numbers of writes, while those of all others are times.
 pub const K_STALENESS: &str = "k_staleness";
 /// Begins the comment with the number of writes that `t_star` leaves out, because they never became visible.
 const NEVER_VISIBLE: &str = "t_star_never=";

@@ -10,18 +10,21 @@ use tidemark_stats::lookup::ExpiringMap;
 /// What is known of a message whose fate is reported.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Message {
-    /// `None` for a method of another store.
+    /// The message's method; `None` if it belongs to another store.
     pub(crate) method: Option<Method>,
-    /// `None` if its sender reported nothing.
+    /// The operation that the message serves; `None` if its sender did not report it.
     pub(crate) operation: Option<OperationId>,
 }
 
-/// The messages that were sent and have no fate yet. A client's call is kept until its response has one.
+/// The messages that were sent and have no fate yet. A client's request is kept until its response has a fate.
 #[derive(Default)]
-pub(crate) struct InFlightMessages(ExpiringMap<(u64, u64), OperationId>);
+pub(crate) struct InFlightMessages {
+    /// The operation of each message, by the message's [`lane`] and its number on that lane.
+    operations: ExpiringMap<(u64, u64), OperationId>,
+}
 
 impl InFlightMessages {
-    /// Takes in the next event. The result is empty unless that is a fate.
+    /// Records a message that is sent. For the fate of a message, returns its method and operation. For any other event, both are `None`.
     pub(crate) fn observe(&mut self, event: &Event, memory: Duration) -> Message {
         match event {
             Event::Sent {
@@ -33,7 +36,7 @@ impl InFlightMessages {
                 k,
             } => {
                 let number = (lane(*from, *to, *method), *k);
-                self.0.insert(*at, memory, number, *operation);
+                self.operations.insert(*at, memory, number, *operation);
                 Message::default()
             }
             Event::Fate(message_record) => {
@@ -45,9 +48,11 @@ impl InFlightMessages {
                         lane(message_record.from, message_record.to, method),
                         message_record.k,
                     );
-                    match is_call {
-                        true => self.0.get(&number).copied(),
-                        false => self.0.remove(&number),
+                    // The response to a client's request has the same lane and number, so the entry is needed once more.
+                    if is_call {
+                        self.operations.get(&number).copied()
+                    } else {
+                        self.operations.remove(&number)
                     }
                 });
                 Message { method, operation }
@@ -57,7 +62,7 @@ impl InFlightMessages {
     }
 }
 
-/// A lane as one number, which is hashed in one step.
+/// Packs a sender, a receiver and a method into one number, which is hashed in one step. Messages are numbered within such a *lane*.
 pub(crate) fn lane(from: NodeId, to: NodeId, method: Method) -> u64 {
     u64::from(from.bits()) << 32 | u64::from(to.bits()) << 16 | method.index() as u64
 }

@@ -7,8 +7,10 @@ use std::time::Duration;
 use tidemark_core::event::{Event, FaultSpan, Milestone};
 use tidemark_core::time::nanoseconds;
 
+/// The faults and milestones of a run so far. They divide its measured time into phases.
 #[derive(Default)]
 pub(crate) struct Phases {
+    /// The faults, in the order of their starts.
     spans: Vec<FaultSpan>,
     /// The times at which a new phase begins, sorted.
     cuts: Vec<Duration>,
@@ -17,6 +19,7 @@ pub(crate) struct Phases {
     last: Option<Milestone>,
 }
 
+/// A span of the measured time in which the same faults are in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Phase {
     pub(crate) name: String,
@@ -25,6 +28,7 @@ pub(crate) struct Phase {
     pub(crate) fault: bool,
 }
 
+/// Where an instant lies in the measured time: in which phase, and in which of the short blocks that intervals are resampled from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PhaseAndBlock {
     pub(crate) phase: usize,
@@ -40,7 +44,7 @@ pub struct Window {
 }
 
 impl Window {
-    /// Its part before the end of the run.
+    /// The window as a phase, cut off at the `end` of the run.
     pub(crate) fn phase(&self, end: Duration) -> Phase {
         let from = self.span.start;
         Phase {
@@ -52,7 +56,7 @@ impl Window {
     }
 }
 
-/// Where a phase lies among the faults, which are given by their names.
+/// Whether a phase comes before all faults, during some, or after one. Faults are given by their names.
 pub(crate) enum PhaseKind<'a> {
     Before,
     During(Vec<&'a str>),
@@ -78,9 +82,11 @@ impl PhaseKind<'_> {
 }
 
 impl Phases {
+    /// Records a fault or a milestone, and recomputes where phases begin.
     pub(crate) fn observe(&mut self, event: &Event) {
         match event {
             Event::Fault(span) => {
+                // A fault is reported again when it ends, and the new report replaces the old one.
                 self.spans.retain(|other| !other.is_same(span));
                 let index = self.spans.partition_point(|other| other.from <= span.from);
                 self.spans.insert(index, (**span).clone());
@@ -107,7 +113,7 @@ impl Phases {
         self.cuts.dedup();
     }
 
-    /// The position of `at`. `None` before the measured time; anything after it belongs to the last phase.
+    /// The phase and time block that contain `at`. `None` before the measured time. Any time after it belongs to the last phase.
     pub(crate) fn place(&self, at: Duration) -> Option<PhaseAndBlock> {
         let since = at.checked_sub(self.started?)?;
         Some(PhaseAndBlock {
@@ -116,7 +122,7 @@ impl Phases {
         })
     }
 
-    /// When the next phase begins.
+    /// The first time later than `after` at which a phase begins.
     pub(crate) fn next_cut(&self, after: Duration) -> Option<Duration> {
         self.cuts
             .get(self.cuts.partition_point(|cut| *cut <= after))
@@ -138,15 +144,17 @@ impl Phases {
         self.healed
     }
 
+    /// The last milestone that the run has reached.
     pub(crate) fn milestone(&self) -> Option<Milestone> {
         self.last
     }
 
+    /// The faults so far, in the order of their starts.
     pub(crate) fn spans(&self) -> &[FaultSpan] {
         &self.spans
     }
 
-    /// All phases. `end` is when the run ended, if it never healed.
+    /// The phases so far, each with a unique name. If the measured time has not ended, the last phase lasts until `end`.
     pub(crate) fn all(&self, end: Duration) -> Vec<Phase> {
         let until = self.healed.unwrap_or(end).max(self.started());
         // Later cuts are only planned: a fault may still end at another time.
@@ -159,11 +167,12 @@ impl Phases {
             // The name of a fault always means that fault, whatever the user has called it.
             let is_taken = |name: &String| {
                 name == WHOLE
-                    || phases.iter().any(|it| it.name == *name)
-                    || kind.faults() != [name.as_str()]
-                        && self.spans.iter().any(|it| it.name == *name)
+                    || phases.iter().any(|phase| phase.name == *name)
+                    || (kind.faults() != [name.as_str()]
+                        && self.spans.iter().any(|span| span.name == *name))
             };
-            let (mut name, mut number) = (kind.name(), 1);
+            let mut name = kind.name();
+            let mut number = 1;
             while is_taken(&name) {
                 number += 1;
                 name = format!("{} ({number})", kind.name());
@@ -178,20 +187,24 @@ impl Phases {
         phases
     }
 
-    /// What sets apart the phase that begins at `from`.
+    /// The faults that are in force in the phase that begins at `from` or, if there are none, the fault that ended last before it.
     pub(crate) fn kind(&self, from: Duration) -> PhaseKind<'_> {
         let in_force = self.spans.iter().filter(|span| {
             let (begin, end) = span.extent();
             begin <= from && from < end
         });
         let mut names: Vec<&str> = in_force.map(|span| span.name.as_str()).collect();
-        let mut told = BTreeSet::new();
-        names.retain(|name| told.insert(*name));
+        let mut seen_names = BTreeSet::new();
+        names.retain(|name| seen_names.insert(*name));
         if !names.is_empty() {
             return PhaseKind::During(names);
         }
-        let over = self.spans.iter().filter(|span| span.extent().1 <= from);
-        match over.max_by_key(|span| span.extent().1) {
+        let end_of = |span: &&FaultSpan| {
+            let (_, end) = span.extent();
+            end
+        };
+        let ended = self.spans.iter().filter(|span| end_of(span) <= from);
+        match ended.max_by_key(end_of) {
             Some(last) => PhaseKind::After(&last.name),
             None => PhaseKind::Before,
         }

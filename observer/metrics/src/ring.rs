@@ -29,7 +29,7 @@ pub struct RingFigures {
 pub struct NodeShares {
     /// The node.
     pub node: NodeId,
-    /// Its shares.
+    /// The node's shares of keys, copies and load.
     #[serde(flatten)]
     pub shares: OwnershipShares,
 }
@@ -37,7 +37,7 @@ pub struct NodeShares {
 /// Shares of keys, copies and load.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 pub struct OwnershipShares {
-    /// The share of keys whose first replica is here.
+    /// The share of keys whose first replica is this node.
     pub first: f64,
     /// The share of all copies of keys.
     pub copies: f64,
@@ -64,14 +64,14 @@ impl RingFigures {
     /// The largest share of each kind, as a multiple of the mean: 1 if all nodes have the same.
     #[must_use]
     pub fn max_over_mean(nodes: &[NodeShares]) -> OwnershipShares {
-        let most = |share: fn(&OwnershipShares) -> f64| {
+        let largest = |share: fn(&OwnershipShares) -> f64| {
             let shares = nodes.iter().map(|node| share(&node.shares));
             shares.fold(0.0, f64::max) * nodes.len() as f64
         };
         OwnershipShares {
-            first: most(|shares| shares.first),
-            copies: most(|shares| shares.copies),
-            load: most(|shares| shares.load),
+            first: largest(|shares| shares.first),
+            copies: largest(|shares| shares.copies),
+            load: largest(|shares| shares.load),
         }
     }
 }

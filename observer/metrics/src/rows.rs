@@ -35,9 +35,10 @@ pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
         rows.spread(&name, "_ms", Some(&row.ms));
     }
     rows.phase = WHOLE.to_owned();
-    // These entries are tables of counts, not figures that a plan can name.
+
+    // The counts per node and the comparison of replicas are stored among the values, but are not figures that a plan can name.
     let is_figure =
-        |it: &&NamedValue| !NodeRequests::is_in(it) && it.name != ReplicaComparison::NAME;
+        |named: &&NamedValue| !NodeRequests::is_in(named) && named.name != ReplicaComparison::NAME;
     for named in figures.values.iter().filter(is_figure) {
         rows.named(named);
     }
@@ -50,35 +51,9 @@ pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
             Some(&leg.ms),
         );
     }
-    match &figures.lost_writes {
-        MaybeMeasured::Known(lost) => {
-            rows.rate("lost_writes", &lost.lost);
-            rows.rate("lost_with_storage", &lost.with_storage);
-            rows.rate("overwritten_unseen", &lost.overwritten);
-        }
-        MaybeMeasured::Missing(_) => {
-            rows.value("lost_writes", None, 0);
-            rows.value("lost_with_storage", None, 0);
-            rows.value("overwritten_unseen", None, 0);
-        }
-    }
+    rows.lost_writes(figures);
     rows.members(figures);
-    let convergence = figures.convergence.known();
-    let keys = convergence.map_or(0, |convergence| convergence.keys);
-    let after = convergence.and_then(|convergence| convergence.after_heal_s);
-    rows.value("converged_after_heal_s", after, keys);
-    let diverged = convergence.map(|convergence| convergence.diverged_at_heal as f64);
-    rows.value("keys_diverged_at_heal", diverged, keys);
-    let last = figures.last_reads().and_then(|last| last.known().copied());
-    let at_end = convergence.map(|it| (it.diverged_at_end, it.keys));
-    let (diverged, compared) = at_end.or(last.map(|it| (it.diverged, it.keys))).unzip();
-    rows.value(
-        "keys_diverged_at_end",
-        diverged.map(|it| it as f64),
-        compared.unwrap_or(0),
-    );
-    let after = convergence.and_then(|convergence| convergence.after_partition_s);
-    rows.value("converged_after_partition_s", after, keys);
+    rows.convergence(figures);
     rows.sides(figures);
     rows.repairs(figures);
     rows.detection(figures);
@@ -86,24 +61,30 @@ pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
     rows.failures(figures);
     for rate in &figures.rates {
         rows.phase.clone_from(&rate.phase);
+
+        // Other stores do not report their hints, so a 0 would be false.
         let is_measured = rate.metric != "hints_waiting" || figures.store_traits().has_own_nodes;
-        rows.value(&rate.metric, rate.value.filter(|_| is_measured), rate.count);
+        let value = if is_measured { rate.value } else { None };
+        rows.value(&rate.metric, value, rate.count);
     }
     rows.rows
 }
 
-/// The rate of something that did not happen; `None` if no time was measured.
+/// The rate of an event that never happened: 0, or `None` if no time was measured.
 fn rate_of_nothing(figures: &Figures) -> Option<f64> {
     (figures.whole.until_s > figures.whole.from_s).then_some(0.0)
 }
 
+/// Builds the rows of `summary.csv`. Each method appends the rows of one group of figures.
 #[derive(Default)]
 struct Rows {
+    /// The phase to which new rows belong.
     phase: String,
     rows: Vec<SummaryRow>,
 }
 
 impl Rows {
+    /// Appends the main figures of one phase, and makes that phase the current one.
     fn phase(&mut self, phase: &PhaseFigures) {
         self.phase.clone_from(&phase.name);
         let length = phase.until_s - phase.from_s;
@@ -136,6 +117,50 @@ impl Rows {
         }
     }
 
+    /// Appends the shares of lost writes. If they are not known, the rows have no values.
+    fn lost_writes(&mut self, figures: &Figures) {
+        match &figures.lost_writes {
+            MaybeMeasured::Known(lost) => {
+                self.rate("lost_writes", &lost.lost);
+                self.rate("lost_with_storage", &lost.with_storage);
+                self.rate("overwritten_unseen", &lost.overwritten);
+            }
+            MaybeMeasured::Missing(_) => {
+                self.value("lost_writes", None, 0);
+                self.value("lost_with_storage", None, 0);
+                self.value("overwritten_unseen", None, 0);
+            }
+        }
+    }
+
+    /// Appends how many keys had differing replicas, and how long the replicas took to become equal.
+    fn convergence(&mut self, figures: &Figures) {
+        let convergence = figures.convergence.known();
+        let keys = convergence.map_or(0, |convergence| convergence.keys);
+        let after_heal = convergence.and_then(|convergence| convergence.after_heal_s);
+        self.value("converged_after_heal_s", after_heal, keys);
+        let at_heal = convergence.map(|convergence| convergence.diverged_at_heal as f64);
+        self.value("keys_diverged_at_heal", at_heal, keys);
+
+        // The final reads of another store show the state at the end, even if the time to converge is unknown.
+        let at_end = match convergence {
+            Some(convergence) => Some(ReplicaComparison {
+                keys,
+                diverged: convergence.diverged_at_end,
+            }),
+            None => figures
+                .last_reads()
+                .and_then(|reads| reads.known().copied()),
+        };
+        let diverged = at_end.map(|comparison| comparison.diverged as f64);
+        let compared = at_end.map_or(0, |comparison| comparison.keys);
+        self.value("keys_diverged_at_end", diverged, compared);
+
+        let after_partition = convergence.and_then(|convergence| convergence.after_partition_s);
+        self.value("converged_after_partition_s", after_partition, keys);
+    }
+
+    /// Appends the shares of fresh reads at each age, and the t-visibility at each probability.
     fn freshness(&mut self, figures: &Figures) {
         let freshness = &figures.freshness;
         self.rate("fresh_by_reads_at_0ms", &freshness.at_zero);
@@ -168,15 +193,17 @@ impl Rows {
                 None => from_reads,
             };
             self.value(&format!("visible_p{p:0<2}_ms"), visible, pairs);
-            if let (Some(row), Some(interval)) =
-                (self.rows.last_mut(), estimate.from_arrivals_interval_ms)
+            if let Some((low, high)) = estimate.from_arrivals_interval_ms
+                && let Some(row) = self.rows.last_mut()
             {
-                (row.low, row.high) = (Some(interval.0), Some(interval.1));
+                row.low = Some(low);
+                row.high = Some(high);
                 row.interval = Some(IntervalKind::OrderStatistics);
             }
         }
     }
 
+    /// Appends the replication lag, what each repair mechanism did, and what became of hints.
     fn repairs(&mut self, figures: &Figures) {
         for lag in figures.replication_lag.known().into_iter().flatten() {
             let metric = format!("replication_lag_{}", lag.replica);
@@ -193,8 +220,10 @@ impl Rows {
         );
 
         // Another store may report when writes arrive, but not what its repairs do.
-        let repairs = figures.repairs.known();
-        let Some(repairs) = repairs.filter(|_| figures.store_traits().has_own_nodes) else {
+        if !figures.store_traits().has_own_nodes {
+            return;
+        }
+        let Some(repairs) = figures.repairs.known() else {
             return;
         };
         for path in &repairs.paths {
@@ -250,11 +279,14 @@ impl Rows {
             .rows
             .iter_mut()
             .find(|row| row.metric == LEADER_CHANGES);
-        if let Some(row) = row.filter(|_| is_measured) {
+        if let Some(row) = row
+            && is_measured
+        {
             row.value = row.value.or(rate_of_nothing(figures));
         }
     }
 
+    /// Appends the number of failed operations for each cause.
     fn failures(&mut self, figures: &Figures) {
         let Some(rows) = &figures.failures else {
             return;
@@ -270,6 +302,7 @@ impl Rows {
         count(FailureReason::LIKELY, &|reason| reason.is_likely);
     }
 
+    /// Appends the measured and the expected availability on each side of a partition.
     fn sides(&mut self, figures: &Figures) {
         if figures.sides.is_empty() {
             return;
@@ -293,6 +326,7 @@ impl Rows {
         }
     }
 
+    /// Appends how soon crashes were detected, and how often the failure detector was wrong.
     fn detection(&mut self, figures: &Figures) {
         let Some(detection) = figures.detection.known() else {
             // Nodes without a failure detector make none of its mistakes.
@@ -331,7 +365,7 @@ impl Rows {
         self.value("time_to_failed_probe_whole_s", periods, detection.crashes);
     }
 
-    /// A distribution has the name of its mean, from which the names of its other numbers are made.
+    /// Appends the rows of a named value. A distribution is stored under the name of its mean, and gets a row for each statistic.
     fn named(&mut self, NamedValue { name, value }: &NamedValue) {
         let (name, phase) = name.split_once(DURING).unwrap_or((name, WHOLE));
         phase.clone_into(&mut self.phase);
@@ -345,6 +379,8 @@ impl Rows {
             Some(value) => self.value(name, value.number(), value.count()),
             None => self.value(name, None, 0),
         }
+
+        // A statistic that is infinite, because writes never reached another site, has no value.
         if name == SPREAD {
             for row in &mut self.rows[first..] {
                 row.value = row.value.filter(|ms| !is_never(*ms));
@@ -352,10 +388,14 @@ impl Rows {
         }
     }
 
+    /// Appends a share with its confidence interval.
     fn rate(&mut self, metric: &str, rate: &Rate) {
         self.value(metric, rate.share, rate.of);
-        if let (Some(row), Some(_)) = (self.rows.last_mut(), rate.share) {
-            (row.low, row.high) = (Some(rate.low), Some(rate.high));
+        if rate.share.is_some()
+            && let Some(row) = self.rows.last_mut()
+        {
+            row.low = Some(rate.low);
+            row.high = Some(rate.high);
             row.effective = Some(rate.effective);
             row.interval = match rate.method {
                 _ if rate.is_thin() => Some(IntervalKind::TooFew),
@@ -366,6 +406,7 @@ impl Rows {
         }
     }
 
+    /// Appends the mean, the percentiles and the maximum of a distribution, if there is one. `unit` is the suffix of their names.
     fn spread(&mut self, metric: &str, unit: &str, spread: Option<&DistributionSummary>) {
         let Some(spread) = spread else {
             return;
@@ -383,6 +424,7 @@ impl Rows {
         }
     }
 
+    /// Appends one row without an interval. `count` is the number of observations behind the value.
     fn value(&mut self, metric: &str, value: Option<f64>, count: u64) {
         self.rows.push(SummaryRow {
             phase: self.phase.clone(),

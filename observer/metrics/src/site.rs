@@ -5,25 +5,30 @@ use tidemark_core::id::NodeId;
 /// The sites of a run. There are none unless the plan has at least two.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sites {
-    /// Each name once.
+    /// The distinct names of the sites.
     names: Vec<String>,
-    /// The indices of the names, in the order in which participants get them.
+    /// The plan's list of sites, as indices into `names`. Participants are assigned to its entries in turn, by their numbers.
     turns: Vec<usize>,
 }
 
 impl Sites {
-    /// Takes the plan's `cluster.sites`, in which a name may repeat.
+    /// Builds the sites from the plan's `cluster.sites`, in which a name may repeat.
     pub(crate) fn new(sites: &[String]) -> Self {
-        let mut all = Self::default();
+        let mut names = Vec::new();
+        let mut turns = Vec::new();
         for site in sites {
-            let known = all.names.iter().position(|name| name == site);
-            all.turns.push(known.unwrap_or(all.names.len()));
-            all.names.extend(known.is_none().then(|| site.clone()));
+            match names.iter().position(|name| name == site) {
+                Some(index) => turns.push(index),
+                None => {
+                    turns.push(names.len());
+                    names.push(site.clone());
+                }
+            }
         }
-        if all.names.len() < 2 {
+        if names.len() < 2 {
             return Self::default();
         }
-        all
+        Self { names, turns }
     }
 
     pub(crate) fn names(&self) -> &[String] {

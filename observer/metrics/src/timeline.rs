@@ -5,30 +5,36 @@ use crate::figures::Figures;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// The counts and histograms of one run in equal bins of time. This is the content of `timeline.json`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Timeline {
+    /// The version of the file format: [`FORMAT`], or 0 for a timeline made by [`Self::of_figures`].
     pub format: u32,
-    /// Bin i lies between i and i + 1 steps after the run began.
+    /// The length of a bin in seconds. Bin i lies between i and i + 1 steps after the run began.
     pub step_s: f64,
-    /// When the measured load began and ended, and when the run ended.
+    /// When the measured load began, in seconds since the run began.
     pub from_s: f64,
+    /// When the measured load ended.
     pub until_s: f64,
+    /// When the run ended.
     pub ended_s: f64,
-    /// By figure, for each bin: a sum, and the number of observations. A level is summed over time, in microseconds.
+    /// By figure, for each bin: the sum of the observations, and their number. For a level such as `keys_diverged`, each value is
+    /// multiplied by the microseconds for which it held.
     pub sums: BTreeMap<String, Vec<[u64; 2]>>,
     /// By distribution, for each bin: the buckets that are not empty, each with its count. See [`bucket`].
     pub histograms: BTreeMap<String, Vec<Vec<(u16, u32)>>>,
 }
 
 impl Timeline {
-    /// What the figures of a run without the file know.
+    /// Builds a coarser timeline from a run's figures, for a run that has no `timeline.json`.
     #[must_use]
     pub fn of_figures(figures: &Figures) -> Self {
         let step_s = figures
             .over_time
             .first()
-            .map_or(1.0, |it| it.until_s - it.from_s);
-        let (from_s, until_s) = (figures.run.from_s, figures.run.until_s);
+            .map_or(1.0, |bin| bin.until_s - bin.from_s);
+        let from_s = figures.run.from_s;
+        let until_s = figures.run.until_s;
         let mut timeline = Self {
             step_s,
             from_s,
@@ -52,25 +58,29 @@ impl Timeline {
         timeline
     }
 
+    /// The number of bins.
     #[must_use]
     pub fn bins(&self) -> usize {
         self.sums.values().map(Vec::len).max().unwrap_or(0)
     }
 
-    /// The part of a bin in which a figure is measured; `None` if that is less than a fifth of it.
+    /// The start and end, in seconds, of the part of a bin in which a figure is measured. `None` if that is less than a fifth of the bin.
     #[must_use]
     pub fn span(&self, figure: &FigureDefinition<'_>, bin: usize) -> Option<(f64, f64)> {
         let origin = if self.format == 0 { self.from_s } else { 0.0 };
-        let goes_on = OF_CLUSTER.contains(&figure.name) || own::is_own(figure.name);
-        let [from, until] = [bin, bin + 1].map(|it| origin + it as f64 * self.step_s);
-        let (from, until) = (
-            from.max(self.from_s),
-            until.min(if goes_on { self.ended_s } else { self.until_s }),
-        );
+        let outlasts_load = OF_CLUSTER.contains(&figure.name) || own::is_own(figure.name);
+        let [from, until] = [bin, bin + 1].map(|edge| origin + edge as f64 * self.step_s);
+        let measured_until = if outlasts_load {
+            self.ended_s
+        } else {
+            self.until_s
+        };
+        let from = from.max(self.from_s);
+        let until = until.min(measured_until);
         (until - from > 0.19 * self.step_s).then_some((from, until))
     }
 
-    /// The value of a figure that is no percentile, and its number of observations.
+    /// The value of a figure in one bin, and the number of observations behind it. Not for percentiles, which need [`Self::times`].
     #[must_use]
     pub fn value(&self, figure: &FigureDefinition<'_>, bin: usize) -> Option<(f64, u64)> {
         let (from, until) = self.span(figure, bin)?;
@@ -79,9 +89,9 @@ impl Timeline {
         Some((quotient(figure, [sum, of], until - from)?, of))
     }
 
-    /// The times behind a percentile, in nanoseconds and in rising order, each with its count.
+    /// The histogram of the distribution `tag` in one bin: times in nanoseconds, in ascending order, each with its count.
     pub fn times(&self, tag: &str, bin: usize) -> impl Iterator<Item = (u64, u64)> {
-        let buckets = self.histograms.get(tag).and_then(|it| it.get(bin));
+        let buckets = self.histograms.get(tag).and_then(|bins| bins.get(bin));
         buckets
             .into_iter()
             .flatten()
@@ -89,7 +99,7 @@ impl Timeline {
     }
 }
 
-/// The value of a figure with these sums in a span of time.
+/// Computes a figure from the `sum` of its observations, their number `of`, and the length of the span of time in seconds.
 pub(crate) fn quotient(
     figure: &FigureDefinition<'_>,
     [sum, of]: [u64; 2],
@@ -97,8 +107,10 @@ pub(crate) fn quotient(
 ) -> Option<f64> {
     let divisor = match figure.unit {
         Unit::PerSecond => length_s,
+        // The sum is in nanoseconds.
         Unit::Milliseconds => of as f64 * 1e6,
         Unit::Count if own::is_own(figure.name) => 1.0,
+        // Any other count is a level, which was summed over microseconds.
         Unit::Count => length_s * 1e6,
         _ => of as f64,
     };
@@ -119,20 +131,26 @@ pub fn has(figure: &FigureDefinition<'_>) -> bool {
 /// The bucket of a time in nanoseconds. Each power of two has 64, so the middle of a bucket is less than 1% off.
 #[must_use]
 pub fn bucket(ns: u64) -> u16 {
+    // A bucket keeps the 7 leading bits of a time, and the number of bits that were dropped.
     let shift = (u64::BITS - ns.leading_zeros()).saturating_sub(7);
     (u64::from(shift) * 64 + (ns >> shift)) as u16
 }
 
+/// The time in the middle of a [`bucket`], in nanoseconds.
 fn middle(bucket: u16) -> u64 {
     let shift = u64::from(bucket / 64).saturating_sub(1).min(57);
-    (u64::from(bucket) - shift * 64).min(127) << shift | (1 << shift) >> 1
+    let leading_bits = (u64::from(bucket) - shift * 64).min(127);
+    let half_width = (1 << shift) >> 1;
+    (leading_bits << shift) | half_width
 }
 
+/// The name of the timeline in a run's folder.
 pub const FILE: &str = "timeline.json";
+/// The current version of the file format.
 pub const FORMAT: u32 = 1;
-/// With more, bins are joined.
+/// The maximum number of bins into which a plan may divide its load.
 pub const MOST_BINS: usize = 2_000;
-/// Figures of operations, which count in the bin in which they began.
+/// The figures about operations. An operation counts in the bin in which it began.
 pub const OF_LOAD: [&str; 9] = [
     "stale",
     "availability",
@@ -144,13 +162,14 @@ pub const OF_LOAD: [&str; 9] = [
     "served_load",
     "attempts_per_second",
 ];
-/// Figures that go on while the run settles.
+/// The figures about the cluster, which are still measured after the load has ended.
 pub const OF_CLUSTER: [&str; 4] = [
     "messages_per_second",
     "bytes_per_second",
     "keys_diverged",
     "hints_waiting",
 ];
+/// The distributions of which each bin has a histogram.
 pub(crate) const TIMES: [&str; 4] = [
     "latency_get_ok",
     "latency_put_ok",
@@ -165,7 +184,7 @@ mod tests {
     #[test]
     fn a_bucket_is_within_a_hundredth_of_its_times() {
         for ns in (0..5_000)
-            .chain((12..64).flat_map(|it| [1 << it, (1 << it) - 1]))
+            .chain((12..64).flat_map(|exponent| [1 << exponent, (1 << exponent) - 1]))
             .chain([u64::MAX])
         {
             assert!(middle(bucket(ns)).abs_diff(ns) <= ns / 100, "{ns}");

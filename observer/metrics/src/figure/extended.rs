@@ -11,36 +11,41 @@ use tidemark_history::VariantName;
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct DistributionFigures {
-    /// The beginning of its figures' names, and its tag in `histograms.hlog`.
+    /// The prefix of the names of the distribution's figures. It is also the distribution's tag in `histograms.hlog`.
     pub stem: &'static str,
     pub label: &'static str,
     pub unit: Unit,
-    /// Whether runs keep its histogram, so that a sweep can take percentiles of all runs together.
+    /// True if runs keep the histogram, so that a sweep can take percentiles of all runs together.
     pub has_histogram: bool,
     meaning: &'static str,
 }
 
 impl DistributionFigures {
-    /// The name of one of its figures, such as that of `p99`.
+    /// The name of the figure for one statistic of this distribution, such as `t_staleness_p99_ms` for `p99`.
     #[must_use]
     pub fn name(&self, statistic: &str) -> String {
-        let unit = match self.unit == Unit::Milliseconds {
-            true => "_ms",
-            false => "",
+        let unit = if self.unit == Unit::Milliseconds {
+            "_ms"
+        } else {
+            ""
         };
         format!("{}_{statistic}{unit}", self.stem)
     }
 
+    /// Defines one figure for each of the [`STATISTICS`] of this distribution.
     fn figures(self) -> [FigureDefinition<'static>; 6] {
         STATISTICS.map(|(statistic, word, percentile)| {
             let label = match self.label.split_once(", ") {
                 Some((label, detail)) => format!("{label} {word}, {detail}"),
                 None => format!("{} {word}", self.label),
             };
-            let pooled = percentile.filter(|it| self.has_histogram || *it == 1.0);
+
+            // Pooling a percentile over seeds needs the histograms. The maximum does not.
+            let pooled = percentile.filter(|percentile| self.has_histogram || *percentile == 1.0);
             FigureDefinition {
-                over_seeds: pooled
-                    .map_or(Aggregation::Mean, |it| Aggregation::Quantile(self.stem, it)),
+                over_seeds: pooled.map_or(Aggregation::Mean, |quantile| {
+                    Aggregation::Quantile(self.stem, quantile)
+                }),
                 meaning: match (percentile, pooled) {
                     (Some(_), None) => "each run's percentile, averaged over seeds",
                     _ => self.meaning,
@@ -62,9 +67,9 @@ pub fn families() -> Vec<DistributionFigures> {
         has_histogram,
         meaning: "",
     };
-    let mut all = Vec::new();
+    let mut families = Vec::new();
     for (stem, label, unit, has_histogram, meaning) in DISTRIBUTIONS {
-        all.push(DistributionFigures {
+        families.push(DistributionFigures {
             meaning,
             ..family(stem.to_owned(), label.to_owned(), unit, has_histogram)
         });
@@ -72,42 +77,46 @@ pub fn families() -> Vec<DistributionFigures> {
     for (kind, noun) in [("get", "read"), ("put", "write"), ("delete", "delete")] {
         for (outcome, adjective) in [("ok", ""), ("failed", "failed "), ("unknown", "unknown ")] {
             let stem = format!("latency_{kind}_{outcome}");
-            all.push(family(stem, format!("{adjective}{noun} latency"), MS, true));
+            families.push(family(stem, format!("{adjective}{noun} latency"), MS, true));
         }
     }
     for leg in ["W", "A", "R", "S"] {
         let stem = format!("leg_{}", leg.to_lowercase());
-        all.push(family(stem, format!("delay of leg {leg}"), MS, false));
+        families.push(family(stem, format!("delay of leg {leg}"), MS, false));
     }
     for (stem, label) in GUARANTEES {
         for (kind, unit) in [("t", MS), ("k", COUNT)] {
             let label = format!("{kind}-staleness of {label} violations");
-            all.push(family(format!("{stem}_{kind}"), label, unit, false));
+            families.push(family(format!("{stem}_{kind}"), label, unit, false));
         }
     }
     // A plain metric that results in a distribution names it after its mean.
     for figure in FigureDefinition::all() {
         if let Some((stem, _)) = figure.name.split_once("_mean") {
             let label = figure.label.to_owned();
-            all.push(family(stem.to_owned(), label, figure.unit, false));
+            families.push(family(stem.to_owned(), label, figure.unit, false));
         }
     }
-    all
+    families
 }
 
 /// The figures that belong to no distribution.
 #[must_use]
 pub fn singles() -> Vec<FigureDefinition<'static>> {
-    let mut all = Vec::new();
-    let mut add = |name: String, label: String, unit| all.push(level(name, label, unit));
+    let mut figures = Vec::new();
+    let mut add = |name: String, label: String, unit| figures.push(level(name, label, unit));
     for (name, label, unit) in SINGLES {
         add(name.to_owned(), label.to_owned(), unit);
     }
-    for (path, by) in REPAIRS {
+    for (path, mechanism) in REPAIRS {
         let name = |what| format!("{path}_repair_{what}");
-        add(name("bytes"), format!("{by} bytes"), COUNT);
-        add(name("messages"), format!("{by} messages"), COUNT);
-        add(name("mended"), format!("copies mended by {by}"), COUNT);
+        add(name("bytes"), format!("{mechanism} bytes"), COUNT);
+        add(name("messages"), format!("{mechanism} messages"), COUNT);
+        add(
+            name("mended"),
+            format!("copies mended by {mechanism}"),
+            COUNT,
+        );
     }
     for (stem, label) in GUARANTEES {
         add(
@@ -151,31 +160,34 @@ pub fn singles() -> Vec<FigureDefinition<'static>> {
         );
     }
     for (statistic, word, percentile) in STATISTICS {
-        if let Some(percentile) = percentile.filter(|it| *it < 1.0) {
+        if let Some(percentile) = percentile.filter(|percentile| *percentile < 1.0) {
             let name = format!("visible_by_reads_{statistic}_ms").leak();
             let label = format!("t-visibility {word}, by reads").leak();
-            all.push(FigureDefinition {
+            figures.push(FigureDefinition {
                 over_seeds: Aggregation::Mean,
                 ..visible(name, label, percentile)
             });
         }
     }
-    all.retain(|figure| FigureDefinition::all().all(|main| main.name != figure.name));
-    all
+    figures.retain(|figure| FigureDefinition::all().all(|main| main.name != figure.name));
+    figures
 }
 
-/// Figures are made once and live as long as the program, so their names may too.
+/// Defines a figure that is shown only on request. The strings are leaked, because figures are made once and live as long as the program.
 fn level(name: String, label: String, unit: Unit) -> FigureDefinition<'static> {
+    // Availability and freshness are compared in percentage points, and everything else as a ratio.
     let is_ratio = unit != Unit::Points && !name.contains("availab") && !name.contains("fresh");
     FigureDefinition {
-        compared: match is_ratio {
-            true => ComparisonStyle::Level,
-            false => ComparisonStyle::Difference,
+        compared: if is_ratio {
+            ComparisonStyle::Level
+        } else {
+            ComparisonStyle::Difference
         },
         ..asked(name.leak(), label.leak(), unit)
     }
 }
 
+/// Every figure that this module defines.
 pub(super) fn figures() -> impl Iterator<Item = FigureDefinition<'static>> {
     let of_families = families()
         .into_iter()
@@ -183,7 +195,7 @@ pub(super) fn figures() -> impl Iterator<Item = FigureDefinition<'static>> {
     singles().into_iter().chain(of_families)
 }
 
-/// The numbers of a distribution: the part of the name, the part of the label, and the percentile.
+/// The statistics that are reported for a distribution. Each has a word for names, a word for labels, and its percentile if it is one.
 pub const STATISTICS: [(&str, &str, Option<f64>); 6] = [
     ("mean", "mean", None),
     ("p50", "p50", Some(0.5)),
@@ -197,6 +209,7 @@ const MS: Unit = Unit::Milliseconds;
 const COUNT: Unit = Unit::Count;
 const SHARE: Unit = Unit::Share;
 
+/// For each distribution: the stem of its names, its label, its unit, whether runs keep its histogram, and its meaning.
 #[rustfmt::skip]
 const DISTRIBUTIONS: [(&str, &str, Unit, bool, &str); 17] = [
     ("t_staleness", "t-staleness", MS, true, "time from the completion of the oldest missed write to the start of the stale read"),
@@ -218,6 +231,7 @@ const DISTRIBUTIONS: [(&str, &str, Unit, bool, &str); 17] = [
     ("k_atomicity", "k-atomicity", COUNT, false, ""),
 ];
 
+/// For each session guarantee: the stem of its figures' names, and its label.
 const GUARANTEES: [(&str, &str); 6] = [
     ("read_your_writes", "read-your-writes"),
     ("monotonic_reads", "monotonic-reads"),
@@ -233,6 +247,7 @@ const GUARANTEES: [(&str, &str); 6] = [
     ),
 ];
 
+/// For each repair mechanism: the stem of its figures' names, and its label.
 const REPAIRS: [(&str, &str); 4] = [
     ("read", "read repair"),
     ("hint", "hinted handoff"),
@@ -240,6 +255,7 @@ const REPAIRS: [(&str, &str); 4] = [
     ("pull", "pull repair"),
 ];
 
+/// The name, label and unit of each figure that belongs to no family.
 #[rustfmt::skip]
 const SINGLES: [(&str, &str, Unit); 46] = [
     ("messages_per_second", "messages per second", Unit::PerSecond),

@@ -14,6 +14,7 @@ const fn per_second(name: &'static str, label: &'static str) -> FigureDefinition
     }
 }
 
+/// The figures that no entry of `metric::DEFINITIONS` defines.
 pub(crate) const OTHERS: &[FigureDefinition<'static>] = &[
     FigureDefinition {
         unit: Unit::PerSecond,

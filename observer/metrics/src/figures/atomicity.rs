@@ -14,11 +14,11 @@ pub struct Atomicity {
     pub two_atomic: u64,
     /// Values with a Γ above 0, or above the error of the clients' clocks.
     pub positive: Rate,
-    /// Γ of these values.
+    /// The distribution of Γ over the values whose Γ is positive: how far operations must be stretched in time to make them linearizable.
     pub gamma_ms: Option<DistributionSummary>,
-    /// Δ of the keys.
+    /// The distribution of Δ over the keys: how much earlier reads would have to start for the key to be linearizable.
     pub delta_ms: Option<DistributionSummary>,
-    /// k of the keys, or a lower bound.
+    /// The distribution of k over the keys: every read returned one of the k latest values. For some keys, k is a lower bound.
     pub k: Option<DistributionSummary>,
     /// Keys for which only a lower bound of k is known.
     pub k_at_least: u64,
@@ -30,7 +30,7 @@ pub struct Atomicity {
     pub unexplained: u64,
     /// Values that were forgotten before all overlapping operations had returned; their Γ may be greater.
     pub at_least: u64,
-    /// Reads of forgotten values, which no figure above counts.
+    /// Reads that returned a value too old to be remembered. The scores do not include them.
     pub late: u64,
 }
 

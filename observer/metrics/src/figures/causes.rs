@@ -27,14 +27,14 @@ pub struct CauseRow {
     pub reads: u64,
     /// What later brought the missed write to that replica.
     pub cures: Vec<CureRow>,
-    /// The first of these reads, at most five.
+    /// The first stale reads with this cause, at most five.
     pub witnesses: Vec<OperationId>,
-    /// The newest write that the first of these reads missed.
+    /// The newest write that the first of the `witnesses` missed.
     #[serde(default)]
     pub missed: Option<OperationId>,
 }
 
-/// How many reads of a row had the same cure.
+/// The number of stale reads whose missed write later reached the replica by one mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CureRow {
     /// What brought the missed write.
@@ -51,12 +51,12 @@ pub struct FailureRow {
     pub reason: FailureReason,
     /// Number of operations.
     pub operations: u64,
-    /// The first of them, at most five.
+    /// The first operations that failed for this reason, at most five.
     pub examples: Vec<OperationId>,
 }
 
 impl Causes {
-    /// A cause in words.
+    /// A cause in words. If causes are only likely, an unmatched read is described as having no network fault.
     #[must_use]
     pub fn words(&self, cause: Cause) -> &'static str {
         match cause {
@@ -73,7 +73,7 @@ impl Causes {
         (self.reads > 0).then(|| reads as f64 / self.reads as f64)
     }
 
-    /// Returns the share of stale reads that have this cure; `None` if there were no stale reads.
+    /// Returns the share of stale reads whose missed write was later brought by this mechanism; `None` if there were no stale reads.
     #[must_use]
     pub fn cured(&self, cure: RepairMechanism) -> Option<f64> {
         let rows = self.rows.iter().flat_map(|row| &row.cures);

@@ -15,7 +15,7 @@ pub struct LostWrites {
     pub overwritten: Rate,
     /// The first lost writes, at most ten, as `operation of key`.
     pub examples: Vec<String>,
-    /// The first overwritten ones, at most ten.
+    /// The first writes that were overwritten unseen, at most ten.
     #[serde(default)]
     pub overwritten_examples: Vec<String>,
 }
@@ -37,8 +37,8 @@ pub struct Convergence {
     pub after_partition_s: Option<f64>,
 }
 
-/// What the last reads found in a store whose nodes do not report what they hold. It is known even if [`Convergence`] is not, which also
-/// needs reads from when the faults ended.
+/// The result of reading every key from every node at the end of a run, for a store whose nodes do not report what they hold. Unlike
+/// [`Convergence`], it needs no reads from the time when the faults ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ReplicaComparison {
@@ -49,22 +49,24 @@ pub struct ReplicaComparison {
 }
 
 impl ReplicaComparison {
-    /// Its name in [`Figures::values`].
+    /// The name under which the comparison is stored in [`Figures::values`].
     pub(crate) const NAME: &str = "diverged_in_last_reads";
 
+    /// Encodes a comparison as an entry of [`Figures::values`]. [`Figures::last_reads`] decodes it.
     pub(crate) fn value(comparison: &MaybeMeasured<Self>) -> NamedValue {
         NamedValue {
             name: Self::NAME.to_owned(),
-            value: comparison.map(|it| Value::Mean {
-                sum: it.diverged,
-                of: it.keys,
+            value: comparison.map(|comparison| Value::Mean {
+                sum: comparison.diverged,
+                of: comparison.keys,
             }),
         }
     }
 }
 
 impl Figures {
-    /// What the last reads found, or why that is unknown. `None` if there were none, as with Tidemark's own nodes, which report what they hold.
+    /// How many keys had differing replicas in the final reads, or why that is unknown. `None` if the run made no such reads, as with
+    /// Tidemark's own nodes, which report what they hold.
     #[must_use]
     pub fn last_reads(&self) -> Option<MaybeMeasured<ReplicaComparison>> {
         let named = self
@@ -102,11 +104,11 @@ pub struct Repairs {
 pub struct RepairPath {
     /// The strategy's name.
     pub name: String,
-    /// How often it changed what a replica holds of a key.
+    /// How often the strategy changed what a replica holds of a key.
     pub mended: u64,
-    /// Messages that it sent.
+    /// The number of messages that the strategy sent.
     pub messages: MaybeMeasured<u64>,
-    /// Total size of these messages.
+    /// The total size of the strategy's messages.
     pub bytes: MaybeMeasured<u64>,
 }
 
@@ -125,13 +127,14 @@ pub struct HintCounts {
     pub outstanding: u64,
 }
 
-/// The ends of hints that [`HintCounts`] lacks. Every hint that was kept has one of these, or is delivered, expired or outstanding.
+/// The ways in which hints can end besides those in [`HintCounts`]. Every hint that was kept is merged, passed on, lost, delivered, expired
+/// or outstanding.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct OtherHintEnds {
     /// Writes that were joined with an earlier hint for the same key and node.
     pub merged: u64,
-    /// Hints that got another keeper or other addressees. They count as kept again.
+    /// Hints that were given to another node to keep, or readdressed. Each then counts as kept once more.
     pub passed_on: u64,
     /// Hints that were lost with a node's storage.
     pub lost: u64,

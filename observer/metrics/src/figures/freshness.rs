@@ -49,7 +49,7 @@ pub struct Arrivals {
     pub unmatched: u64,
     /// Pairs with t* = 0 among all pairs: the second estimate of P(fresh | 0).
     pub at_zero: Rate,
-    /// The same for greater ages: pairs with t* up to the age that is the map's key.
+    /// For each age, the share of pairs whose t* is at most that age: the estimate of P(fresh | age) from arrivals.
     #[serde(default)]
     pub fresh_at: BTreeMap<String, Rate>,
     /// t* in milliseconds, over the pairs that have one.

@@ -10,9 +10,9 @@ pub struct GapFigures {
     pub source: String,
     /// Number of gaps.
     pub times: u64,
-    /// When the first began.
+    /// When the first gap began.
     pub from_s: f64,
-    /// When the last ended.
+    /// When the last gap ended.
     pub until_s: f64,
     /// Number of events known to be missing.
     pub missing: u64,

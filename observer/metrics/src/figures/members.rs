@@ -13,9 +13,9 @@ pub struct MemberChange {
     pub kind: String,
     /// The nodes concerned, and why the change was not completed if it was not.
     pub about: String,
-    /// When it was requested, in seconds since the run's epoch.
+    /// When the change was requested, in seconds since the run's epoch.
     pub from_s: f64,
-    /// When it was over: all nodes read and write by the new members.
+    /// When the change was over, so that all nodes use the new member list for reads and writes.
     pub until_s: f64,
     /// Whether the change was completed.
     pub is_complete: bool,

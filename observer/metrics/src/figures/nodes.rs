@@ -10,11 +10,11 @@ use tidemark_core::id::NodeId;
 pub struct NodeRequests {
     /// The node.
     pub node: NodeId,
-    /// The operations that clients sent to it.
+    /// The number of operations that clients sent to this node.
     pub sent: u64,
-    /// How many of these succeeded.
+    /// The number of operations that were sent to this node and succeeded.
     pub succeeded: u64,
-    /// The successful operations that name it as the coordinator or as a replica that answered, whichever node was asked.
+    /// The number of successful operations in which this node was the coordinator or a replica that answered, whichever node was asked.
     pub answered: u64,
 }
 
@@ -28,13 +28,13 @@ impl NodeRequests {
         }
     }
 
-    /// The operations that were sent to it, and failed or have an unknown outcome.
+    /// The number of operations that were sent to this node, and that failed or have an unknown outcome.
     #[must_use]
     pub fn failed(&self) -> u64 {
         self.sent.saturating_sub(self.succeeded)
     }
 
-    /// Its entries in [`Figures::values`]. `served` is the number of successful operations at all nodes.
+    /// Encodes the counts as two entries of [`Figures::values`]. `served` is the number of successful operations at all nodes.
     pub(crate) fn values(&self, served: u64) -> [NamedValue; 2] {
         let counts = [
             (SUCCEEDED_AT, self.succeeded, self.sent),
@@ -46,7 +46,7 @@ impl NodeRequests {
         })
     }
 
-    /// Whether an entry of [`Figures::values`] holds such counts.
+    /// True if this entry of [`Figures::values`] holds the request counts of a node.
     pub(crate) fn is_in(named: &NamedValue) -> bool {
         [SUCCEEDED_AT, ANSWERED_BY]
             .iter()
@@ -59,7 +59,12 @@ impl Figures {
     #[doc(hidden)]
     #[must_use]
     pub fn nodes_of_other_store(&self) -> Vec<NodeRequests> {
-        self.last_reads().map_or_else(Vec::new, |_| self.nodes())
+        // Only other stores are inspected by final reads.
+        if self.last_reads().is_some() {
+            self.nodes()
+        } else {
+            Vec::new()
+        }
     }
 
     /// The requests at each node and gateway, also at those that were sent none. Empty if the stored figures have no such counts.
@@ -71,6 +76,8 @@ impl Figures {
             }
             Value::Share { .. } | Value::Spread(_) => None,
         };
+
+        // Each node has two adjacent entries; see `NodeRequests::values`.
         let of_pair = |pair: &[NamedValue]| {
             let (node, succeeded, sent) = counts(&pair[0], SUCCEEDED_AT)?;
             let (_, answered, _) = counts(&pair[1], ANSWERED_BY)?;

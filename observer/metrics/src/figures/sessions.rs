@@ -18,19 +18,19 @@ pub struct GuaranteeFigures {
     pub sessions: u64,
     /// Sessions with a read that broke the guarantee.
     pub sessions_broken: u64,
-    /// The sessions with the most such reads, at most three.
+    /// The sessions with the most reads that broke the guarantee, at most three.
     pub worst: Vec<SessionShare>,
     /// The first reads that broke the guarantee, at most five.
     pub witnesses: Vec<String>,
 }
 
-/// One session's reads.
+/// How many of one session's reads broke a guarantee.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionShare {
     /// The client, or the node if operations were issued by hand.
     pub session: String,
     /// Reads that broke the guarantee.
     pub broken: u64,
-    /// Reads that could have broken it.
+    /// Reads that could have broken the guarantee.
     pub of: u64,
 }

@@ -1,15 +1,15 @@
-//! What kind of store a run had. That tells a thing that did not happen from one that could not be seen.
+//! What kind of store a run had. This decides whether a figure without events is 0, or could not be measured.
 
 use super::Figures;
 use serde::{Deserialize, Serialize};
 use tidemark_core::event::DetailLevel;
 
-/// What the plan says about the store, and its events do not.
+/// Facts about the store that come from the plan, because its events do not show them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoreTraits {
     /// Whether the nodes are Tidemark's own. Other stores report no repairs, hints, beliefs or membership changes.
     pub has_own_nodes: bool,
-    /// Whether the replication is a whole protocol from another crate, or in Python. It does not report its elections.
+    /// True if replication is done by a custom protocol from another crate or in Python. Such a protocol does not report its elections.
     pub is_protocol: bool,
     /// Whether the ring can remove a member by itself. Only the nodes report such a change.
     pub heals_itself: bool,
@@ -25,7 +25,7 @@ impl Figures {
         })
     }
 
-    /// Whether the nodes would have reported background work that needs this much detail.
+    /// True if the history would contain background work that is recorded at the `needed` level of detail, had there been any.
     pub(crate) fn would_show(&self, needed: DetailLevel) -> bool {
         self.store_traits().has_own_nodes && self.run.detail >= needed
     }

@@ -9,7 +9,7 @@ use tidemark_stats::rate::{DistributionSummary, Rate};
 pub struct NamedValue {
     /// The figure's name.
     pub name: String,
-    /// Its value.
+    /// The figure's value, or the reason why it has none.
     pub value: MaybeMeasured<Value>,
 }
 
@@ -21,7 +21,7 @@ pub enum Value {
     Share {
         /// The share, with its interval.
         rate: Rate,
-        /// The first operations that did it, at most [`EXAMPLES`].
+        /// The first operations that count towards the share, at most [`EXAMPLES`].
         examples: Vec<String>,
     },
     /// A sum divided by a count.

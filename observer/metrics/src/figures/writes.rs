@@ -37,25 +37,25 @@ pub struct WriteLifecycle {
 pub struct Divergence {
     /// How long two replicas of a key each held a write that the other had not seen.
     pub content_ms: Option<DistributionSummary>,
-    /// Pairs of replicas in this state at the end of the run.
+    /// The number of pairs of replicas that each still held a write unseen by the other when the run ended.
     pub content_open: u64,
     /// How long two replicas of a key had applied the same writes in opposite orders.
     pub order_ms: Option<DistributionSummary>,
-    /// Pairs of replicas in this state at the end of the run.
+    /// The number of pairs of replicas that still disagreed about the order of writes when the run ended.
     pub order_open: u64,
 }
 
 /// Lost writes of another store that disappeared around the same faults.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LossEpisode {
-    /// The names of the faults that were in force while they can have disappeared.
+    /// The names of the faults that were in force at a time when the writes may have disappeared.
     pub faults: Vec<String>,
-    /// How many were lost.
+    /// The number of writes that were lost.
     pub writes: u64,
-    /// When the first of them began.
+    /// When the first of the lost writes began, in seconds since the run's epoch.
     pub from_s: f64,
-    /// When the last of them began.
+    /// When the last of the lost writes began, in seconds since the run's epoch.
     pub until_s: f64,
-    /// The first few, each with its key.
+    /// The first few lost writes, each with its key.
     pub examples: Vec<String>,
 }

@@ -5,17 +5,21 @@ use crate::figures::{PhaseFigures, SummaryRow};
 use std::collections::BTreeMap;
 use tidemark_stats::interval::wilson;
 
-/// Rows for the phase [`FAULTS`], from those of a run's phases. Percentiles of several phases have no value: they need histograms.
+/// Combines the rows of all phases with a fault into rows for the pseudo-phase [`FAULTS`]. A percentile over several phases has no value,
+/// because it would need their histograms.
 #[must_use]
 pub fn during_faults(rows: &[SummaryRow], phases: &[PhaseFigures]) -> Vec<SummaryRow> {
     if phases.iter().any(|phase| phase.name == FAULTS) {
         return Vec::new();
     }
-    let mut by_metric: BTreeMap<&str, Vec<(&SummaryRow, f64)>> = BTreeMap::new();
+    let mut by_metric: BTreeMap<&str, Vec<PhaseRow<'_>>> = BTreeMap::new();
     for phase in phases.iter().filter(|phase| phase.fault) {
         for row in rows.iter().filter(|row| row.phase == phase.name) {
             let parts = by_metric.entry(&row.metric).or_default();
-            parts.push((row, phase.until_s - phase.from_s));
+            parts.push(PhaseRow {
+                row,
+                length_s: phase.until_s - phase.from_s,
+            });
         }
     }
     let rows = by_metric.values().map(|parts| SummaryRow {
@@ -25,33 +29,38 @@ pub fn during_faults(rows: &[SummaryRow], phases: &[PhaseFigures]) -> Vec<Summar
     rows.collect()
 }
 
-/// `parts` has the row of each phase, with the phase's length.
-fn combined(parts: &[(&SummaryRow, f64)]) -> SummaryRow {
-    let first = parts[0].0;
-    let Some(figure) = FigureDefinition::named(&first.metric).filter(|_| parts.len() > 1) else {
-        return first.clone();
+/// The row of one figure in one phase, and the length of that phase.
+struct PhaseRow<'a> {
+    row: &'a SummaryRow,
+    length_s: f64,
+}
+
+/// Combines the rows of one figure in several phases into one row. `parts` must not be empty.
+fn combined(parts: &[PhaseRow<'_>]) -> SummaryRow {
+    let first = parts[0].row;
+    let figure = match FigureDefinition::named(&first.metric) {
+        Some(figure) if parts.len() > 1 => figure,
+        Some(_) | None => return first.clone(),
     };
-    let values = || parts.iter().filter_map(|(row, _)| row.value);
-    let mean = |weight: fn(&(&SummaryRow, f64)) -> f64| {
-        let known = parts
-            .iter()
-            .filter_map(|it| Some((it.0.value?, weight(it))));
-        let sums = known.fold((0.0, 0.0), |sum, it| (sum.0 + it.0 * it.1, sum.1 + it.1));
-        (sums.1 > 0.0).then(|| sums.0 / sums.1)
-    };
+
+    let values = || parts.iter().filter_map(|part| part.row.value);
+    let mean_over_time = || weighted_mean(parts, |part| part.length_s);
     let value = match figure.percentile() {
         Some(1.0) => values().reduce(f64::max),
         Some(_) => None,
-        None if crate::timeline::OF_CLUSTER.contains(&figure.name) => mean(|(_, length)| *length),
+        None if crate::timeline::OF_CLUSTER.contains(&figure.name) => mean_over_time(),
         None if figure.is_total() => values().reduce(|sum, value| sum + value),
-        None if figure.unit == Unit::PerSecond => mean(|(_, length)| *length),
-        None => mean(|(row, _)| row.count as f64),
+        None if figure.unit == Unit::PerSecond => mean_over_time(),
+        None => weighted_mean(parts, |part| part.row.count as f64),
     };
+
     // Weights that differ from those of the effective sample sizes make the mean less precise (Kish).
-    let count: u64 = parts.iter().map(|(row, _)| row.count).sum();
-    let spread = |(row, _): &(&SummaryRow, f64)| Some((row.count as f64).powi(2) / row.effective?);
-    let spread = parts.iter().filter_map(spread).reduce(|sum, it| sum + it);
-    let effective = spread.map(|spread| (count as f64).powi(2) / spread);
+    let count: u64 = parts.iter().map(|part| part.row.count).sum();
+    let variance_terms = parts
+        .iter()
+        .filter_map(|part| Some((part.row.count as f64).powi(2) / part.row.effective?));
+    let variance = variance_terms.reduce(|sum, term| sum + term);
+    let effective = variance.map(|variance| (count as f64).powi(2) / variance);
     let interval = value.zip(effective).map(|(share, of)| wilson(share, of));
     let (low, high) = interval.unzip();
     SummaryRow {
@@ -63,6 +72,19 @@ fn combined(parts: &[(&SummaryRow, f64)]) -> SummaryRow {
         interval: None,
         ..first.clone()
     }
+}
+
+/// The weighted mean of the rows that have a value; `None` if their total weight is 0.
+fn weighted_mean(parts: &[PhaseRow<'_>], weight: fn(&PhaseRow<'_>) -> f64) -> Option<f64> {
+    let mut weighted_sum = 0.0;
+    let mut total_weight = 0.0;
+    for part in parts {
+        if let Some(value) = part.row.value {
+            weighted_sum += value * weight(part);
+            total_weight += weight(part);
+        }
+    }
+    (total_weight > 0.0).then(|| weighted_sum / total_weight)
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use crate::figures::{Figures, MemberChange};
 use tidemark_core::event::DetailLevel;
 
 impl Rows {
+    /// Appends the totals of all membership changes. A figure has no value if the history would not show what it counts.
     pub(super) fn members(&mut self, figures: &Figures) {
         let changes = &figures.member_changes;
         // A float sum of nothing is −0, which files would show with its sign.
@@ -21,7 +22,7 @@ impl Rows {
             knows_all_changes.then(|| total(|change| u8::from(change.is_complete).into()));
         let longest = changes.iter().map(MemberChange::took_s).reduce(f64::max);
 
-        // Both need to know what nodes hold, which also tells how many members there were.
+        // The ideal and the actual share of moved copies need to know what nodes hold, which also tells how many members there were.
         let knows_copies = figures.would_show(DetailLevel::Arrivals);
         let ideal = knows_copies.then(|| total(|change| change.ideal));
         let moved = knows_copies.then(|| {
@@ -43,7 +44,10 @@ impl Rows {
 
         let values = [
             ("member_changes", completed),
-            ("member_change_s_max", longest.filter(|_| knows_all_changes)),
+            (
+                "member_change_s_max",
+                if knows_all_changes { longest } else { None },
+            ),
             ("copies_moved", moved),
             ("copies_moved_ideal", ideal),
             ("copies_moved_over_ideal", over_ideal),

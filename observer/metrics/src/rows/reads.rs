@@ -6,6 +6,7 @@ use crate::figures::{Figures, GapFigures, WriteLifecycle};
 use tidemark_history::VariantName;
 
 impl Rows {
+    /// Appends the rows about what reads returned.
     pub(super) fn reads(&mut self, figures: &Figures) {
         for guarantee in &figures.guarantees {
             let name = &guarantee.name;
@@ -25,6 +26,7 @@ impl Rows {
         self.divergence(figures);
     }
 
+    /// Appends the number of reads that were not judged.
     fn unjudged(&mut self, figures: &Figures) {
         let count = figures
             .unjudged_reads
@@ -52,14 +54,14 @@ impl Rows {
         );
     }
 
-    /// Without gaps, the value is 0, not missing.
+    /// Appends the number of events that are missing from the history. Without gaps, the value is 0, not missing.
     fn gaps(&mut self, figures: &Figures) {
         let sum = |of: fn(&GapFigures) -> u64| figures.gaps.iter().map(of).sum::<u64>();
         let missing = sum(|gap| gap.missing) as f64;
         self.value("events_missing", Some(missing), sum(|gap| gap.times));
     }
 
-    /// Without other clocks, the error is 0.
+    /// Appends how far the clocks of the run may differ. If all events have the observer's clock, the error is 0.
     fn clocks(&mut self, figures: &Figures) {
         let others = figures.clocks.len() as u64;
         let bounds = figures.clocks.iter().map(|clock| clock.bound_ms);
@@ -67,6 +69,7 @@ impl Rows {
         self.value("clock_bound_ms", bounds.reduce(f64::max), others);
     }
 
+    /// Appends the shares of stale reads by cause, and by the mechanism that brought the missed write.
     fn causes(&mut self, figures: &Figures) {
         let Some(causes) = figures.causes.known() else {
             return;
@@ -78,7 +81,11 @@ impl Rows {
         for cure in RepairMechanism::ALL {
             let name = format!("cure_{}", VariantName(&cure)).replace('-', "_");
             // Without messages, it is not known what brought a write.
-            let share = causes.cured(cure).filter(|_| !causes.is_likely);
+            let share = if causes.is_likely {
+                None
+            } else {
+                causes.cured(cure)
+            };
             self.value(&name, share, causes.reads);
         }
     }
