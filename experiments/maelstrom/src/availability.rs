@@ -1,4 +1,5 @@
-//! Whether the nodes served enough requests. A node that does nothing breaks no promise of consistency, and must not pass for that.
+//! Checks that the nodes served enough requests. A node that does nothing breaks no promise of consistency, but must not pass for that
+//! reason.
 
 use crate::history::{CheckResult, Operation, TestPhase, Violation};
 use crate::network::Partition;
@@ -7,151 +8,176 @@ use std::time::Duration;
 use tidemark_stats::words::{count, percent, seconds};
 use tidemark_verdict::ReasonKind;
 
-/// The requests that count, with their ids.
+/// The requests that count for availability and figures, with their ids: all except setup requests and probes.
 pub(crate) fn counted(
     history: &[Operation],
 ) -> impl DoubleEndedIterator<Item = (usize, &Operation)> + Clone {
-    let counts =
-        |(_, it): &(usize, &Operation)| !matches!(it.stage, TestPhase::Setup | TestPhase::Probe);
-    history.iter().enumerate().filter(counts)
+    let is_counted = |(_, operation): &(usize, &Operation)| {
+        !matches!(operation.stage, TestPhase::Setup | TestPhase::Probe)
+    };
+    history.iter().enumerate().filter(is_counted)
 }
 
-/// `required` is the share of requests that must be served, if the user or the workload names one.
+/// Judges whether enough requests were served. `required` is the share that must be served, if the user or the workload names one.
 pub(crate) fn judge(
     history: &[Operation],
     partitions: &[Partition],
     required: Option<f64>,
 ) -> CheckResult {
-    let all = counted(history).count() as u64;
-    let unserved = counted(history).filter(|(_, it)| !it.is_served());
+    let total = counted(history).count() as u64;
+    let unserved = counted(history).filter(|(_, operation)| !operation.is_served());
     let missing = unserved.clone().count() as u64;
-    let share = (all - missing) as f64 / all as f64;
-    let served = || {
+    let share = (total - missing) as f64 / total as f64;
+    let served_text = || {
         format!(
             "{} of {} requests were served ({})",
-            count(all - missing),
-            count(all),
+            count(total - missing),
+            count(total),
             percent(share)
         )
     };
-    let doubt = |cause| {
+    let not_judged = |cause| {
         CheckResult::unknown(
             ReasonKind::FailedOperations,
             cause,
             "make the nodes serve such requests",
         )
     };
-    let why = || commonest(unserved.clone().map(|(_, it)| it));
+    let commonest_failure = || commonest(unserved.clone().map(|(_, operation)| operation));
     if let Some(required) = required.filter(|required| share < *required) {
-        let sentence = format!("{}, but {} must be. {}", served(), percent(required), why());
+        let sentence = format!(
+            "{}, but {} must be. {}",
+            served_text(),
+            percent(required),
+            commonest_failure()
+        );
         return CheckResult::Wrong(
             Violation::new(sentence, unserved.take(2).map(|(id, _)| id)).eventual(),
         );
     }
-    if let Some(failure) = stopped(history, partitions).filter(|_| required.is_none()) {
+    if let Some(failure) = find_lasting_outage(history, partitions)
+        && required.is_none()
+    {
         return CheckResult::Wrong(failure.eventual());
     }
     let of_kind = |kind| {
         counted(history)
-            .map(|(_, it)| it)
-            .filter(move |it| it.kind() == kind)
+            .map(|(_, operation)| operation)
+            .filter(move |operation| operation.kind() == kind)
     };
-    let kinds: BTreeSet<_> = counted(history).map(|(_, it)| it.kind()).collect();
-    match kinds
+    let kinds: BTreeSet<_> = counted(history)
+        .map(|(_, operation)| operation.kind())
+        .collect();
+    if !history
         .iter()
-        .find(|kind| !of_kind(**kind).any(Operation::is_ok))
+        .any(|operation| operation.stage == TestPhase::Load)
     {
-        _ if !history.iter().any(|it| it.stage == TestPhase::Load) => CheckResult::unknown(
+        return CheckResult::unknown(
             ReasonKind::NoOpportunity,
             "there was no load",
             "raise --rate or --time-limit",
-        ),
-        Some(kind)
-            if let Some(first) = of_kind(kind)
-                .next()
-                .filter(|_| of_kind(kind).all(|it| it.error.is_none())) =>
-        {
-            doubt(format!(
-                "no {kind:?} was answered, of {}. Expected \"{kind}_ok\" in reply to {}",
-                count(of_kind(kind).count() as u64),
-                first.request
-            ))
-        }
-        Some(kind) => doubt(format!(
-            "no {kind:?} succeeded, of {}. {}",
-            count(of_kind(kind).count() as u64),
-            commonest(of_kind(kind))
-        )),
-        None if required.is_none() && share < HARDLY => {
-            doubt(format!("only {}. {}", served(), why()))
-        }
-        None => CheckResult::Right,
+        );
     }
+
+    // A type of request that never succeeded was not tested, however many other requests were served.
+    let never_succeeded = kinds
+        .iter()
+        .find(|kind| !of_kind(**kind).any(Operation::is_ok));
+    if let Some(kind) = never_succeeded {
+        let sent = count(of_kind(kind).count() as u64);
+        if let Some(first) = of_kind(kind).next()
+            && of_kind(kind).all(|operation| operation.error.is_none())
+        {
+            return not_judged(format!(
+                "no {kind:?} was answered, of {}. Expected \"{kind}_ok\" in reply to {}",
+                sent, first.request
+            ));
+        }
+        return not_judged(format!(
+            "no {kind:?} succeeded, of {}. {}",
+            sent,
+            commonest(of_kind(kind))
+        ));
+    }
+    if required.is_none() && share < MIN_SERVED_SHARE {
+        return not_judged(format!("only {}. {}", served_text(), commonest_failure()));
+    }
+    CheckResult::Right
 }
 
 /// The nodes that answered no request at all, not even with an error, although they got several outside partitions.
 pub(crate) fn silent_nodes(history: &[Operation], partitions: &[Partition]) -> Vec<usize> {
-    let (mut ignored, mut answering) = (BTreeMap::<_, usize>::new(), BTreeSet::new());
-    for (_, it) in counted(history) {
-        if it.is_ok() || it.error.is_some() {
-            answering.insert(it.node);
+    let mut ignored = BTreeMap::<_, usize>::new();
+    let mut answering = BTreeSet::new();
+    for (_, operation) in counted(history) {
+        if operation.is_ok() || operation.error.is_some() {
+            answering.insert(operation.node);
         } else if !partitions
             .iter()
-            .any(|cut| cut.overlaps(it.start.at, it.end.at))
+            .any(|cut| cut.overlaps(operation.start.at, operation.end.at))
         {
-            *ignored.entry(it.node).or_default() += 1;
+            *ignored.entry(operation.node).or_default() += 1;
         }
     }
     ignored.retain(|node, requests| *requests > 1 && !answering.contains(node));
     ignored.into_keys().collect()
 }
 
-/// Whether the latest requests of some type have gone unserved for a while, although earlier ones were served.
+/// True if, for some type of request, all requests since the last served one have gone unserved for at least [`FALTERING_FOR`].
 pub(crate) fn falters(history: &[Operation]) -> bool {
-    let kinds: BTreeSet<_> = counted(history).map(|(_, it)| it.kind()).collect();
+    let kinds: BTreeSet<_> = counted(history)
+        .map(|(_, operation)| operation.kind())
+        .collect();
     kinds.into_iter().any(|kind| {
-        let of_kind = counted(history).filter(|(_, it)| it.kind() == kind);
-        let last = of_kind.clone().rfind(|(_, it)| it.is_served());
-        let later = of_kind.filter(|(id, _)| last.is_some_and(|(last, _)| *id > last));
-        let later: Vec<_> = later.map(|(_, it)| it).collect();
+        let of_kind = counted(history).filter(|(_, operation)| operation.kind() == kind);
+        let last_served = of_kind.clone().rfind(|(_, operation)| operation.is_served());
+        let later = of_kind.filter(|(id, _)| last_served.is_some_and(|(served_id, _)| *id > served_id));
+        let later: Vec<_> = later.map(|(_, operation)| operation).collect();
         matches!(later[..], [first, .., last] if last.end.at.saturating_sub(first.start.at) >= FALTERING_FOR)
     })
 }
 
-/// Finds nodes that served requests of some type, and then none for good, although the last partition was over.
-fn stopped(history: &[Operation], partitions: &[Partition]) -> Option<Violation> {
-    let nodes: BTreeSet<_> = counted(history).map(|(_, it)| it.node).collect();
-    let kinds: BTreeSet<_> = counted(history).map(|(_, it)| it.kind()).collect();
-    let calm = partitions.last().map_or(Duration::ZERO, |last| {
+/// Finds a type of request that was served at first, and then by no node any more, although the last partition was over.
+fn find_lasting_outage(history: &[Operation], partitions: &[Partition]) -> Option<Violation> {
+    let nodes: BTreeSet<_> = counted(history)
+        .map(|(_, operation)| operation.node)
+        .collect();
+    let kinds: BTreeSet<_> = counted(history)
+        .map(|(_, operation)| operation.kind())
+        .collect();
+    let recovered_at = partitions.last().map_or(Duration::ZERO, |last| {
         last.until.saturating_add(RECOVERED_AFTER)
     });
     kinds.into_iter().find_map(|kind| {
-        let of_kind = counted(history).filter(|(_, it)| it.kind() == kind);
-        let (last, served) = of_kind.clone().rfind(|(_, it)| it.is_served())?;
-        let later: Vec<_> = of_kind.filter(|(id, it)| *id > last && it.start.at >= calm).collect();
-        let asked: BTreeSet<_> = later.iter().map(|(_, it)| it.node).collect();
-        let length = later.last()?.1.end.at - later[0].1.start.at;
+        let of_kind = counted(history).filter(|(_, operation)| operation.kind() == kind);
+        let (last, served) = of_kind.clone().rfind(|(_, operation)| operation.is_served())?;
+        let later: Vec<_> = of_kind.filter(|(id, operation)| *id > last && operation.start.at >= recovered_at).collect();
+        let asked: BTreeSet<_> = later.iter().map(|(_, operation)| operation.node).collect();
+        let (first_id, first_unserved) = *later.first()?;
+let (final_id, final_unserved) = *later.last()?;
+let length = final_unserved.end.at - first_unserved.start.at;
         // Clients that wait for their timeouts send few requests.
-        let is_silent = length >= SILENT_FOR && later.iter().all(|(_, it)| it.error.is_none());
-        let is_refusing = later.len() >= ENOUGH && length >= REFUSING_FOR || later.len() > 2 && length >= 2 * SILENT_FOR;
+        let is_silent = length >= SILENT_FOR && later.iter().all(|(_, operation)| operation.error.is_none());
+        let is_refusing = later.len() >= MIN_REFUSED_REQUESTS && length >= REFUSING_FOR || later.len() > 2 && length >= 2 * SILENT_FOR;
         (asked == nodes && (is_silent || is_refusing)).then(|| {
             let sentence = format!(
                 "No node served a {kind:?} after {}, although {} more were sent while the network was whole. {}",
                 seconds(served.start.at.as_secs_f64()),
                 count(later.len() as u64),
-                commonest(later.iter().map(|(_, it)| *it))
+                commonest(later.iter().map(|(_, operation)| *operation))
             );
-            Violation::new(sentence, [last, later[0].0, later[later.len() - 1].0])
+            Violation::new(sentence, [last, first_id, final_id])
         })
     })
 }
 
-/// Says what became of most of these requests.
+/// A sentence that names the commonest error, or timeouts, among these failed requests.
 pub(crate) fn commonest<'a>(operations: impl Iterator<Item = &'a Operation>) -> String {
     let mut codes = BTreeMap::<_, (u64, _)>::new();
     for operation in operations {
         let code = operation.error.as_ref().map(|(code, _)| *code);
-        codes.entry(code).or_insert((0, &operation.error)).0 += 1;
+        let (occurrences, _) = codes.entry(code).or_insert((0, &operation.error));
+        *occurrences += 1;
     }
     match codes
         .into_values()
@@ -167,13 +193,15 @@ pub(crate) fn commonest<'a>(operations: impl Iterator<Item = &'a Operation>) -> 
     }
 }
 
-/// Below this share of served requests, a test says nothing. A leader that serves only its own clients is above it.
-const HARDLY: f64 = 0.1;
+/// Below this share of served requests, a test is not judged. A leader that serves only its own clients is above this share.
+const MIN_SERVED_SHARE: f64 = 0.1;
 /// The time that nodes get after a partition, for example for an election.
 const RECOVERED_AFTER: Duration = Duration::from_secs(5);
+/// If requests go unserved for this long at the end of the load, the load is extended.
 const FALTERING_FOR: Duration = Duration::from_secs(2);
+/// Nodes that fail [`MIN_REFUSED_REQUESTS`] requests in a row over this time count as having stopped.
 const REFUSING_FOR: Duration = Duration::from_secs(3);
-/// Nearly two timeouts.
+/// Nodes that answer nothing for this long count as having stopped. This is nearly two client timeouts.
 const SILENT_FOR: Duration = Duration::from_secs(9);
-/// How many requests in a row show that the nodes have stopped.
-const ENOUGH: usize = 20;
+/// How many unserved requests in a row show that the nodes have stopped.
+const MIN_REFUSED_REQUESTS: usize = 20;

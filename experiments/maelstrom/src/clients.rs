@@ -15,89 +15,98 @@ use std::time::Duration;
 use tidemark_core::event::Outcome;
 use tidemark_real::programs::mistakes::MalformedReplies;
 
+/// All clients of a test, as a state machine without I/O. It takes replies and timers, and emits [`ClientAction`]s.
 pub(crate) struct Clients<'a> {
     settings: &'a Settings,
     pub(crate) workload: Box<dyn Workload>,
     pub(crate) history: Vec<Operation>,
-    /// What the clients want done. Whoever runs them takes it after each call.
+    /// The actions that the clients request. The caller takes them after each call.
     pub(crate) actions: Vec<ClientAction>,
+    /// Replies that look like mistakes of the node program. They fail the test unless a proper reply follows in time.
     pub(crate) suspicions: MalformedReplies,
     /// The first wrong answer, which ends the test.
     pub(crate) failure: Option<Violation>,
-    /// When the load began and ended.
-    pub(crate) load: (Duration, Duration),
+    pub(crate) load_start: Duration,
+    /// When the last request of the load ended. Until then, it equals `load_start`.
+    pub(crate) load_end: Duration,
     phase: Phase,
     now: Duration,
+    /// Counts starts and ends of requests, to order those that happen at the same time.
     order: u64,
     clients: Vec<Client>,
     workers: Vec<Worker>,
     /// The number of requests without an answer.
     open: usize,
     /// Whether an operation is due and waits for a free worker.
-    is_behind: bool,
-    /// For each type of request, how many have timed out; `None` once one was answered.
+    is_behind_schedule: bool,
+    /// For each type of request, how many have timed out; `None` once a request of that type was answered.
     unanswered: BTreeMap<String, Option<u32>>,
-    /// For each type of request, the nodes that have lately said that they do not know it.
+    /// For each type of request, the nodes that have recently answered that they do not support it.
     refusals: BTreeMap<String, Vec<usize>>,
-    /// Until when the load may go on after its time limit, once it does.
+    /// The latest end of the load, if the load was extended beyond its time limit.
     overtime: Option<Duration>,
-    /// For each type of answer, a field of it that Maelstrom rejects.
+    /// For each type of request, a note about a field in its replies that Maelstrom would reject.
     pub(crate) notes: BTreeMap<String, String>,
-    requests: Rng,
-    pace: Rng,
+    request_rng: Rng,
+    pace_rng: Rng,
 }
 
+/// Something that the clients ask their caller to do.
 pub(crate) enum ClientAction {
     /// Send the request with this id from this client.
-    Send {
-        client: usize,
-        operation: usize,
-    },
+    Send { client: usize, operation: usize },
+    /// Fire the timer at this time.
     Alarm(Duration, ClientTimer),
     /// The load begins.
     Begin,
-    /// The load is over.
+    /// The load is over, so end the partitions.
     Heal,
     /// This request has timed out, and no request of its type was ever answered.
     Silence(usize),
+    /// The test is over.
     End,
 }
 
+/// The timers that the clients set.
 #[derive(Clone, Copy)]
 pub(crate) enum ClientTimer {
     /// The next operation is due.
     Pace,
+    /// The load is due to end.
     TimeLimit,
-    Timeout {
-        client: usize,
-        operation: usize,
-    },
+    /// The client gives up this request, if it is still open.
+    Timeout { client: usize, operation: usize },
+    /// The time to recover is over, and the final reads begin.
     Recovered,
     /// This worker sends its next probe or final request.
     Resume(usize),
 }
 
+/// The phases of a test, in order.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
     Init,
     Setup,
     Load,
-    /// The last requests of the load are open.
+    /// The load is over, but its last requests are still open.
     Drain,
     Recovery,
-    /// It began, or last got further, at this time.
+    /// The final reads. Holds the time at which they began or last made progress.
     Final(Duration),
 }
 
+/// A client as the nodes see it, like `c3`. It has at most one open request.
 #[derive(Default)]
 struct Client {
     /// The `msg_id` of its last request.
     sent: u64,
+    /// The id of the request that awaits its reply.
     open: Option<usize>,
-    /// The requests that it has given up, by their `msg_id`.
+    /// The ids of the requests that timed out, by their `msg_id`.
     late: BTreeMap<u64, usize>,
 }
 
+/// A sender of one request at a time, always to the same node. It may replace its client after a request with an unknown outcome.
 #[derive(Clone, Default)]
 struct Worker {
     client: Option<usize>,
@@ -106,12 +115,12 @@ struct Worker {
 }
 
 impl<'a> Clients<'a> {
-    /// Sends `init` to every node. `more` has the fields that Tidemark adds to it.
+    /// Sends `init` to every node. `extra_init_fields` has the fields that Tidemark adds to that message.
     pub(crate) fn new(
         settings: &'a Settings,
         workload: Box<dyn Workload>,
         now: Duration,
-        more: &Value,
+        extra_init_fields: &Value,
     ) -> Self {
         let mut clients = Self {
             settings,
@@ -120,24 +129,25 @@ impl<'a> Clients<'a> {
             actions: Vec::new(),
             suspicions: MalformedReplies::default(),
             failure: None,
-            load: (now, now),
+            load_start: now,
+            load_end: now,
             phase: Phase::Init,
             now,
             order: 0,
             clients: Vec::new(),
             workers: vec![Worker::default(); settings.concurrency],
             open: 0,
-            is_behind: false,
+            is_behind_schedule: false,
             unanswered: BTreeMap::new(),
             refusals: BTreeMap::new(),
             overtime: None,
             notes: BTreeMap::new(),
-            requests: settings.random(RandomStream::Requests),
-            pace: settings.random(RandomStream::Pace),
+            request_rng: settings.random(RandomStream::Requests),
+            pace_rng: settings.random(RandomStream::Pace),
         };
         for (node, name) in settings.nodes.iter().enumerate() {
             let mut init = json!({ "type": "init", "node_id": name, "node_ids": settings.nodes });
-            for (field, value) in more.as_object().into_iter().flatten() {
+            for (field, value) in extra_init_fields.as_object().into_iter().flatten() {
                 init[field] = value.clone();
             }
             let client = clients.open_client();
@@ -154,6 +164,7 @@ impl<'a> Clients<'a> {
         self.settings.time_limit
     }
 
+    /// True if the nodes are read during the time to recover.
     pub(crate) const fn has_probed(&self) -> bool {
         self.settings.probes
     }
@@ -164,15 +175,17 @@ impl<'a> Clients<'a> {
         (number < self.clients.len()).then_some(number)
     }
 
-    pub(crate) fn ring(&mut self, now: Duration, due: Duration, alarm: ClientTimer) {
+    /// Handles a timer that was set for the time `due`.
+    pub(crate) fn on_timer(&mut self, now: Duration, due: Duration, alarm: ClientTimer) {
         self.now = now;
         match alarm {
             ClientTimer::Pace => self.issue(due),
+            // Extra load goes on until the nodes serve again, or the overtime ends.
             ClientTimer::TimeLimit
                 if self.overtime.is_some_and(|end| now < end) && self.has_stopped() =>
             {
                 self.actions.push(ClientAction::Alarm(
-                    now + LOOK_EVERY,
+                    now + OVERTIME_CHECK_INTERVAL,
                     ClientTimer::TimeLimit,
                 ));
             }
@@ -183,32 +196,34 @@ impl<'a> Clients<'a> {
             ClientTimer::Timeout { client, operation } => self.time_out(client, operation),
             ClientTimer::Recovered => {
                 self.phase = Phase::Final(now);
-                (0..self.workers.len()).for_each(|worker| self.resume(worker));
+                for worker in 0..self.workers.len() {
+                    self.resume(worker);
+                }
             }
             ClientTimer::Resume(worker) => self.resume(worker),
         }
     }
 
-    /// Gives an operation that was due at this time to any free worker. As in Maelstrom, the pauses are uniformly distributed.
+    /// Gives the operation that was due at `due` to a random free worker, and schedules the next one. As in Maelstrom, the pauses between
+    /// operations are uniformly distributed.
     fn issue(&mut self, due: Duration) {
         if self.phase != Phase::Load {
             return;
         }
-        let (count, first) = (
-            self.workers.len(),
-            self.pace.random_range(0..self.workers.len()),
-        );
+        let count = self.workers.len();
+        let first = self.pace_rng.random_range(0..self.workers.len());
         let mut workers = (0..count).map(|step| (first + step) % count);
         let free = workers.find(|worker| !self.workers[*worker].is_busy);
-        self.is_behind = free.is_none();
+        self.is_behind_schedule = free.is_none();
         if let Some(worker) = free {
-            let step = self.workload.step(worker, &mut self.requests);
-            self.run_step(
-                worker,
-                self.overtime.map_or(TestPhase::Load, |_| TestPhase::Retry),
-                step,
-            );
-            let pause = 2.0 * self.pace.random::<f64>() / self.settings.rate;
+            let step = self.workload.step(worker, &mut self.request_rng);
+            let stage = if self.overtime.is_some() {
+                TestPhase::Retry
+            } else {
+                TestPhase::Load
+            };
+            self.run_step(worker, stage, step);
+            let pause = 2.0 * self.pace_rng.random::<f64>() / self.settings.rate;
             let pause = Duration::try_from_secs_f64(pause).unwrap_or(Duration::MAX);
             self.actions.push(ClientAction::Alarm(
                 due.saturating_add(pause),
@@ -217,7 +232,7 @@ impl<'a> Clients<'a> {
         }
     }
 
-    /// Goes on with a worker after the load.
+    /// Lets an idle worker send its next probe or final request. Ends the test once all workers are done.
     fn resume(&mut self, worker: usize) {
         let Worker {
             is_busy, is_done, ..
@@ -225,8 +240,9 @@ impl<'a> Clients<'a> {
         match self.phase {
             _ if is_busy || is_done => {}
             Phase::Recovery => {
-                let probe = self.workload.probe(worker).filter(|_| self.settings.probes);
-                if let Some(request) = probe {
+                if let Some(request) = self.workload.probe(worker)
+                    && self.settings.probes
+                {
                     self.run_step(worker, TestPhase::Probe, ClientStep::Send(request));
                 }
             }
@@ -245,6 +261,7 @@ impl<'a> Clients<'a> {
         }
     }
 
+    /// Carries out a step for a worker: sends its request, or closes its client.
     fn run_step(&mut self, worker: usize, stage: TestPhase, step: ClientStep) {
         let ClientStep::Send(request) = step else {
             self.close_client(worker);
@@ -252,7 +269,8 @@ impl<'a> Clients<'a> {
         };
         let client = self.workers[worker].client;
         let client = client.unwrap_or_else(|| self.open_client());
-        (self.workers[worker].client, self.workers[worker].is_busy) = (Some(client), true);
+        self.workers[worker].client = Some(client);
+        self.workers[worker].is_busy = true;
         self.send(client, worker, stage, request);
     }
 
@@ -266,10 +284,13 @@ impl<'a> Clients<'a> {
         self.workload.forget(worker);
     }
 
+    /// Adds a request to the history, has it sent to the worker's node, and sets its timeout.
     fn send(&mut self, client: usize, worker: usize, stage: TestPhase, mut request: Value) {
-        let (operation, start) = (self.history.len(), self.moment());
+        let operation = self.history.len();
+        let start = self.next_moment();
         let Client { sent, open, .. } = &mut self.clients[client];
-        (*sent, *open) = (*sent + 1, Some(operation));
+        *sent += 1;
+        *open = Some(operation);
         request["msg_id"] = json!(sent);
         self.history.push(Operation {
             name: format!("c{client}.{sent}"),
@@ -294,9 +315,10 @@ impl<'a> Clients<'a> {
         ));
     }
 
-    /// Ends a request, and lets its worker go on: with `follow_up`, if there is one.
+    /// Closes a request and decides when its worker goes on. A `follow_up` request is sent at once.
     fn finish(&mut self, client: usize, operation: usize, follow_up: Option<Value>) {
-        (self.clients[client].open, self.open) = (None, self.open - 1);
+        self.clients[client].open = None;
+        self.open -= 1;
         let Operation {
             worker,
             stage,
@@ -314,10 +336,10 @@ impl<'a> Clients<'a> {
             return self.run_step(worker, TestPhase::FollowUp, ClientStep::Send(request));
         }
         let pause = match self.phase {
-            Phase::Load if self.is_behind => return self.issue(self.now),
+            Phase::Load if self.is_behind_schedule => return self.issue(self.now),
             Phase::Init | Phase::Setup | Phase::Load | Phase::Drain => return self.advance(),
-            Phase::Recovery => ((self.now - self.load.1) / 10).max(PROBE_PAUSE),
-            // Whoever has got something goes on at once, and all get more time.
+            Phase::Recovery => ((self.now - self.load_end) / 10).max(PROBE_PAUSE),
+            // A worker whose follow-up has ended made progress. It goes on at once, and all workers get more time.
             Phase::Final(_) if stage != TestPhase::Final => {
                 self.phase = Phase::Final(self.now);
                 Duration::ZERO
@@ -330,9 +352,10 @@ impl<'a> Clients<'a> {
         ));
     }
 
-    /// Begins the next phase if this one has waited for its last answer.
+    /// Begins the next phase if the current one has no open request left.
     fn advance(&mut self) {
-        let (now, nodes) = (self.now, self.settings.nodes.len());
+        let now = self.now;
+        let nodes = self.settings.nodes.len();
         match self.phase {
             _ if self.open > 0 => {}
             Phase::Init => {
@@ -346,7 +369,9 @@ impl<'a> Clients<'a> {
                 self.advance();
             }
             Phase::Setup => {
-                (self.phase, self.load) = (Phase::Load, (now, now));
+                self.phase = Phase::Load;
+                self.load_start = now;
+                self.load_end = now;
                 self.actions.push(ClientAction::Begin);
                 self.actions.push(ClientAction::Alarm(
                     now + self.settings.time_limit,
@@ -358,15 +383,17 @@ impl<'a> Clients<'a> {
             }
             // An election may have fallen on the end of the load. Only nodes that are asked again can be said to have stopped for good.
             Phase::Drain if self.overtime.is_none() && self.has_stopped() => {
-                (self.phase, self.overtime) = (Phase::Load, Some(now + OVERTIME));
+                self.phase = Phase::Load;
+                self.overtime = Some(now + OVERTIME);
                 self.actions.extend([
                     ClientAction::Heal,
-                    ClientAction::Alarm(now + LOOK_EVERY, ClientTimer::TimeLimit),
+                    ClientAction::Alarm(now + OVERTIME_CHECK_INTERVAL, ClientTimer::TimeLimit),
                 ]);
                 self.issue(now);
             }
             Phase::Drain => {
-                (self.phase, self.load.1) = (Phase::Recovery, now);
+                self.load_end = now;
+                self.phase = Phase::Recovery;
                 self.actions.push(ClientAction::Heal);
                 if !self.workload.has_final_steps() {
                     return self.actions.push(ClientAction::End);
@@ -375,22 +402,22 @@ impl<'a> Clients<'a> {
                     now + self.settings.recovery,
                     ClientTimer::Recovered,
                 ));
-                (0..nodes.min(self.workers.len())).for_each(|worker| self.resume(worker));
+                for worker in 0..nodes.min(self.workers.len()) {
+                    self.resume(worker);
+                }
             }
             Phase::Load | Phase::Recovery | Phase::Final(_) => {}
         }
     }
 
-    /// Whether no node has served some type of request for a while, unless a share that must be served decides.
+    /// True if no node has served some type of request for a while. Always false if a required share of served requests decides instead.
     fn has_stopped(&self) -> bool {
-        self.settings
-            .availability
-            .or(self.workload.availability())
-            .is_none()
-            && falters(&self.history)
+        let required_share = self.settings.availability.or(self.workload.availability());
+        required_share.is_none() && falters(&self.history)
     }
 
-    fn moment(&mut self) -> ElapsedTime {
+    /// The current time, ordered after every moment that was returned before.
+    fn next_moment(&mut self) -> ElapsedTime {
         self.order += 1;
         ElapsedTime {
             order: self.order,
@@ -399,10 +426,12 @@ impl<'a> Clients<'a> {
     }
 }
 
-/// Several elections fit into it.
+/// The longest extension of the load. It leaves time for several elections.
 const OVERTIME: Duration = Duration::from_secs(30);
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const OVERTIME_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The shortest pause between two probes of a worker.
 const PROBE_PAUSE: Duration = Duration::from_millis(20);
+/// The pause before a worker's next final request.
 const FINAL_PAUSE: Duration = Duration::from_millis(200);
-/// How long workers repeat their final requests.
+/// How long workers repeat their final requests without making progress.
 const FINAL_WITHIN: Duration = Duration::from_secs(10);

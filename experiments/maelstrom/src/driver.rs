@@ -13,7 +13,7 @@ use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::terminal::{escaped, print};
 use tidemark_verdict::{Chances, Claim, ClaimKind, Outcome, Status, Verdict};
 
-/// What is tested: promises under several conditions, or a workload of Maelstrom.
+/// A kind of test: either promises under several conditions, or a workload of Maelstrom.
 pub trait TestSuite {
     /// Prepares for a program. Returns a heading for its results, if they need one.
     fn begin(&mut self, command: &[String]) -> anyhow::Result<Option<String>>;
@@ -26,24 +26,32 @@ pub trait TestSuite {
 pub struct SeedResult {
     pub time: TimeMode,
     pub verdict: Verdict,
-    /// All that the terminal says of it.
+    /// The text to print for this result.
     pub text: String,
-    /// Its fields in JSON, without those of the verdict.
+    /// The result as JSON, without the fields of the verdict.
     pub json: Value,
-    /// The figures by which rounds are compared, with their names.
+    /// The name and formatted value of each figure by which results are compared.
     pub figures: Vec<(&'static str, Option<String>)>,
-    /// What a pass does not say.
+    /// Caveats that the user should see even if the test passed.
     pub notes: Vec<String>,
 }
 
-/// Tries the seeds on each program until one breaks a claim. A program that does not run is an error, after the others were tested.
+/// The result of one program with one seed.
+struct Round {
+    program: String,
+    seed: u64,
+    result: SeedResult,
+}
+
+/// Tests each program with each seed, until a seed breaks a claim. A program that fails to run is reported as an error, after the other
+/// programs were tested.
 pub fn drive(
     suite: &mut dyn TestSuite,
     commands: &[Vec<String>],
     seeds: &RangeInclusive<u64>,
     is_json: bool,
 ) -> anyhow::Result<Verdict> {
-    let say = |text: &str| {
+    let print_text = |text: &str| {
         if is_json {
             Ok(())
         } else {
@@ -51,11 +59,12 @@ pub fn drive(
         }
     };
     let is_single = commands.len() == 1 && seeds.start() == seeds.end();
-    let (mut rounds, mut errors) = (Vec::new(), Vec::new());
+    let mut rounds = Vec::new();
+    let mut errors = Vec::new();
     for command in commands {
         let program = command.join(" ");
         if let Some(heading) = suite.begin(command)? {
-            say(&format!("{heading}\n\n"))?;
+            print_text(&format!("{heading}\n\n"))?;
         }
         for seed in seeds.clone() {
             let round = match suite.round(command, seed) {
@@ -66,7 +75,7 @@ pub fn drive(
                 round => round?,
             };
             let outcome = round.verdict.outcome();
-            say(&format!(
+            print_text(&format!(
                 "{program} · seed {seed} · {}: {}\n",
                 place(round.time),
                 grade(outcome)
@@ -76,37 +85,48 @@ pub fn drive(
                     .verdict
                     .incident_sentences()
                     .into_iter()
-                    .map(|it| it + "\n");
-                say(&(incidents.collect::<String>()
-                    + &round.text
-                    + if is_single { "" } else { "\n" }))?;
+                    .map(|sentence| sentence + "\n");
+                print_text(
+                    &(incidents.collect::<String>()
+                        + &round.text
+                        + if is_single { "" } else { "\n" }),
+                )?;
             }
-            rounds.push((program.clone(), seed, round));
+            rounds.push(Round {
+                program: program.clone(),
+                seed,
+                result: round,
+            });
             if outcome >= Outcome::Broken {
                 break;
             }
         }
     }
     if is_json {
-        let all: Vec<_> = rounds
+        let documents: Vec<_> = rounds
             .iter()
-            .map(|(.., it)| exit::beside(&it.json, &it.verdict))
+            .map(|round| exit::beside(&round.result.json, &round.result.verdict))
             .collect();
-        print(&(serde_json::to_string_pretty(&all)? + "\n"))?;
+        print(&(serde_json::to_string_pretty(&documents)? + "\n"))?;
     } else if rounds.len() + errors.len() > 1 && !rounds.is_empty() {
-        say(&format!("\n{}", comparison(&rounds)))?;
+        print_text(&format!("\n{}", comparison(&rounds)))?;
     }
     if !errors.is_empty() {
         return Err(anyhow!(errors.join("\n\n"))).class(ErrorClass::Process);
     }
     let mut verdict = Verdict::default();
-    for (program, seed, round) in rounds {
-        verdict.include(&format!("{program} · seed {seed}"), round.verdict);
+    for Round {
+        program,
+        seed,
+        result,
+    } in rounds
+    {
+        verdict.include(&format!("{program} · seed {seed}"), result.verdict);
     }
     Ok(verdict)
 }
 
-/// A finding as a claim. `explain` tells a failure, or the operations behind a doubt, in the terms of the nodes.
+/// Turns a checker's result into a claim of the verdict. `explain` describes a violation in the nodes' own keys and values.
 pub fn claim<O>(
     statement: &str,
     (finding, chances): (CheckResult<O>, Chances),
@@ -123,7 +143,7 @@ pub fn claim<O>(
 /// The first stack trace in the logs of these nodes, in a paragraph of its own; empty if there is none.
 #[must_use]
 pub fn traces(folder: &Path, nodes: &[String]) -> String {
-    let found = nodes.iter().find_map(|node| {
+    let first_trace = nodes.iter().find_map(|node| {
         let log = folder.join(format!("{node}.log"));
         Some(format!(
             "\n{} has an error that nothing caught:{}\n",
@@ -131,10 +151,10 @@ pub fn traces(folder: &Path, nodes: &[String]) -> String {
             stack_trace(&log)?
         ))
     });
-    found.unwrap_or_default()
+    first_trace.unwrap_or_default()
 }
 
-/// Adds to an error where the messages and the logs of the nodes are.
+/// If the error comes from a node's process, appends `hint` and the folder that has the nodes' messages and logs.
 #[must_use]
 pub fn with_logs(error: anyhow::Error, folder: &Path, hint: &str) -> anyhow::Error {
     match ErrorClass::of(&error) {
@@ -151,7 +171,7 @@ pub fn with_logs(error: anyhow::Error, folder: &Path, hint: &str) -> anyhow::Err
     }
 }
 
-/// An outcome in a table.
+/// The word for an outcome in tables and headings.
 #[must_use]
 pub const fn grade(outcome: Outcome) -> &'static str {
     match outcome {
@@ -161,6 +181,7 @@ pub const fn grade(outcome: Outcome) -> &'static str {
     }
 }
 
+/// Says where the programs run in this time mode, for headings.
 pub(crate) const fn place(time: TimeMode) -> &'static str {
     match time {
         TimeMode::Real => "real processes",
@@ -168,7 +189,7 @@ pub(crate) const fn place(time: TimeMode) -> &'static str {
     }
 }
 
-/// The back-end on which programs live in this time.
+/// The name of the back-end that runs programs in this time mode.
 #[must_use]
 pub const fn backend(time: TimeMode) -> &'static str {
     match time {
@@ -177,46 +198,59 @@ pub const fn backend(time: TimeMode) -> &'static str {
     }
 }
 
-/// A row for each round, and a column for each figure that any of them has.
-fn comparison(rounds: &[(String, u64, SeedResult)]) -> String {
-    let value = |round: &SeedResult, index: usize| round.figures.get(index)?.1.clone();
+/// A table with a row for each round and a column for each figure that any round has, followed by the notes of the rounds that passed.
+fn comparison(rounds: &[Round]) -> String {
+    let value = |result: &SeedResult, index: usize| {
+        let (_, value) = result.figures.get(index)?;
+        value.clone()
+    };
     let names = rounds
         .iter()
-        .map(|it| &it.2.figures)
-        .max_by_key(|it| it.len());
+        .map(|round| &round.result.figures)
+        .max_by_key(|figures| figures.len());
     let columns = names
         .into_iter()
         .flatten()
         .map(|(name, _)| *name)
         .enumerate();
     let columns: Vec<_> = columns
-        .filter(|(index, _)| rounds.iter().any(|it| value(&it.2, *index).is_some()))
+        .filter(|(index, _)| {
+            rounds
+                .iter()
+                .any(|round| value(&round.result, *index).is_some())
+        })
         .collect();
-    let rows = rounds.iter().map(|(program, seed, round)| {
-        let first = [
-            program.clone(),
-            seed.to_string(),
-            grade(round.verdict.outcome()).to_owned(),
-        ];
-        let figures = columns
-            .iter()
-            .map(|(index, _)| value(round, *index).unwrap_or_else(none));
-        Vec::from_iter(first.into_iter().chain(figures))
-    });
+    let rows = rounds.iter().map(
+        |Round {
+             program,
+             seed,
+             result,
+         }| {
+            let first = [
+                program.clone(),
+                seed.to_string(),
+                grade(result.verdict.outcome()).to_owned(),
+            ];
+            let figures = columns
+                .iter()
+                .map(|(index, _)| value(result, *index).unwrap_or_else(none));
+            Vec::from_iter(first.into_iter().chain(figures))
+        },
+    );
     let heads = ["", "seed", "verdict"]
         .into_iter()
-        .chain(columns.iter().map(|it| it.1));
+        .chain(columns.iter().map(|(_, name)| *name));
     let mut text = table(heads, rows).text();
-    // A round that did not pass has printed its notes.
-    for (program, _, round) in rounds
-        .iter()
-        .filter(|it| it.2.verdict.outcome() == Outcome::Held)
+    for Round {
+        program, result, ..
+    } in rounds
     {
-        for line in round
-            .notes
-            .iter()
-            .map(|note| format!("{program}: {note}\n"))
-        {
+        // A round that did not pass has already printed its notes.
+        if result.verdict.outcome() != Outcome::Held {
+            continue;
+        }
+        for note in &result.notes {
+            let line = format!("{program}: {note}\n");
             if !text.contains(&line) {
                 text += &line;
             }

@@ -12,13 +12,15 @@ use tidemark_real::programs::message::{clipped, text};
 use tidemark_report::pages::document_with;
 use tidemark_report::pages::exchange::{EventMarker, MessageArrow, clock, diagram};
 
+/// The explanation of a failure: a sentence, the operations that show it, and the faults and messages of that time.
 #[derive(Serialize)]
 pub struct Evidence {
     pub sentence: String,
     /// A line for each operation.
     operations: Vec<String>,
-    /// What the network and the machines did meanwhile.
+    /// Sentences about what the network and the machines did during the operations.
     pub faults: Vec<String>,
+    /// Events to mark in the diagram, besides the messages.
     #[serde(skip)]
     pub marks: Vec<EventMarker>,
     #[serde(skip)]
@@ -37,25 +39,26 @@ struct JournalOperation {
 
 #[derive(Clone)]
 struct JournalMessage {
-    /// Its place in the journal.
+    /// The index of the message's line in the journal.
     line: usize,
     from: String,
     dest: String,
     sent: Duration,
+    /// `None` if the message was lost.
     arrives: Option<Duration>,
     body: Value,
 }
 
 impl Evidence {
-    /// Looks up the operations with these names in the journal in `folder`. With `traced`, it also follows that value to the node of
-    /// the last operation, which lacks it.
+    /// Looks up the operations with these names in the journal in `folder`. If `traced` is given, also follows that value on its way to the
+    /// node of the last operation, which lacks the value.
     pub fn gather(
         folder: &Path,
         sentence: String,
         names: &[String],
         traced: Option<&Value>,
     ) -> anyhow::Result<Self> {
-        let calls = calls(folder, names)?;
+        let calls = read_calls(folder, names)?;
         let begin = calls
             .first()
             .map_or(Duration::ZERO, |call| call.request.sent);
@@ -67,16 +70,16 @@ impl Evidence {
         let mut faults = Vec::new();
         let mut messages = match traced.zip(calls.first().zip(calls.last())) {
             Some((value, (first, last))) => {
-                let (messages, fate) = way(folder, value, (first, last))?;
+                let (messages, fate) = trace_value(folder, value, (first, last))?;
                 faults.extend(fate);
                 messages
             }
-            None => around(folder, &calls)?,
+            None => messages_during(folder, &calls)?,
         };
         if let Some(last) = calls.last() {
             faults.extend(stale_answer(folder, last)?);
         }
-        let between = messages.len();
+        let messages_between_nodes = messages.len();
         messages.extend(
             calls
                 .iter()
@@ -86,13 +89,13 @@ impl Evidence {
         );
         let mut messages: Vec<_> = messages.into_iter().enumerate().collect();
         messages.sort_by_key(|(_, message)| message.line);
-        let sent = |(index, it): (usize, JournalMessage)| MessageArrow {
-            words: brief(&it.body, LONGEST_LABEL),
-            from: it.from,
-            to: it.dest,
-            at: it.sent,
-            arrives: it.arrives,
-            is_of_client: index >= between,
+        let to_arrow = |(index, message): (usize, JournalMessage)| MessageArrow {
+            words: brief(&message.body, MAX_LABEL_CHARS),
+            from: message.from,
+            to: message.dest,
+            at: message.sent,
+            arrives: message.arrives,
+            is_of_client: index >= messages_between_nodes,
         };
         let width = calls.iter().map(|call| call.name.len()).max().unwrap_or(0);
         Ok(Self {
@@ -100,20 +103,20 @@ impl Evidence {
             operations: calls.iter().map(|call| call.line(width)).collect(),
             faults,
             marks: Vec::new(),
-            messages: messages.into_iter().map(sent).collect(),
+            messages: messages.into_iter().map(to_arrow).collect(),
             span: (begin, end),
         })
     }
 
-    /// When the messages that it shows were lost.
+    /// The send times of the lost messages in the diagram.
     pub(crate) fn losses(&self) -> impl Iterator<Item = Duration> {
         self.messages
             .iter()
-            .filter(|it| it.arrives.is_none())
-            .map(|it| it.at)
+            .filter(|arrow| arrow.arrives.is_none())
+            .map(|arrow| arrow.at)
     }
 
-    /// The same with a diagram, as a page of its own.
+    /// Renders the evidence and its diagram as an HTML page.
     #[must_use]
     pub fn page(&self, title: &str) -> String {
         let body = html! {
@@ -126,17 +129,22 @@ impl Evidence {
         document_with(title, &html! {}, &body)
     }
 
+    /// A sequence diagram of the messages, with a lane for each participant; empty if there are no messages.
     pub(crate) fn diagram(&self) -> Markup {
         let mut lanes = Vec::new();
         for name in self
             .messages
             .iter()
-            .flat_map(|it| [it.from.as_str(), it.to.as_str()])
+            .flat_map(|arrow| [arrow.from.as_str(), arrow.to.as_str()])
         {
-            lanes.extend((!lanes.contains(&name)).then_some(name));
+            if !lanes.contains(&name) {
+                lanes.push(name);
+            }
         }
         for (_, name, _) in &self.marks {
-            lanes.extend((!lanes.contains(&name.as_str())).then_some(name.as_str()));
+            if !lanes.contains(&name.as_str()) {
+                lanes.push(name.as_str());
+            }
         }
         html! {
             @if !self.messages.is_empty() {
@@ -153,20 +161,23 @@ impl Evidence {
 impl fmt::Display for Evidence {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(out, "{}", self.sentence.trim_end())?;
-        self.operations
-            .iter()
-            .try_for_each(|line| writeln!(out, "  {line}"))?;
-        self.faults
-            .iter()
-            .try_for_each(|fault| writeln!(out, "{fault}"))
+        for line in &self.operations {
+            writeln!(out, "  {line}")?;
+        }
+        for fault in &self.faults {
+            writeln!(out, "{fault}")?;
+        }
+        Ok(())
     }
 }
 
 impl JournalOperation {
+    /// When the answer was sent or, if there is none, the request.
     fn end(&self) -> Duration {
         self.answer.as_ref().unwrap_or(&self.request).sent
     }
 
+    /// Describes the operation on one line, with its name padded to `width`.
     fn line(&self, width: usize) -> String {
         let Self {
             name,
@@ -176,15 +187,13 @@ impl JournalOperation {
         let (until, answer) = match answer {
             Some(answer) => (
                 format!(" to {}", clock(answer.sent)),
-                brief(&answer.body, LONGEST_BODY),
+                brief(&answer.body, MAX_BODY_CHARS),
             ),
             None => (String::new(), "no answer".to_owned()),
         };
-        let (node, from, request) = (
-            &request.dest,
-            clock(request.sent),
-            brief(&request.body, LONGEST_BODY),
-        );
+        let node = &request.dest;
+        let from = clock(request.sent);
+        let request = brief(&request.body, MAX_BODY_CHARS);
         format!("{name:width$}  at {node}, {from}{until}:  {request} → {answer}")
     }
 }
@@ -193,8 +202,8 @@ impl JournalMessage {
     fn of(line: usize, entry: Entry<'_>) -> Self {
         Self {
             line,
-            sent: time(entry.sent_ms),
-            arrives: entry.arrives_ms.map(time),
+            sent: duration_from_ms(entry.sent_ms),
+            arrives: entry.arrives_ms.map(duration_from_ms),
             body: serde_json::from_str(entry.body.get()).unwrap_or_default(),
             from: entry.from.into(),
             dest: entry.dest.into(),
@@ -202,8 +211,8 @@ impl JournalMessage {
     }
 }
 
-/// The operations with these names, in the order of their requests. Of several attempts, the last counts.
-fn calls(folder: &Path, names: &[String]) -> anyhow::Result<Vec<JournalOperation>> {
+/// Reads the operations with these names from the journal, in the order of their requests. Of several attempts, the last counts.
+fn read_calls(folder: &Path, names: &[String]) -> anyhow::Result<Vec<JournalOperation>> {
     let mut calls = BTreeMap::<String, JournalOperation>::new();
     for (line, entry) in Journal::read(folder)?.enumerate() {
         let mut entry = entry?;
@@ -211,20 +220,21 @@ fn calls(folder: &Path, names: &[String]) -> anyhow::Result<Vec<JournalOperation
             continue;
         };
         let message = JournalMessage::of(line, entry);
+        // Another message from the sender of the request is a new attempt, not the answer.
         match calls
             .get_mut(&name)
             .filter(|call| call.request.from != message.from)
         {
             Some(call) => call.answer = Some(message),
             None => {
-                _ = calls.insert(
+                calls.insert(
                     name.clone(),
                     JournalOperation {
                         name,
                         request: message,
                         answer: None,
                     },
-                )
+                );
             }
         }
     }
@@ -233,25 +243,33 @@ fn calls(folder: &Path, names: &[String]) -> anyhow::Result<Vec<JournalOperation
     Ok(calls)
 }
 
-/// The first few messages that the node of each operation sent or got while it worked on it.
-fn around(folder: &Path, calls: &[JournalOperation]) -> anyhow::Result<Vec<JournalMessage>> {
-    let mut room = vec![(MOST_MESSAGES / calls.len().max(1)).min(MOST_PER_CALL); calls.len()];
+/// For each operation, the first few messages that its node exchanged with other nodes or services while the operation was open.
+fn messages_during(
+    folder: &Path,
+    calls: &[JournalOperation],
+) -> anyhow::Result<Vec<JournalMessage>> {
+    let mut room =
+        vec![(MAX_MESSAGES / calls.len().max(1)).min(MAX_MESSAGES_PER_CALL); calls.len()];
     let mut messages = Vec::new();
     for (line, entry) in Journal::read(folder)?.enumerate() {
         let entry = entry?;
-        let is_part = |call: &JournalOperation| {
-            let (node, start, end) = (call.request.dest.as_str(), call.request.sent, call.end());
+        let is_during = |call: &JournalOperation| {
+            let node = call.request.dest.as_str();
+            let start = call.request.sent;
+            let end = call.end();
             let is_sent = entry.from == node
                 && line > call.request.line
-                && time(entry.sent_ms) <= end + JUST_AFTER;
+                && duration_from_ms(entry.sent_ms) <= end + JUST_AFTER;
             is_sent
                 || entry.dest == node
                     && entry
                         .arrives_ms
-                        .is_some_and(|at| (start..=end).contains(&time(at)))
+                        .is_some_and(|at| (start..=end).contains(&duration_from_ms(at)))
         };
-        let index = (0..calls.len()).find(|index| room[*index] > 0 && is_part(&calls[*index]));
-        if let Some(index) = index.filter(|_| entry.operation.is_none() && entry.from != entry.dest)
+        let index = (0..calls.len()).find(|index| room[*index] > 0 && is_during(&calls[*index]));
+        let is_between_nodes = entry.operation.is_none() && entry.from != entry.dest;
+        if let Some(index) = index
+            && is_between_nodes
         {
             room[index] -= 1;
             messages.push(JournalMessage::of(line, entry));
@@ -260,39 +278,46 @@ fn around(folder: &Path, calls: &[JournalOperation]) -> anyhow::Result<Vec<Journ
     Ok(messages)
 }
 
-/// Says so if a service gave the node of an operation an old value while it worked on it.
+/// A sentence about the last outdated value that a service gave the operation's node while the operation was open, if there is one.
 fn stale_answer(folder: &Path, call: &JournalOperation) -> anyhow::Result<Option<String>> {
-    let (node, end) = (
-        &call.request.dest,
-        call.answer.as_ref().map_or(0, |it| it.line),
-    );
-    let mut told = None;
+    let node = &call.request.dest;
+    let end = call.answer.as_ref().map_or(0, |answer| answer.line);
+    let mut sentence = None;
     for entry in Journal::read(folder)?.take(end).skip(call.request.line) {
         let mut entry = entry?;
-        if let Some(latest) = entry.latest.take().filter(|_| entry.dest == *node) {
+        if let Some(latest) = entry.latest.take()
+            && entry.dest == *node
+        {
             let JournalMessage {
                 from, sent, body, ..
             } = JournalMessage::of(0, entry);
-            told = Some(format!(
+            sentence = Some(format!(
                 "At {}, {from} answered {node} from an old state, as it may: {}, although the latest value was {}.",
                 clock(sent),
-                brief(&body, LONGEST_BODY),
+                brief(&body, MAX_BODY_CHARS),
                 clipped(&latest.to_string())
             ));
         }
     }
-    Ok(told)
+    Ok(sentence)
 }
 
-/// The first messages with a value from the node of one operation and to that of another, and what became of the latter.
-fn way(
+/// Follows `value` from the node of the `first` operation to the node of the `last`. Returns the first few messages that carried it, and a
+/// sentence on whether it reached that node.
+fn trace_value(
     folder: &Path,
     value: &Value,
     (first, last): (&JournalOperation, &JournalOperation),
 ) -> anyhow::Result<(Vec<JournalMessage>, Option<String>)> {
-    let (source, goal, digits) = (&first.request.dest, &last.request.dest, value.to_string());
-    let (mut messages, mut links) = (Vec::new(), BTreeSet::new());
-    let [mut arrived, mut late, mut lost] = [None, None, None];
+    let source = &first.request.dest;
+    let destination = &last.request.dest;
+    let value_text = value.to_string();
+    let mut messages = Vec::new();
+    let mut links = BTreeSet::new();
+    // The first message to the destination that arrived before the last request, that arrived after it, and that was lost.
+    let mut arrived = None;
+    let mut late = None;
+    let mut lost = None;
     for (line, entry) in Journal::read(folder)?
         .enumerate()
         .take(last.request.line)
@@ -300,22 +325,22 @@ fn way(
     {
         let entry = entry?;
         if entry.operation.is_some()
-            || entry.from != *source && entry.dest != *goal
-            || !entry.body.get().contains(&digits)
+            || entry.from != *source && entry.dest != *destination
+            || !entry.body.get().contains(&value_text)
         {
             continue;
         }
         let message = JournalMessage::of(line, entry);
-        if !payload(&message.body).any(|(_, field)| has(field, value)) {
+        if !payload(&message.body).any(|(_, field)| contains_value(field, value)) {
             continue;
         }
-        if message.dest == *goal {
-            let known = match message.arrives {
+        if message.dest == *destination {
+            let first_with_this_fate = match message.arrives {
                 Some(at) if at <= last.request.sent => &mut arrived,
                 Some(_) => &mut late,
                 None => &mut lost,
             };
-            known
+            first_with_this_fate
                 .get_or_insert_with(|| format!("from {} at {}", message.from, clock(message.sent)));
         }
         let is_new = links.insert((
@@ -323,34 +348,36 @@ fn way(
             message.dest.clone(),
             message.arrives.is_some(),
         ));
-        let same = messages
-            .iter()
-            .filter(|it: &&JournalMessage| (it.dest == *goal) == (message.dest == *goal));
-        if is_new && same.count() < MOST_PER_CALL {
+        // Limit the messages into the destination and the other messages separately, so that both ends are shown.
+        let same_end = messages.iter().filter(|shown: &&JournalMessage| {
+            (shown.dest == *destination) == (message.dest == *destination)
+        });
+        if is_new && same_end.count() < MAX_MESSAGES_PER_CALL {
             messages.push(message);
         }
     }
     let fate = match (arrived, lost) {
-        _ if source == goal || Journal::is_cut_short(folder) => None,
+        _ if source == destination || Journal::is_cut_short(folder) => None,
         (Some(arrived), _) => Some(format!(
-            "A message with {value} in it reached {goal}, {arrived}."
+            "A message with {value} in it reached {destination}, {arrived}."
         )),
         (None, _) if let Some(late) = late => Some(format!(
-            "A message with {value} in it was still on its way to {goal}, {late}. A longer --recovery waits for it."
+            "A message with {value} in it was still on its way to {destination}, {late}. A longer --recovery waits for it."
         )),
         (None, Some(lost)) => Some(format!(
-            "Every message to {goal} with {value} in it was lost, the first {lost}."
+            "Every message to {destination} with {value} in it was lost, the first {lost}."
         )),
-        (None, None) => Some(format!("No message to {goal} had {value} in it.")),
+        (None, None) => Some(format!("No message to {destination} had {value} in it.")),
     };
     Ok((messages, fate))
 }
 
-fn has(json: &Value, value: &Value) -> bool {
+/// True if `value` occurs anywhere in `json`, even as the name of a field.
+fn contains_value(json: &Value, value: &Value) -> bool {
     match json {
-        Value::Array(items) => items.iter().any(|it| has(it, value)),
-        Value::Object(fields) => fields.iter().any(|(name, it)| {
-            name.parse::<Value>().is_ok_and(|name| name == *value) || has(it, value)
+        Value::Array(items) => items.iter().any(|item| contains_value(item, value)),
+        Value::Object(fields) => fields.iter().any(|(name, field)| {
+            name.parse::<Value>().is_ok_and(|name| name == *value) || contains_value(field, value)
         }),
         json => json == value,
     }
@@ -362,26 +389,26 @@ fn payload(body: &Value) -> impl Iterator<Item = (&String, &Value)> {
     fields.filter(|(name, _)| !["type", "msg_id", "in_reply_to"].contains(&name.as_str()))
 }
 
-/// A body in few characters: `write key=1 value=4`.
-fn brief(body: &Value, longest: usize) -> String {
+/// Formats a message body like `write key=1 value=4`, truncated after `max_chars` characters.
+fn brief(body: &Value, max_chars: usize) -> String {
     let fields = payload(body).map(|(name, value)| format!(" {name}={value}"));
     let whole = match body {
         Value::Object(_) => text(body, "type").to_owned() + &fields.collect::<String>(),
         other => other.to_string(),
     };
-    match whole.char_indices().nth(longest) {
+    match whole.char_indices().nth(max_chars) {
         Some((end, _)) => format!("{}…", &whole[..end]),
         None => whole,
     }
 }
 
-fn time(ms: f64) -> Duration {
+fn duration_from_ms(ms: f64) -> Duration {
     Duration::from_micros((ms * 1e3).round() as u64)
 }
 
-const MOST_MESSAGES: usize = 24;
-const MOST_PER_CALL: usize = 4;
-/// A node often answers first, and then passes a write on.
+const MAX_MESSAGES: usize = 24;
+const MAX_MESSAGES_PER_CALL: usize = 4;
+/// How long after an answer a node's messages still belong to the operation. A node often answers first, and then passes a write on.
 const JUST_AFTER: Duration = Duration::from_millis(1);
-const LONGEST_BODY: usize = 120;
-const LONGEST_LABEL: usize = 30;
+const MAX_BODY_CHARS: usize = 120;
+const MAX_LABEL_CHARS: usize = 30;

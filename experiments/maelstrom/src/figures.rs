@@ -1,4 +1,4 @@
-//! What a test measures besides its verdict.
+//! The figures that a test measures, besides its verdict.
 
 use crate::availability::counted;
 use crate::history::{Operation, TestPhase};
@@ -7,8 +7,9 @@ use serde::ser::{Serialize, SerializeMap as _, Serializer};
 use std::time::Duration;
 use tidemark_stats::words::{milliseconds, number, percent};
 
+/// A figure of a test: its name, its meaning, and how to compute it.
 pub struct MetricDefinition {
-    /// As in goals, tables and `results.json`.
+    /// The name in goals, tables and `results.json`.
     pub name: &'static str,
     pub about: &'static str,
     pub(crate) unit: Unit,
@@ -22,18 +23,21 @@ pub(crate) enum Unit {
     Milliseconds,
 }
 
+/// The measurements of one test, from which the [`FIGURES`] are computed.
 pub(crate) struct TestMetrics {
-    /// The operations of the load, and the final ones.
+    /// The number of operations in the load and in the final reads.
     pub(crate) operations: u64,
-    /// Those of the load, per second.
+    /// Operations per second during the load.
     pub(crate) rate: Option<f64>,
+    /// The share of requests that were served.
     available: Option<f64>,
+    /// The number of messages between nodes and services.
     pub(crate) between_servers: u64,
-    /// Of the requests that were served. Sorted.
+    /// The latencies of the requests that were served, sorted.
     latencies: Vec<Duration>,
-    /// `None` if the workload does not know which reads had which writes.
+    /// How stale the reads were; `None` if the workload does not know which reads had which writes.
     pub(crate) staleness: Option<Staleness>,
-    /// From the end of the load.
+    /// The time from the end of the load until every node had every write.
     pub(crate) converged: Option<Duration>,
 }
 
@@ -51,62 +55,68 @@ const fn figure(
     }
 }
 
+/// All figures, in the order in which reports list them.
 pub const FIGURES: &[MetricDefinition] = &[
-    figure("rate", Unit::Number, "operations per second", |it| it.rate),
+    figure("rate", Unit::Number, "operations per second", |metrics| {
+        metrics.rate
+    }),
     figure(
         "available",
         Unit::Share,
         "requests that were served",
-        |it| it.available,
+        |metrics| metrics.available,
     ),
     figure(
         "msgs-per-op",
         Unit::Number,
         "messages between nodes and services, per operation",
-        |it| (it.operations > 0).then(|| it.between_servers as f64 / it.operations as f64),
+        |metrics| {
+            (metrics.operations > 0)
+                .then(|| metrics.between_servers as f64 / metrics.operations as f64)
+        },
     ),
     figure(
         "latency-p50",
         Unit::Milliseconds,
         "until a request is served: the median",
-        |it| quantile(&it.latencies, 0.5),
+        |metrics| quantile(&metrics.latencies, 0.5),
     ),
     figure(
         "latency-p99",
         Unit::Milliseconds,
         "the 99th percentile of that",
-        |it| quantile(&it.latencies, 0.99),
+        |metrics| quantile(&metrics.latencies, 0.99),
     ),
     figure(
         "stable-p50",
         Unit::Milliseconds,
         "until the last read that lacks a write: the median",
-        |it| it.stable(0.5),
+        |metrics| metrics.stable(0.5),
     ),
     figure(
         "stable-p95",
         Unit::Milliseconds,
         "the 95th percentile of that",
-        |it| it.stable(0.95),
+        |metrics| metrics.stable(0.95),
     ),
     figure(
         "stable-p99",
         Unit::Milliseconds,
         "the 99th percentile of that",
-        |it| it.stable(0.99),
+        |metrics| metrics.stable(0.99),
     ),
     figure(
         "stable-max",
         Unit::Milliseconds,
         "the maximum of that",
-        |it| it.stable(1.0),
+        |metrics| metrics.stable(1.0),
     ),
     figure(
         "stale",
         Unit::Share,
         "reads that lacked a write which was acknowledged before them",
-        |it| {
-            let Staleness { stale, reads, .. } = it.staleness.as_ref()?;
+        |metrics| {
+            let Staleness { stale, reads, .. } = metrics.staleness.as_ref()?;
             (*reads > 0).then(|| *stale as f64 / *reads as f64)
         },
     ),
@@ -114,8 +124,8 @@ pub const FIGURES: &[MetricDefinition] = &[
         "cut-off",
         Unit::Share,
         "of these, those at a node that was cut off from the node of that write",
-        |it| {
-            let Staleness { stale, cut_off, .. } = *it.staleness.as_ref()?;
+        |metrics| {
+            let Staleness { stale, cut_off, .. } = *metrics.staleness.as_ref()?;
             (stale > 0).then_some(cut_off? as f64 / stale as f64)
         },
     ),
@@ -123,16 +133,17 @@ pub const FIGURES: &[MetricDefinition] = &[
         "converged",
         Unit::Milliseconds,
         "from the end of the load until every node has every write",
-        |it| it.converged.map(ms),
+        |metrics| metrics.converged.map(ms),
     ),
 ];
 
 impl MetricDefinition {
-    /// `None` if it was not measured.
+    /// The figure's value; `None` if it was not measured.
     pub(crate) fn of(&self, figures: &TestMetrics) -> Option<f64> {
         (self.of)(figures)
     }
 
+    /// The figure's value with its unit; `None` if it was not measured.
     pub(crate) fn shown(&self, figures: &TestMetrics) -> Option<String> {
         self.of(figures).map(|value| self.unit.shown(value))
     }
@@ -149,7 +160,8 @@ impl Unit {
 }
 
 impl TestMetrics {
-    /// `load` is when the load began and ended; the end is `None` unless the nodes were read from then on.
+    /// Computes the measurements from a history. `begin` and `end` are those of the load; `end` is `None` unless the nodes were probed from
+    /// then on.
     pub(crate) fn new(
         history: &[Operation],
         (begin, end): (Duration, Option<Duration>),
@@ -157,27 +169,36 @@ impl TestMetrics {
         staleness: Option<Staleness>,
     ) -> Self {
         let requests = counted(history)
-            .map(|(_, it)| it)
-            .filter(|it| it.stage != TestPhase::Retry);
-        let served = requests.clone().filter(|it| it.is_served());
-        let mut latencies: Vec<_> = served.map(|it| it.end.at - it.start.at).collect();
+            .map(|(_, operation)| operation)
+            .filter(|operation| operation.stage != TestPhase::Retry);
+        let served = requests.clone().filter(|operation| operation.is_served());
+        let mut latencies: Vec<_> = served
+            .map(|operation| operation.end.at - operation.start.at)
+            .collect();
         latencies.sort_unstable();
-        let load = requests.clone().filter(|it| it.stage == TestPhase::Load);
+        let load = requests
+            .clone()
+            .filter(|operation| operation.stage == TestPhase::Load);
         let length = load
             .clone()
             .next_back()
             .map(|last| (last.start.at - begin).as_secs_f64());
-        let all = requests.clone().count();
-        let converged = staleness.as_ref().and_then(|it| it.converged).zip(end);
+        let total = requests.clone().count();
+        let converged = staleness
+            .as_ref()
+            .and_then(|staleness| staleness.converged)
+            .zip(end);
         Self {
             operations: requests
-                .filter(|it| it.stage != TestPhase::FollowUp)
+                .filter(|operation| operation.stage != TestPhase::FollowUp)
                 .count() as u64,
-            rate: length
-                .filter(|_| all > 1)
-                .map(|length| (load.count() - 1) as f64 / length)
-                .filter(|rate| rate.is_finite()),
-            available: (all > 0).then(|| latencies.len() as f64 / all as f64),
+            rate: match length {
+                Some(length) if total > 1 => {
+                    Some((load.count() - 1) as f64 / length).filter(|rate| rate.is_finite())
+                }
+                _ => None,
+            },
+            available: (total > 0).then(|| latencies.len() as f64 / total as f64),
             between_servers,
             latencies,
             staleness,
@@ -189,16 +210,19 @@ impl TestMetrics {
     pub(crate) fn has_converged(&self) -> bool {
         self.staleness
             .as_ref()
-            .is_some_and(|it| it.converged.is_some())
+            .is_some_and(|staleness| staleness.converged.is_some())
     }
 
+    /// A quantile of the time until a write is stable, that is, until the last read that lacks it. In milliseconds.
     fn stable(&self, share: f64) -> Option<f64> {
         quantile(&self.staleness.as_ref()?.stable, share)
     }
 
-    /// The share of reads that had a write, by its age in milliseconds.
+    /// The freshness curve: points of a write's age in milliseconds, and the share of reads that had a write of that age.
     pub(crate) fn curve(&self) -> &[(f64, f64)] {
-        self.staleness.as_ref().map_or(&[], |it| &it.curve)
+        self.staleness
+            .as_ref()
+            .map_or(&[], |staleness| &staleness.curve)
     }
 }
 
@@ -214,7 +238,7 @@ impl Serialize for TestMetrics {
     }
 }
 
-/// As Jepsen computes it.
+/// A quantile of sorted durations, in milliseconds, computed as Jepsen does.
 fn quantile(sorted: &[Duration], share: f64) -> Option<f64> {
     let index = (sorted.len() as f64 * share) as usize;
     sorted.get(index).or(sorted.last()).copied().map(ms)

@@ -6,8 +6,10 @@ use std::str::FromStr;
 use tidemark_stats::inequality::{Inequality, Sign, milliseconds, share};
 use tidemark_verdict::{Chances, Claim, ClaimKind, ReasonKind, Status};
 
+/// A bound on a figure, given with `--goal`.
 #[derive(Clone)]
 pub struct Goal {
+    /// The goal as the user wrote it.
     given: String,
     subject: GoalMetric,
     sign: Sign,
@@ -22,24 +24,28 @@ enum GoalMetric {
 }
 
 impl Goal {
-    /// `figures` is `None` if the test stopped at a wrong answer.
+    /// Judges the goal as a claim of the verdict. `figures` is `None` if the test stopped at a wrong answer.
     pub(crate) fn claim(&self, figures: Option<&TestMetrics>, chances: Chances) -> Claim {
         let stopped = || Status::not_judged(ReasonKind::CutShort, STOPPED, "mend that answer");
         Claim::new(
             &self.given,
             ClaimKind::Bound,
-            figures.map_or_else(stopped, |it| self.judge(it, chances)),
+            figures.map_or_else(stopped, |figures| self.judge(figures, chances)),
         )
     }
 
+    /// True if the goal's figure can only be measured by reading the nodes while they recover.
     pub(crate) fn needs_probes(&self) -> bool {
         matches!(self.subject, GoalMetric::Figure(figure) if figure.name == "converged")
     }
 
+    /// Compares the figure with the bound. A point of the freshness curve is known only as a range, and then both ends must agree.
     fn judge(&self, figures: &TestMetrics, chances: Chances) -> Status {
         let (range, unit) = match self.subject {
-            GoalMetric::Figure(figure) => (figure.of(figures).map(|it| [it, it]), figure.unit),
-            GoalMetric::FreshAt(age) => (between(figures.curve(), age), Unit::Share),
+            GoalMetric::Figure(figure) => {
+                (figure.of(figures).map(|value| [value, value]), figure.unit)
+            }
+            GoalMetric::FreshAt(age) => (share_bounds_at(figures.curve(), age), Unit::Share),
         };
         let Some(range) = range else {
             let remedy =
@@ -66,13 +72,12 @@ impl Goal {
     }
 }
 
-/// The shares at the points of a curve before and after an age. Writes may be unseen before its first point, and seen after its last.
-fn between(curve: &[(f64, f64)], age: f64) -> Option<[f64; 2]> {
+/// The lowest and highest share that the freshness curve allows at `age`: those of its points before and after that age. Before the first
+/// point the share may be 0, and after the last it may be 1. `None` for an empty curve.
+fn share_bounds_at(curve: &[(f64, f64)], age: f64) -> Option<[f64; 2]> {
     let (before, after) = curve.split_at(curve.partition_point(|(ms, _)| *ms <= age));
-    let (before, after) = (
-        before.last().map_or(0.0, |it| it.1),
-        after.first().map_or(1.0, |it| it.1),
-    );
+    let before = before.last().map_or(0.0, |(_, share)| *share);
+    let after = after.first().map_or(1.0, |(_, share)| *share);
     (!curve.is_empty()).then_some([before.min(after), before.max(after)])
 }
 
@@ -93,7 +98,7 @@ impl FromStr for Goal {
         };
         let figure = FIGURES
             .iter()
-            .find(|it| it.name == name.replace([' ', '_'], "-"));
+            .find(|figure| figure.name == name.replace([' ', '_'], "-"));
         let (subject, unit) = match (
             figure,
             name.strip_prefix("fresh at ").and_then(milliseconds),
@@ -101,25 +106,25 @@ impl FromStr for Goal {
             (Some(figure), _) => (GoalMetric::Figure(figure), figure.unit),
             (None, Some(age)) => (GoalMetric::FreshAt(age), Unit::Share),
             (None, None) => {
-                let names: Vec<_> = FIGURES.iter().map(|it| it.name).collect();
+                let names: Vec<_> = FIGURES.iter().map(|figure| figure.name).collect();
                 return Err(format!(
                     "there is no figure {name:?}; choose from: {}, or one like 'fresh at 500ms'",
                     names.join(", ")
                 ));
             }
         };
-        let (value, like) = match unit {
+        let (value, example) = match unit {
             Unit::Number => (bound.parse().ok(), "30"),
             Unit::Milliseconds => (milliseconds(bound), "400ms"),
-            Unit::Share => (share(bound).filter(|it| *it <= 1.0), "99%"),
+            Unit::Share => (share(bound).filter(|value| *value <= 1.0), "99%"),
         };
-        let value = value.filter(|it: &f64| it.is_finite() && *it >= 0.0);
+        let value = value.filter(|value: &f64| value.is_finite() && *value >= 0.0);
         Ok(Self {
             given: text.to_owned(),
             subject,
             sign,
             bound: value.ok_or_else(|| {
-                format!("{bound:?} is not a value of {name}; write one like {like}")
+                format!("{bound:?} is not a value of {name}; write one like {example}")
             })?,
         })
     }

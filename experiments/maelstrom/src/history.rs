@@ -6,58 +6,60 @@ use tidemark_core::event::Outcome;
 use tidemark_real::programs::message::text;
 use tidemark_verdict::{ClaimKind, NotJudgedReason, ReasonKind};
 
-/// A request of a client. Its place in the history is its id.
+/// A request of a client, and its outcome. Its index in the history is its id.
 #[derive(Clone, Debug)]
 pub(crate) struct Operation {
     /// The client and the request's `msg_id`: `c3.17`.
     pub(crate) name: String,
     pub(crate) worker: usize,
-    /// The place of the node that it was sent to.
+    /// The index of the node that the request was sent to.
     pub(crate) node: usize,
     pub(crate) stage: TestPhase,
     pub(crate) request: Value,
     pub(crate) start: ElapsedTime,
-    /// When it was answered or given up.
+    /// When the request was answered or timed out.
     pub(crate) end: ElapsedTime,
     pub(crate) outcome: Outcome,
-    /// The code and text of the error that answered it.
+    /// The code and the text of the error reply, if there was one. The code is `None` if the reply has no numeric code.
     pub(crate) error: Option<(Option<u64>, String)>,
 }
 
-/// A time since the nodes were started. Moments with the same time still have an order.
+/// A time since the nodes were started. `order` puts moments with the same time in sequence.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ElapsedTime {
     pub(crate) order: u64,
     pub(crate) at: Duration,
 }
 
+/// The part of a test to which a request belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TestPhase {
     /// `init`, and what a workload sends before its load.
     Setup,
     Load,
-    /// The second request of an operation.
+    /// A request that must follow a reply at once, such as the commit after a poll.
     FollowUp,
-    /// A request after the time limit, to see whether nodes that have stopped serving go on. No figure counts it.
+    /// A request after the time limit, which shows whether nodes that stopped serving will resume. No figure counts it.
     Retry,
     /// A read that measures when the nodes converge. A run that is judged has none.
     Probe,
+    /// A request after the time to recover, which shows the final state of a node.
     Final,
 }
 
-/// What is wrong with a history. `O` identifies an operation.
+/// A violation that a checker found in a history. `O` identifies an operation.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Violation<O = usize> {
     pub sentence: String,
-    /// The few operations that show it.
+    /// The few operations that show the violation.
     pub operations: Vec<O>,
-    /// A value whose way between the nodes explains it.
+    /// A value whose path between the nodes explains the violation.
     pub(crate) traced: Option<usize>,
-    /// Liveness if nodes that are right but slow could have done the same.
+    /// Liveness if correct but slow nodes could have produced the same history; otherwise safety.
     pub property: ClaimKind,
 }
 
-/// Whether a history is right.
+/// A checker's result: the history is correct, has a violation, or could not be judged.
 #[derive(Clone, Debug, PartialEq)]
 pub enum CheckResult<O = usize> {
     Right,
@@ -66,7 +68,7 @@ pub enum CheckResult<O = usize> {
 }
 
 impl Operation {
-    /// The type of its request.
+    /// The `type` field of the request, like `read`.
     pub(crate) fn kind(&self) -> &str {
         text(&self.request, "type")
     }
@@ -75,22 +77,26 @@ impl Operation {
         self.outcome == Outcome::Ok
     }
 
+    /// The numeric code of the error reply, if there was one.
     pub(crate) fn code(&self) -> Option<u64> {
-        self.error.as_ref()?.0
+        let (code, _) = self.error.as_ref()?;
+        *code
     }
 
-    /// Whether it got a result. That a key is missing, or has another value than a `cas` expects, is one.
+    /// True if the request got a result. The errors "key does not exist" and, for a `cas`, "precondition failed" count as results.
     pub(crate) fn is_served(&self) -> bool {
         self.is_ok()
             || self.request.get("key").is_some()
                 && matches!(
                     (self.kind(), self.code()),
-                    ("read", Some(20)) | ("cas", Some(20 | 22))
+                    ("read", Some(KEY_DOES_NOT_EXIST))
+                        | ("cas", Some(KEY_DOES_NOT_EXIST | PRECONDITION_FAILED))
                 )
     }
 }
 
 impl<O: Ord> Violation<O> {
+    /// A violation of safety, shown by these operations.
     pub fn new(sentence: impl Into<String>, operations: impl IntoIterator<Item = O>) -> Self {
         let mut operations = Vec::from_iter(operations);
         operations.sort_unstable();
@@ -103,7 +109,7 @@ impl<O: Ord> Violation<O> {
         }
     }
 
-    /// Makes it a failure of liveness.
+    /// Marks the violation as one of liveness.
     #[must_use]
     pub fn eventual(self) -> Self {
         Self {
@@ -112,6 +118,7 @@ impl<O: Ord> Violation<O> {
         }
     }
 
+    /// Has the evidence follow this value between the nodes.
     pub(crate) fn tracing(self, value: usize) -> Self {
         Self {
             traced: Some(value),
@@ -121,15 +128,17 @@ impl<O: Ord> Violation<O> {
 }
 
 impl<O> CheckResult<O> {
+    /// The result for a history that cannot be judged, with the cause and what the user can do about it.
     pub fn unknown(reason: ReasonKind, cause: impl Into<String>, remedy: &str) -> Self {
         Self::Unknown(NotJudgedReason::new(reason, cause, remedy))
     }
 
-    /// Takes into account whether requests were served. Nodes that do nothing break no other promise, but do not keep one either.
+    /// Combines this result with that of the availability check. Nodes that serve too little break no promise, but have not kept one either,
+    /// so a pass becomes "not judged".
     #[must_use]
     pub fn given(self, served: &Self) -> Self {
         match (self, served) {
-            (own @ Self::Wrong(_), _) | (own, Self::Right) => own,
+            (result @ Self::Wrong(_), _) | (result, Self::Right) => result,
             _ => Self::unknown(
                 ReasonKind::FailedOperations,
                 "too few requests were served",
@@ -145,5 +154,9 @@ impl From<Result<(), Violation>> for CheckResult {
     }
 }
 
-/// Why nothing else is judged after an answer that cannot be right.
+/// Maelstrom's error code for a key that has no value.
+pub(crate) const KEY_DOES_NOT_EXIST: u64 = 20;
+/// Maelstrom's error code for a `cas` that found another value than it expected.
+pub(crate) const PRECONDITION_FAILED: u64 = 22;
+/// The reason given for claims that are not judged because a wrong answer ended the test.
 pub const STOPPED: &str = "the test stopped at the first wrong answer";

@@ -2,18 +2,18 @@
 //!
 //! Reference: Elle 0.2, `elle.consistency-model`.
 
-/// What transactions must keep.
+/// An isolation level that transactions must keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Isolation {
     pub name: &'static str,
-    /// Whether it includes read committed. Every level includes read uncommitted.
+    /// True if the level includes read committed. Every level includes read uncommitted.
     pub(crate) is_read_committed: bool,
-    /// Whether a transaction must see those that ended before it began.
+    /// True if a transaction must see the writes of all transactions that ended before it began.
     pub(crate) is_strict: bool,
 }
 
 impl Isolation {
-    /// Maelstrom's default.
+    /// The level that Maelstrom checks by default.
     pub const DEFAULT: Self = Self::of("strict-serializable", true, true);
     pub(crate) const READ_UNCOMMITTED: Self = Self::of("read-uncommitted", false, false);
     pub(crate) const READ_COMMITTED: Self = Self::of("read-committed", true, false);
@@ -44,12 +44,13 @@ impl Isolation {
         Ok(Self::of(name, !name.ends_with("uncommitted"), is_strict))
     }
 
-    /// Whether all that it forbids is checked.
+    /// True if Tidemark checks for every anomaly that this level forbids.
     pub(crate) fn is_checked(&self) -> bool {
         [Self::READ_UNCOMMITTED, Self::READ_COMMITTED].contains(self)
     }
 }
 
+/// Elle's names of the isolation levels, separated by spaces.
 const NAMES: &str = "read-uncommitted read-committed monotonic-atomic-view read-atomic cursor-stability repeatable-read causal-cerone prefix \
     parallel-snapshot-isolation snapshot-isolation serializable strict-serializable strong-serializable conflict-serializable \
     update-serializable monotonic-view monotonic-snapshot-read consistent-view forward-consistent-view strong-session-read-uncommitted \

@@ -8,25 +8,28 @@ use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
 use std::time::Duration;
 
+/// Decides the delay or loss of each message between nodes, and records the losses.
 pub(crate) struct Network {
-    latency: (Duration, LatencyDistribution),
-    random: Rng,
-    /// In the order of time.
+    mean_latency: Duration,
+    latency_distribution: LatencyDistribution,
+    rng: Rng,
+    /// All partitions of the test, in order of time.
     pub(crate) partitions: Vec<Partition>,
     /// When each message was lost.
     pub(crate) losses: Vec<Duration>,
-    /// Whether a node has sent another a message since the partitions were drawn.
+    /// True if a node has sent a message to another node since the partitions were drawn.
     is_used: bool,
 }
 
+/// A network partition, and the time during which it lasts.
 #[derive(Clone, Debug)]
 pub(crate) struct Partition {
     pub(crate) from: Duration,
     pub(crate) until: Duration,
-    /// What it does, in words.
+    /// Which nodes are separated, in words.
     pub(crate) about: String,
-    /// Each node's place in a random order.
-    places: Vec<usize>,
+    /// Each node's position in a random order of the nodes. `shape` applies to these positions.
+    positions: Vec<usize>,
     shape: PartitionShape,
 }
 
@@ -41,8 +44,9 @@ enum PartitionShape {
 impl Network {
     pub(crate) fn new(settings: &Settings) -> Self {
         Self {
-            latency: (settings.latency, settings.latency_distribution),
-            random: settings.random(RandomStream::Latency),
+            mean_latency: settings.latency,
+            latency_distribution: settings.latency_distribution,
+            rng: settings.random(RandomStream::Latency),
             partitions: Vec::new(),
             losses: Vec::new(),
             is_used: false,
@@ -52,13 +56,19 @@ impl Network {
     /// Draws the partitions of a load that begins now. Departs from Jepsen: the first begins at once and is not short, the last lasts
     /// until [`Self::heal`], and both really split the nodes. So every seed tests a split, and that nodes catch up without a load.
     pub(crate) fn begin(&mut self, now: Duration, settings: &Settings) {
-        let Some(interval) = settings.partitions.filter(|_| settings.nodes.len() > 1) else {
+        let Some(interval) = settings.partitions else {
             return;
         };
-        let mut random = settings.random(RandomStream::Partitions);
-        let (mut from, end, mut is_last) = (now, now + settings.time_limit, false);
+        if settings.nodes.len() <= 1 {
+            return;
+        }
+        let mut rng = settings.random(RandomStream::Partitions);
+        let mut from = now;
+        let end = now + settings.time_limit;
+        let mut is_last = false;
         while from < end {
-            let [length, pause] = [(); 2].map(|()| interval.mul_f64(2.0 * random.random::<f64>()));
+            let length = interval.mul_f64(2.0 * rng.random::<f64>());
+            let pause = interval.mul_f64(2.0 * rng.random::<f64>());
             let is_first = self.partitions.is_empty();
             let length = if is_first {
                 length.max(interval / 2)
@@ -71,21 +81,24 @@ impl Network {
                 span,
                 is_first || until.is_none(),
                 &settings.nodes,
-                &mut random,
+                &mut rng,
             ));
             let Some(until) = until else { break };
+            // If the pause would outlast the load, shorten it, so that the load ends during a partition.
             is_last = until + pause >= end;
             from = until + if is_last { (end - until) / 2 } else { pause };
         }
     }
 
+    /// Ends the last partition now.
     pub(crate) fn heal(&mut self, now: Duration) {
         if let Some(last) = self.partitions.last_mut() {
             last.until = last.until.min(now);
         }
     }
 
-    /// The delay of a message between these nodes, or from or to a service; `None` if it is lost.
+    /// The delay of a message; `None` if a partition loses it. `ends` holds the indices of sender and receiver, or `None` if either is a
+    /// service.
     pub(crate) fn carry(
         &mut self,
         now: Duration,
@@ -99,35 +112,40 @@ impl Network {
         Some(self.delay())
     }
 
-    /// Whether the nodes do without each other, which makes them proof against the partitions.
+    /// True if there were partitions, but the nodes sent each other no message, so that no partition could affect them.
     pub(crate) fn is_unused(&self) -> bool {
         !self.partitions.is_empty() && !self.is_used
     }
 
-    /// Whether there was no partition, or the messages between the nodes happened to miss all of them.
+    /// True if partitions had no effect by accident: there was none, or the messages between the nodes happened to miss all of them.
     pub(crate) fn is_idle(&self) -> bool {
         self.losses.is_empty() && !self.is_unused()
     }
 
     /// The partitions that lost a message.
-    pub(crate) fn cuts(&self) -> Vec<Partition> {
-        let first = |it: &Partition| {
+    pub(crate) fn lossy_partitions(&self) -> Vec<Partition> {
+        let first_loss_since_start = |partition: &Partition| {
             self.losses
-                .get(self.losses.partition_point(|at| *at < it.from))
+                .get(self.losses.partition_point(|at| *at < partition.from))
         };
-        let has_lost = |it: &&Partition| first(it).is_some_and(|at| *at < it.until);
+        let has_lost = |partition: &&Partition| {
+            first_loss_since_start(partition).is_some_and(|at| *at < partition.until)
+        };
         self.partitions.iter().filter(has_lost).cloned().collect()
     }
 
     fn is_cut(&self, now: Duration, from: usize, to: usize) -> bool {
-        let begun = self.partitions.partition_point(|it| it.from <= now);
+        let begun = self
+            .partitions
+            .partition_point(|partition| partition.from <= now);
         let last = self.partitions[..begun].last();
-        last.is_some_and(|it| now < it.until && it.separates(from, to))
+        last.is_some_and(|partition| now < partition.until && partition.separates(from, to))
     }
 
     fn delay(&mut self) -> Duration {
-        let (mean, share) = (self.latency.0, self.random.random::<f64>());
-        match self.latency.1 {
+        let mean = self.mean_latency;
+        let share = self.rng.random::<f64>();
+        match self.latency_distribution {
             LatencyDistribution::Constant => mean,
             LatencyDistribution::Uniform => mean.mul_f64(2.0 * share),
             LatencyDistribution::Exponential => mean.mul_f64(libm::log(1.0 / (1.0 - share))),
@@ -136,24 +154,26 @@ impl Network {
 }
 
 impl Partition {
+    /// Draws the shape of a partition and the nodes on each side. With `must_split`, the shape is never a ring, in which messages can still
+    /// be relayed.
     fn draw(
         (from, until): (Duration, Duration),
         must_split: bool,
         nodes: &[String],
-        random: &mut Rng,
+        rng: &mut Rng,
     ) -> Self {
         let count = nodes.len();
         let mut order: Vec<_> = (0..count).collect();
-        order.shuffle(random);
-        let shape = match random.random_range(0..4) {
+        order.shuffle(rng);
+        let shape = match rng.random_range(0..4) {
             0 if count > 3 && must_split => PartitionShape::Split(count / 2),
             0 if count > 3 => PartitionShape::Ring,
             1 => PartitionShape::Split(count / 2),
             2 => PartitionShape::Split(((count - 1) / 3).max(1)),
             _ => PartitionShape::Split(1),
         };
-        let names = |nodes_at: &[usize]| {
-            let names: Vec<_> = nodes_at.iter().map(|node| nodes[*node].as_str()).collect();
+        let names = |indices: &[usize]| {
+            let names: Vec<_> = indices.iter().map(|node| nodes[*node].as_str()).collect();
             names.join(", ")
         };
         let about = match shape {
@@ -167,51 +187,59 @@ impl Partition {
             }
             PartitionShape::Ring => format!(
                 "each node reached only the {} nodes next to it in the ring {}",
-                2 * reach(count),
+                2 * ring_reach(count),
                 names(&order)
             ),
         };
-        let mut places = vec![0; count];
-        (0..count).for_each(|index| places[order[index]] = index);
+        let mut positions = vec![0; count];
+        for (position, node) in order.iter().enumerate() {
+            positions[*node] = position;
+        }
         Self {
             from,
             until,
             about,
-            places,
+            positions,
             shape,
         }
     }
 
+    /// True if the partition cuts the link between the nodes with these indices.
     pub(crate) fn separates(&self, from: usize, to: usize) -> bool {
-        let (from, to, count) = (self.places[from], self.places[to], self.places.len());
+        let from = self.positions[from];
+        let to = self.positions[to];
+        let count = self.positions.len();
         match self.shape {
             PartitionShape::Split(cut) => (from < cut) != (to < cut),
-            PartitionShape::Ring => from.abs_diff(to).min(count - from.abs_diff(to)) > reach(count),
+            PartitionShape::Ring => {
+                from.abs_diff(to).min(count - from.abs_diff(to)) > ring_reach(count)
+            }
         }
     }
 
-    /// Says what it did, and when. `end` is that of the test.
+    /// A sentence that says which nodes were separated, and when. `end` is the end of the test.
     pub(crate) fn sentence(&self, end: Duration) -> String {
         let [from, until] = [self.from, self.until].map(|at| format!("{:.2} s", at.as_secs_f64()));
-        match self.until > end {
-            true => format!("From {from} on, {}.", self.about),
-            false => format!("From {from} to {until}, {}.", self.about),
+        if self.until > end {
+            format!("From {from} on, {}.", self.about)
+        } else {
+            format!("From {from} to {until}, {}.", self.about)
         }
     }
 
-    /// Whether it lasted at any time of this span.
+    /// True if the partition was in force at any time between `from` and `until`.
     pub(crate) fn overlaps(&self, from: Duration, until: Duration) -> bool {
         self.from <= until && from < self.until
     }
 }
 
-/// How many nodes to each side make a majority with a node in a ring.
-const fn reach(count: usize) -> usize {
+/// How many neighbours on each side a node in a ring of `count` nodes must reach to form a majority.
+const fn ring_reach(count: usize) -> usize {
     (count / 2).div_ceil(2)
 }
 
-/// How many partitions a text names.
-pub(crate) const MOST_TOLD: usize = 3;
+/// The most partitions that a report describes one by one.
+pub(crate) const MAX_LISTED_PARTITIONS: usize = 3;
 
 #[cfg(test)]
 mod tests {
@@ -241,8 +269,8 @@ mod tests {
                     "{partition:?}"
                 );
                 assert!(
-                    (0..count * count)
-                        .all(|it| is_cut(it / count, it % count) == is_cut(it % count, it / count))
+                    (0..count * count).all(|link| is_cut(link / count, link % count)
+                        == is_cut(link % count, link / count))
                 );
                 if matches!(partition.shape, PartitionShape::Ring) {
                     assert!(

@@ -20,7 +20,7 @@ use tidemark_results::exit;
 use tidemark_stats::words::{counted, number};
 use tidemark_verdict::{ClaimEntry, ClaimSource, Outcome, Status};
 
-/// What a test does.
+/// A line that describes the test: workload, nodes, load, latency and partitions.
 pub(crate) fn facts(workload: &str, settings: &Settings) -> String {
     let load = format!(
         "{} at {} per second",
@@ -38,7 +38,7 @@ pub(crate) fn facts(workload: &str, settings: &Settings) -> String {
     Vec::from_iter(always.into_iter().chain(latency).chain(partitions)).join(" · ")
 }
 
-/// Writes the files of a round into its folder.
+/// Writes the report and `results.json` of one seed into `folder`, and returns the result for the terminal.
 pub(crate) fn write(
     suite: &WorkloadSuite<'_>,
     world: &World<'_>,
@@ -57,9 +57,17 @@ pub(crate) fn write(
     } else {
         TimeMode::Real
     };
-    let (outcome, seed, timeline) = (verdict.outcome(), world.clients.seed(), Timeline::of(world));
-    let of = |topic| verdict.claims().iter().filter(move |it| it.topic == topic);
-    let doubt = of(ClaimSource::Promise).find(|it| it.outcome() == Outcome::NotJudged);
+    let outcome = verdict.outcome();
+    let seed = world.clients.seed();
+    let timeline = Timeline::of(world);
+    let claims_from = |topic| {
+        verdict
+            .claims()
+            .iter()
+            .filter(move |entry| entry.topic == topic)
+    };
+    let unjudged_promise =
+        claims_from(ClaimSource::Promise).find(|entry| entry.outcome() == Outcome::NotJudged);
     let json = json!({
         "format": FORMAT,
         "program": program,
@@ -68,15 +76,17 @@ pub(crate) fn write(
         "backend": backend(time),
         "verdict": match outcome { Outcome::Held => "pass", Outcome::Broken => "fail", _ => "unknown" },
         "failure": failure,
-        "doubt": doubt.filter(|_| failure.is_none()).map(ClaimEntry::detail),
-        "goals": Value::from_iter(of(ClaimSource::Goal).map(goal)),
+        "doubt": unjudged_promise.filter(|_| failure.is_none()).map(ClaimEntry::detail),
+        "goals": Value::from_iter(claims_from(ClaimSource::Goal).map(goal_json)),
         "figures": figures,
         "timeline": timeline.periods,
         "notes": notes,
         "replay": replay,
         "folder": folder,
     });
-    let curve = figures.as_ref().and_then(|it| render_seen(it.curve()));
+    let curve = figures
+        .as_ref()
+        .and_then(|figures| render_seen(figures.curve()));
     let plots = Vec::from_iter(curve.into_iter().chain(render_requests(&timeline.requests)));
     let body = html! {
         header {
@@ -92,7 +102,7 @@ pub(crate) fn write(
         @for sentence in &timeline.sentences { p { (sentence) } }
         @if let Some(figures) = &figures {
             h2 { "Figures" }
-            div.words { (table(["", "value", "meaning"], rows(figures))) }
+            div.words { (table(["", "value", "meaning"], figure_rows(figures))) }
             (figure(&plots, "freshness", "The share of reads that had a write, by the age of that write"))
         }
         @for note in &notes { p.note { (note) } }
@@ -109,10 +119,10 @@ pub(crate) fn write(
         &head,
         &body,
     );
-    let own = world.clients.workload.file(&world.clients.history);
+    let workload_file = world.clients.workload.file(&world.clients.history);
     for (name, text) in [(PAGE, page), ("results.json", exit::json(&json, &verdict)?)]
         .into_iter()
-        .chain(own)
+        .chain(workload_file)
     {
         let path = folder.join(name);
         std::fs::write(&path, text).with_context(|| path.display().to_string())?;
@@ -120,34 +130,31 @@ pub(crate) fn write(
 
     let mut text = verdict.text() + &traces(folder, &suite.settings.nodes);
     if let Some(figures) = &figures {
-        text += "\n";
-        text.extend(
-            rows(figures)
-                .iter()
-                .map(|[name, value, about]| format!("{name:12} {value:>9}  {about}\n")),
-        );
-        text += &format!("\n{}", timeline.table().text());
-        text.extend(
-            timeline
-                .sentences
-                .iter()
-                .map(|sentence| format!("{sentence}\n")),
-        );
+        text += &figures_text(figures, &timeline);
     }
-    text.extend(
-        notes
-            .iter()
-            .enumerate()
-            .map(|(place, note)| format!("{}{note}\n", if place == 0 { "\n" } else { "" })),
-    );
+    if !notes.is_empty() {
+        text += "\n";
+    }
+    for note in &notes {
+        text += &format!("{note}\n");
+    }
     let (hint, again) = match outcome {
         Outcome::Held => ("", String::new()),
         _ => (suite.hint, format!("again   {replay}\n")),
     };
     text += &format!("{hint}\nreport  {}\n{again}", folder.join(PAGE).display());
-    let compared = FIGURES.iter().filter(|it| COMPARED.contains(&it.name));
+    let compared = FIGURES
+        .iter()
+        .filter(|definition| COMPARED_FIGURES.contains(&definition.name));
     let figures = compared
-        .map(|it| (it.name, figures.as_ref().and_then(|all| it.shown(all))))
+        .map(|definition| {
+            (
+                definition.name,
+                figures
+                    .as_ref()
+                    .and_then(|metrics| definition.shown(metrics)),
+            )
+        })
         .collect();
     Ok(SeedResult {
         time,
@@ -159,14 +166,33 @@ pub(crate) fn write(
     })
 }
 
+/// The figures and the timeline as text for the terminal, after an empty line.
+fn figures_text(figures: &TestMetrics, timeline: &Timeline) -> String {
+    let mut text = "\n".to_owned();
+    for [name, value, about] in figure_rows(figures) {
+        text += &format!("{name:12} {value:>9}  {about}\n");
+    }
+    text += &format!("\n{}", timeline.table().text());
+    for sentence in &timeline.sentences {
+        text += &format!("{sentence}\n");
+    }
+    text
+}
+
 /// The name, value and meaning of each figure that was measured.
-fn rows(figures: &TestMetrics) -> Vec<[String; 3]> {
-    let row =
-        |it: &MetricDefinition| Some([it.name.to_owned(), it.shown(figures)?, it.about.to_owned()]);
+fn figure_rows(figures: &TestMetrics) -> Vec<[String; 3]> {
+    let row = |definition: &MetricDefinition| {
+        Some([
+            definition.name.to_owned(),
+            definition.shown(figures)?,
+            definition.about.to_owned(),
+        ])
+    };
     FIGURES.iter().filter_map(row).collect()
 }
 
-fn goal(entry: &ClaimEntry) -> Value {
+/// A goal's entry in `results.json`. `met` is null if the goal was not judged.
+fn goal_json(entry: &ClaimEntry) -> Value {
     let (met, measured) = match &entry.claim.status {
         Status::Held { evidence, .. } => (Some(true), evidence),
         Status::Broken { evidence } => (Some(false), evidence),
@@ -175,10 +201,11 @@ fn goal(entry: &ClaimEntry) -> Value {
     json!({ "goal": entry.claim.statement, "met": met, "measured": measured })
 }
 
-/// Of `results.json`.
+/// The version of the format of `results.json`.
 const FORMAT: u32 = 1;
 const PAGE: &str = "report.html";
-const COMPARED: [&str; 7] = [
+/// The figures in the table that compares programs and seeds.
+const COMPARED_FIGURES: [&str; 7] = [
     "available",
     "msgs-per-op",
     "latency-p99",

@@ -1,4 +1,4 @@
-//! What a test does to its nodes.
+//! The settings of a test: its nodes, load, network and workload options.
 
 use crate::isolation::Isolation;
 use rand::SeedableRng as _;
@@ -22,13 +22,14 @@ pub struct Settings {
     pub partitions: Option<Duration>,
     /// The time between the end of the load and the final reads.
     pub recovery: Duration,
-    /// Whether nodes are read during that time.
+    /// True if the nodes are read during the time to recover, to measure when they converge.
     pub probes: bool,
+    /// How long a node may take to answer `init`.
     pub init_timeout: Duration,
     /// The share of requests that must be served.
     pub availability: Option<f64>,
     pub topology: Topology,
-    /// The levels that transactions must keep.
+    /// The isolation levels that transactions must keep.
     pub isolation: Vec<Isolation>,
     /// The number of keys in use at a time.
     pub key_count: usize,
@@ -39,6 +40,7 @@ pub struct Settings {
     pub seed: u64,
 }
 
+/// How the delays of messages are distributed around their mean.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LatencyDistribution {
     Constant,
@@ -47,19 +49,20 @@ pub enum LatencyDistribution {
     Exponential,
 }
 
-/// The neighbours that `broadcast` suggests.
+/// The layout of neighbours that the `broadcast` workload suggests to the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Topology {
     Grid,
     Line,
-    /// With this many children per node.
+    /// A tree with this many children per node.
     Tree(usize),
+    /// Every node is a neighbour of every other.
     Total,
 }
 
 pub(crate) type Rng = Xoshiro256PlusPlus;
 
-/// What random numbers are drawn for. Each purpose has its own stream.
+/// The purposes for which a test draws random numbers. Each has its own stream, so that one does not affect another.
 #[derive(Clone, Copy)]
 pub(crate) enum RandomStream {
     Requests = 1,
@@ -69,10 +72,13 @@ pub(crate) enum RandomStream {
 }
 
 impl Settings {
+    /// The random generator for one purpose, derived from the seed.
     pub(crate) fn random(&self, purpose: RandomStream) -> Rng {
-        let mut random = Rng::seed_from_u64(self.seed);
-        (0..purpose as u8).for_each(|_| random.jump());
-        random
+        let mut rng = Rng::seed_from_u64(self.seed);
+        for _ in 0..purpose as u8 {
+            rng.jump();
+        }
+        rng
     }
 
     /// The defaults of the command line, on three nodes.

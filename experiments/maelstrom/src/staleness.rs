@@ -6,50 +6,63 @@ use crate::history::{ElapsedTime, Operation, TestPhase};
 use crate::network::Partition;
 use std::time::Duration;
 
-/// Which reads had which writes.
+/// The writes and the reads of a test, and which read saw which write.
 pub(crate) struct ReadObservations<'a> {
-    /// The writes that took effect, each with the moment from which a client knew that.
+    /// The id of each write that took effect, with the moment at which a client first learned that.
     pub(crate) writes: Vec<(usize, ElapsedTime)>,
-    /// The reads that succeeded.
+    /// The ids of the reads that succeeded.
     pub(crate) reads: Vec<usize>,
-    /// Whether a read had a write, by their places in these lists.
+    /// Given an index into `reads` and one into `writes`, tells whether that read saw that write.
     pub(crate) has: Box<dyn Fn(usize, usize) -> bool + 'a>,
 }
 
+/// How stale the reads of one test were.
 #[derive(Debug, Default)]
 pub(crate) struct Staleness {
-    /// For each write: how long after it was known the last read began that lacked it. Sorted, and empty if a final read lacks one.
+    /// For each write, the time from when it was known to the start of the last read that lacked it. Sorted. Empty if a final read lacks a
+    /// write.
     pub(crate) stable: Vec<Duration>,
-    /// Of this many reads of the load, one was looked at.
+    /// Only every `stride`-th read of the load was examined.
     pub(crate) stride: usize,
+    /// The number of reads that were examined.
     pub(crate) reads: u64,
     /// The reads that lacked a write which was acknowledged before they began.
     pub(crate) stale: u64,
     /// The stale reads whose node was cut off from that of the oldest missed write, at some time since that write.
     /// `None` without partitions.
     pub(crate) cut_off: Option<u64>,
-    /// The share of reads that had a write, by its age in milliseconds.
+    /// Points of a write's age in milliseconds, and the share of reads that had a write of that age.
     pub(crate) curve: Vec<(f64, f64)>,
-    /// When the first read began that had every write, at the last node that got there; `None` if some node did not.
+    /// The time from which the reads of every node had every write; `None` if some node never got there.
     pub(crate) converged: Option<Duration>,
 }
 
-/// Pairs of a read and an earlier write.
+/// The starts of the last read that had a write, and of the last read that lacked it.
+#[derive(Clone, Copy, Default)]
+struct LastReads {
+    had: Option<ElapsedTime>,
+    lacked: Option<ElapsedTime>,
+}
+
+/// Counts the pairs of a read and an earlier write in which the write's age falls into one range.
 #[derive(Clone, Copy, Default)]
 struct AgeBin {
     pairs: u64,
+    /// The pairs in which the read had the write.
     fresh: u64,
+    /// The sum of the ages of all pairs.
     total_ms: f64,
 }
 
 impl Staleness {
+    /// Compares each read with each write that was known before the read ended. `partitions` are those that lost a message.
     pub(crate) fn of(
-        sightings: &ReadObservations<'_>,
+        observations: &ReadObservations<'_>,
         history: &[Operation],
         partitions: &[Partition],
     ) -> Self {
-        let ReadObservations { writes, reads, has } = sightings;
-        let stride = (reads.len() * writes.len()).div_ceil(MOST_PAIRS).max(1);
+        let ReadObservations { writes, reads, has } = observations;
+        let stride = (reads.len() * writes.len()).div_ceil(MAX_PAIRS).max(1);
         let mut staleness = Self {
             stride,
             cut_off: partitions.first().map(|_| 0),
@@ -57,99 +70,105 @@ impl Staleness {
         };
         let mut is_lost = false;
         let mut bins = [AgeBin::default(); BINS];
-        // When the last read began that had each write, and the last that lacked it.
-        let mut last = vec![[None; 2]; writes.len()];
-        for (place, read) in reads.iter().map(|id| &history[*id]).enumerate() {
-            if read.stage == TestPhase::Probe || read.stage == TestPhase::Load && place % stride > 0
+        let mut last_reads = vec![LastReads::default(); writes.len()];
+        for (read_index, read) in reads.iter().map(|id| &history[*id]).enumerate() {
+            if read.stage == TestPhase::Probe
+                || read.stage == TestPhase::Load && read_index % stride > 0
             {
                 continue;
             }
-            let mut oldest: Option<&Operation> = None;
+            let mut oldest_missed: Option<&Operation> = None;
             for (index, (id, known)) in writes
                 .iter()
                 .enumerate()
                 .filter(|(_, (_, known))| *known < read.end)
             {
-                let (write, is_there) = (&history[*id], has(place, index));
-                if is_there || *known < read.start {
-                    let last = &mut last[index][usize::from(!is_there)];
-                    *last = Some(read.start).max(*last);
+                let write = &history[*id];
+                let is_there = has(read_index, index);
+                // A read that began before the write was known may lack it without being stale.
+                let last = &mut last_reads[index];
+                if is_there {
+                    last.had = Some(read.start).max(last.had);
+                } else if *known < read.start {
+                    last.lacked = Some(read.start).max(last.lacked);
                 }
                 if write.is_ok() && write.end < read.start {
                     let ms = (read.start.at - write.end.at).as_secs_f64() * 1e3;
                     let bin = &mut bins[bin_of(ms)];
-                    (bin.pairs, bin.fresh, bin.total_ms) = (
-                        bin.pairs + 1,
-                        bin.fresh + u64::from(is_there),
-                        bin.total_ms + ms,
-                    );
-                    if !is_there && oldest.is_none_or(|oldest| write.end < oldest.end) {
-                        oldest = Some(write);
+                    bin.pairs += 1;
+                    bin.fresh += u64::from(is_there);
+                    bin.total_ms += ms;
+                    if !is_there && oldest_missed.is_none_or(|oldest| write.end < oldest.end) {
+                        oldest_missed = Some(write);
                     }
                 }
             }
             staleness.reads += 1;
-            if let Some(write) = oldest {
-                let is_behind = |it: &Partition| {
-                    it.overlaps(write.start.at, read.end.at) && it.separates(write.node, read.node)
+            if let Some(write) = oldest_missed {
+                let explains_miss = |partition: &Partition| {
+                    partition.overlaps(write.start.at, read.end.at)
+                        && partition.separates(write.node, read.node)
                 };
                 staleness.stale += 1;
                 staleness.cut_off = staleness
                     .cut_off
-                    .map(|it| it + u64::from(partitions.iter().any(is_behind)));
+                    .map(|count| count + u64::from(partitions.iter().any(explains_miss)));
                 is_lost |= read.stage == TestPhase::Final;
             }
         }
-        let stable = writes
-            .iter()
-            .zip(last)
-            .filter(|(_, [had, lacked])| had > lacked);
-        let latency =
-            |((_, known), [_, lacked]): (&(usize, ElapsedTime), [Option<ElapsedTime>; 2])| {
-                lacked.map_or(Duration::ZERO, |lacked| lacked.at - known.at)
-            };
-        staleness.stable = stable.map(latency).filter(|_| !is_lost).collect();
+        if !is_lost {
+            for ((_, known), last) in writes.iter().zip(last_reads) {
+                if last.had > last.lacked {
+                    let latency = last
+                        .lacked
+                        .map_or(Duration::ZERO, |lacked| lacked.at - known.at);
+                    staleness.stable.push(latency);
+                }
+            }
+        }
         staleness.stable.sort_unstable();
         staleness.curve = curve(&bins);
-        staleness.converged = converged(sightings, history);
+        staleness.converged = converged(observations, history);
         staleness
     }
 }
 
+/// The time from which all probes and final reads had every write; `None` if some node's last read lacks one.
 fn converged(
     ReadObservations { writes, reads, has }: &ReadObservations<'_>,
     history: &[Operation],
 ) -> Option<Duration> {
-    let mut since = std::collections::BTreeMap::new();
+    let mut complete_since = std::collections::BTreeMap::new();
     for (index, read) in reads.iter().map(|id| &history[*id]).enumerate() {
         if matches!(read.stage, TestPhase::Probe | TestPhase::Final) {
             let is_whole = (0..writes.len()).all(|write| has(index, write));
-            let since: &mut Option<_> = since.entry(read.node).or_default();
-            *since = is_whole.then(|| since.unwrap_or(read.start.at));
+            let complete_since: &mut Option<_> = complete_since.entry(read.node).or_default();
+            *complete_since = is_whole.then(|| complete_since.unwrap_or(read.start.at));
         }
     }
-    since
+    complete_since
         .into_values()
         .collect::<Option<Vec<_>>>()?
         .into_iter()
         .max()
 }
 
-/// Four bins double the age: the exponent and the first two digits of a binary number.
+/// The index of the bin for an age. The age doubles every four bins: the index is made of the float's exponent and the first two bits of its
+/// mantissa.
 fn bin_of(ms: f64) -> usize {
     let quarters = |ms: f64| (ms.to_bits() >> 50) as usize;
     (quarters(ms.max(1.0)) - quarters(1.0)).min(BINS - 1)
 }
 
-/// A point for each run of bins with enough pairs.
+/// The freshness curve. Neighbouring bins are merged until they have enough pairs for a point: their mean age, and their share of fresh
+/// pairs.
 fn curve(bins: &[AgeBin]) -> Vec<(f64, f64)> {
-    let (mut points, mut sum) = (Vec::new(), AgeBin::default());
+    let mut points = Vec::new();
+    let mut sum = AgeBin::default();
     for bin in bins {
-        (sum.pairs, sum.fresh, sum.total_ms) = (
-            sum.pairs + bin.pairs,
-            sum.fresh + bin.fresh,
-            sum.total_ms + bin.total_ms,
-        );
+        sum.pairs += bin.pairs;
+        sum.fresh += bin.fresh;
+        sum.total_ms += bin.total_ms;
         if sum.pairs >= PAIRS_PER_POINT {
             points.push((
                 sum.total_ms / sum.pairs as f64,
@@ -161,7 +180,7 @@ fn curve(bins: &[AgeBin]) -> Vec<(f64, f64)> {
     points
 }
 
-/// Of a read and a write. They take about a second.
-const MOST_PAIRS: usize = 100_000_000;
+/// The most pairs of a read and a write to examine. This many take about a second.
+const MAX_PAIRS: usize = 100_000_000;
 const BINS: usize = 112;
 const PAIRS_PER_POINT: u64 = 100;

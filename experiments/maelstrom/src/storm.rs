@@ -1,4 +1,4 @@
-//! Finds messages that go round for ever.
+//! Detects message storms: nodes that pass the same message around for ever.
 
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use tidemark_real::programs::host::STORM;
 use tidemark_real::programs::message::{Message, clipped, text};
 
-/// How often each message was sent in the current second.
+/// Counts how often each distinct message was sent in the current second.
 #[derive(Default)]
 pub(crate) struct MessageStormDetector {
     second: u64,
@@ -14,41 +14,45 @@ pub(crate) struct MessageStormDetector {
 }
 
 impl MessageStormDetector {
-    /// Takes a message between two nodes, after `sent` such messages and `requests` of clients. Describes the storm, if it shows one.
+    /// Counts a message between two nodes, and returns a description of the storm if the message reveals one. `sent` is the number of
+    /// messages between nodes so far, and `requests` the number of client requests.
     pub(crate) fn watch(
         &mut self,
         now: Duration,
         (from, message): (&str, &Message),
         (sent, requests): (u64, u64),
     ) -> Option<String> {
-        if sent < LEAST_MESSAGES.max(LEAST_PER_REQUEST * requests) {
+        if sent < MIN_MESSAGES.max(MIN_MESSAGES_PER_REQUEST * requests) {
             return None;
         }
-        if std::mem::replace(&mut self.second, now.as_secs()) != now.as_secs() {
+        if self.second != now.as_secs() {
+            self.second = now.as_secs();
             self.counts.clear();
         }
         let mut body = message.fields();
-        // Acknowledgements of different messages are alike.
+        // Acknowledgements of different messages look alike, and would be mistaken for repeats.
         if body.get("in_reply_to").is_some() && text(&body, "type") != "error" {
             return None;
         }
         if let Value::Object(fields) = &mut body {
             fields.retain(|name, _| name != "msg_id" && name != "in_reply_to");
         }
-        let (dest, body) = (&message.dest, clipped(&body.to_string()));
+        let dest = &message.dest;
+        let body = clipped(&body.to_string());
         let count = self
             .counts
             .entry(format!("{from} {dest} {body}"))
             .or_default();
         *count += 1;
-        (*count == MOST_PER_SECOND).then(|| {
+        (*count == MAX_REPEATS_PER_SECOND).then(|| {
             format!("{from} sent this to {dest} {count} times within a second: {body}\n{STORM}")
         })
     }
 }
 
-/// With less traffic, messages are not looked at.
-const LEAST_MESSAGES: u64 = 10_000;
-const LEAST_PER_REQUEST: u64 = 200;
-/// More than any heartbeat.
-const MOST_PER_SECOND: u32 = 500;
+/// Messages are examined only once the nodes have sent this many in total.
+const MIN_MESSAGES: u64 = 10_000;
+/// Messages are examined only while the nodes have sent this many per client request.
+const MIN_MESSAGES_PER_REQUEST: u64 = 200;
+/// This many copies of one message within a second are a storm. No heartbeat is as frequent.
+const MAX_REPEATS_PER_SECOND: u32 = 500;

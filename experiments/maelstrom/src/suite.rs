@@ -7,21 +7,22 @@ use std::path::PathBuf;
 use tidemark_harness::backend::Progress;
 use tidemark_real::programs::TimeMode;
 
+/// A workload to test programs with, and the options of `tidemark test -w`.
 pub struct WorkloadSuite<'a> {
     pub workload: &'static WorkloadEntry,
-    /// Each round has its own seed.
+    /// The settings of every round, except that each round replaces the seed.
     pub settings: Settings,
-    /// `None` for virtual time if a program speaks lockstep.
+    /// Real or virtual time. `None` chooses virtual time if the program supports the lockstep protocol.
     pub time: Option<TimeMode>,
-    /// Whether to measure the time to converge; `None` for only in the simulator, or for a goal.
+    /// Whether to measure the time to converge. `None` measures it only in the simulator, or if a goal needs it.
     pub probes: Option<bool>,
     pub goals: Vec<Goal>,
     pub out: PathBuf,
     /// Whether to print what the nodes log.
     pub shows_logs: bool,
-    /// What to add when nodes do not pass, with a line break; may be empty.
+    /// Advice to print when a test does not pass. It is empty, or ends with a line break.
     pub hint: &'static str,
-    /// The command line that runs one program with one seed.
+    /// Builds the command line that repeats the test for one program and one seed.
     pub replay: &'a dyn Fn(&str, u64) -> String,
     pub progress: &'a Progress,
     /// Whether the heading was printed; several programs share it.

@@ -15,11 +15,12 @@ use tidemark_real::programs::{Command, TimeMode};
 use tidemark_results::record::fresh_folder;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 
-/// How a program is run.
+/// How to start a program. It is adjusted when a start shows what the program needs.
 #[derive(Clone, Copy)]
 struct ExecutionMode {
+    /// `None` until the user or the program has chosen; the program then runs in real time.
     time: Option<TimeMode>,
-    /// How often it has died of `init`.
+    /// How often the program has exited on receiving `init`.
     deaths: u8,
 }
 
@@ -46,26 +47,27 @@ impl TestSuite for WorkloadSuite<'_> {
         let overload = world.overload();
         world.host.end().class(ErrorClass::File)?;
         let mut figures = figures(&world);
-        // Reads can make nodes catch up, so the run that is judged has none before the final ones.
-        let is_asked = self.goals.iter().any(Goal::needs_probes);
-        let has_probes = self.probes.unwrap_or(is_asked || world.host.is_virtual());
+        // Reads can make nodes catch up, so the run that is judged has none before the final ones. A second run measures the time to
+        // converge.
+        let goal_needs_probes = self.goals.iter().any(Goal::needs_probes);
+        let has_probes = self
+            .probes
+            .unwrap_or(goal_needs_probes || world.host.is_virtual());
         if let Some(figures) = figures
             .as_mut()
-            .filter(|it| has_probes && it.has_converged())
+            .filter(|figures| has_probes && figures.has_converged())
         {
-            let (settings, folder) = (
-                Settings {
-                    probes: true,
-                    shows_messages: false,
-                    ..settings.clone()
-                },
-                folder.join("probes"),
-            );
+            let settings = Settings {
+                probes: true,
+                shows_messages: false,
+                ..settings.clone()
+            };
+            let folder = folder.join("probes");
             let mut probed = self
                 .run(&command, &settings, &folder, &mut mode)
                 .map_err(|error| with_logs(error, &folder, ""))?;
             probed.host.end().class(ErrorClass::File)?;
-            figures.converged = self::figures(&probed).and_then(|it| it.converged);
+            figures.converged = self::figures(&probed).and_then(|figures| figures.converged);
         }
         let analysis = Analysis::of(&world, self, (figures, overload), &folder)?;
         write(
@@ -80,8 +82,10 @@ impl TestSuite for WorkloadSuite<'_> {
 }
 
 impl WorkloadSuite<'_> {
-    /// Runs the workload to its end. A program first gets Maelstrom's messages in real time. It starts again in virtual time if it can, or
-    /// with the field `now` if it has died of `init`. If that does not help, a third start leaves the error of the first.
+    /// Runs the workload to its end, restarting the program if it needs another mode.
+    ///
+    /// A program first gets Maelstrom's messages in real time. It is restarted in virtual time if it supports that. If it exits on `init`,
+    /// it is restarted with the extra field `now`. If it exits again, a third start without that field reproduces the original error.
     fn run<'a>(
         &self,
         command: &'a Command,

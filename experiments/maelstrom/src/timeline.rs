@@ -1,8 +1,8 @@
-//! A test over time: its faults, errors and latencies. They show what a pass has been through.
+//! A test over time: its faults, errors and latencies. They show what the nodes went through, even if the test passed.
 
 use crate::availability::{commonest, counted};
 use crate::history::{Operation, TestPhase};
-use crate::network::MOST_TOLD;
+use crate::network::MAX_LISTED_PARTITIONS;
 use crate::world::World;
 use serde::Serialize;
 use std::time::Duration;
@@ -10,14 +10,15 @@ use tidemark_report::plot::Requests;
 use tidemark_report::table::{Table, table};
 use tidemark_stats::words::{self, count, milliseconds, none, seconds};
 
+/// The course of a test, for the report.
 pub(crate) struct Timeline {
     pub(crate) periods: Vec<Period>,
     pub(crate) requests: Requests,
-    /// The first partitions, and the commonest error.
+    /// Sentences about the first partitions, the commonest error, and any extension of the load.
     pub(crate) sentences: Vec<String>,
 }
 
-/// A part of the load, or all that follows it. A request belongs to the period in which it began.
+/// The counts for one fifth of the load, or for all the time after the load. A request belongs to the period in which it began.
 #[derive(Default, Serialize)]
 pub(crate) struct Period {
     from_s: f64,
@@ -25,30 +26,32 @@ pub(crate) struct Period {
     errors: u64,
     timeouts: u64,
     lost_messages: u64,
-    /// Of the requests that were served.
+    /// The median latency of the requests that were served.
     latency_p50_ms: Option<f64>,
     latency_max_ms: Option<f64>,
 }
 
 impl Timeline {
     pub(crate) fn of(world: &World<'_>) -> Self {
-        let (history, network) = (&world.clients.history, &world.network);
-        let all = || counted(history).map(|(_, it)| it);
+        let history = &world.clients.history;
+        let network = &world.network;
+        let operations = || counted(history).map(|(_, operation)| operation);
         let mut requests = Requests::default();
-        for it in all().filter(|it| it.end > it.start) {
+        for operation in operations().filter(|operation| operation.end > operation.start) {
             let point = (
-                it.start.at.as_secs_f64(),
-                (it.end.at - it.start.at).as_secs_f64() * 1e3,
+                operation.start.at.as_secs_f64(),
+                (operation.end.at - operation.start.at).as_secs_f64() * 1e3,
             );
-            requests.by_outcome[class(it)].push(point);
+            requests.by_outcome[outcome_index(operation)].push(point);
         }
         requests.faults.extend(
             network
                 .partitions
                 .iter()
-                .map(|it| (it.from.as_secs_f64(), it.until.as_secs_f64())),
+                .map(|partition| (partition.from.as_secs_f64(), partition.until.as_secs_f64())),
         );
-        let (begin, length) = (world.clients.load.0, world.clients.time_limit());
+        let begin = world.clients.load_start;
+        let length = world.clients.time_limit();
         let starts: Vec<_> = (0..=PERIODS)
             .map(|step| begin + length * step / PERIODS)
             .collect();
@@ -57,7 +60,8 @@ impl Timeline {
             let is_within =
                 |at: f64| (span.start.as_secs_f64()..span.end.as_secs_f64()).contains(&at);
             let [mut served, errors, timeouts] = requests.by_outcome.each_ref().map(|points| {
-                Vec::from_iter(points.iter().filter(|it| is_within(it.0)).map(|it| it.1))
+                let within = points.iter().filter(|(start_s, _)| is_within(*start_s));
+                Vec::from_iter(within.map(|(_, latency_ms)| *latency_ms))
             });
             served.sort_by(f64::total_cmp);
             Period {
@@ -76,22 +80,24 @@ impl Timeline {
         let mut sentences: Vec<_> = network
             .partitions
             .iter()
-            .take(MOST_TOLD)
-            .map(|it| it.sentence(end))
+            .take(MAX_LISTED_PARTITIONS)
+            .map(|partition| partition.sentence(end))
             .collect();
-        let more = network.partitions.len() - sentences.len();
-        sentences.extend((more > 0).then(|| {
-            format!(
-                "{} followed.",
-                words::counted(more as u64, "more partitions")
-            )
-        }));
-        let errors = || all().filter(|it| class(it) == 1);
-        sentences.extend(errors().next().map(|_| commonest(errors())));
-        if let Some(last) = all().rfind(|it| it.stage == TestPhase::Retry) {
-            let more = seconds(last.start.at.saturating_sub(begin + length).as_secs_f64());
+        let unlisted = network.partitions.len() - sentences.len();
+        if unlisted > 0 {
             sentences.push(format!(
-                "The nodes had stopped serving when the load was to end, so it went on for {more}."
+                "{} followed.",
+                words::counted(unlisted as u64, "more partitions")
+            ));
+        }
+        let errors = || operations().filter(|operation| outcome_index(operation) == ERROR);
+        if errors().next().is_some() {
+            sentences.push(commonest(errors()));
+        }
+        if let Some(last) = operations().rfind(|operation| operation.stage == TestPhase::Retry) {
+            let overtime = seconds(last.start.at.saturating_sub(begin + length).as_secs_f64());
+            sentences.push(format!(
+                "The nodes had stopped serving when the load was to end, so it went on for {overtime}."
             ));
         }
         Self {
@@ -102,12 +108,18 @@ impl Timeline {
     }
 
     pub(crate) fn table(&self) -> Table {
-        let row = |it: &Period| {
-            let counts = [it.served, it.errors, it.timeouts, it.lost_messages].map(count);
-            let latencies =
-                [it.latency_p50_ms, it.latency_max_ms].map(|ms| ms.map_or_else(none, milliseconds));
+        let row = |period: &Period| {
+            let counts = [
+                period.served,
+                period.errors,
+                period.timeouts,
+                period.lost_messages,
+            ]
+            .map(count);
+            let latencies = [period.latency_p50_ms, period.latency_max_ms]
+                .map(|ms| ms.map_or_else(none, milliseconds));
             Vec::from_iter(
-                [format!("{:.1} s", it.from_s)]
+                [format!("{:.1} s", period.from_s)]
                     .into_iter()
                     .chain(counts)
                     .chain(latencies),
@@ -128,13 +140,20 @@ impl Timeline {
     }
 }
 
-/// The place of a request in [`Requests::by_outcome`].
-fn class(operation: &Operation) -> usize {
-    match operation.error {
-        _ if operation.is_served() => 0,
-        Some(_) => 1,
-        None => 2,
+/// The index of the list in [`Requests::by_outcome`] to which a request belongs.
+fn outcome_index(operation: &Operation) -> usize {
+    if operation.is_served() {
+        SERVED
+    } else if operation.error.is_some() {
+        ERROR
+    } else {
+        TIMEOUT
     }
 }
 
+// Indices into `Requests::by_outcome`.
+const SERVED: usize = 0;
+const ERROR: usize = 1;
+const TIMEOUT: usize = 2;
+/// The number of periods into which the load is divided.
 const PERIODS: u32 = 5;

@@ -5,7 +5,7 @@ use crate::driver::claim;
 use crate::evidence::Evidence;
 use crate::figures::TestMetrics;
 use crate::history::{CheckResult, Operation, STOPPED, Violation};
-use crate::network::{MOST_TOLD, Partition};
+use crate::network::{MAX_LISTED_PARTITIONS, Partition};
 use crate::staleness::Staleness;
 use crate::suite::WorkloadSuite;
 use crate::world::World;
@@ -17,41 +17,43 @@ use tidemark_verdict::{
     Chances, ClaimSource, Incident, NotJudgedReason, Overload, ReasonKind, Status, Verdict,
 };
 
+/// Everything that the report says about a finished test.
 pub(crate) struct Analysis {
     pub(crate) verdict: Verdict,
-    /// Of the first promise that is broken.
+    /// The evidence for the first broken promise.
     pub(crate) failure: Option<Evidence>,
-    /// `None` if the test stopped at a wrong answer.
+    /// The measurements; `None` if the test stopped at a wrong answer.
     pub(crate) figures: Option<TestMetrics>,
     pub(crate) notes: Vec<String>,
 }
 
 impl Analysis {
+    /// Judges a finished test: the workload's promise, that requests are served, and each goal.
     pub(crate) fn of(
         world: &World<'_>,
         suite: &WorkloadSuite<'_>,
         (figures, overload): (Option<TestMetrics>, Option<Overload>),
         folder: &Path,
     ) -> anyhow::Result<Self> {
-        let (history, workload) = (&world.clients.history, &world.clients.workload);
-        let (settings, partitions) = (&suite.settings, &world.network.partitions);
-        let is_whole = world.clients.failure.is_none();
-        let silent = availability::silent_nodes(history, partitions).into_iter();
-        let silent = silent.map(|node| Incident::SilentNode {
-            node: settings.nodes[node].clone(),
-        });
-        let idle = (settings.partitions.is_some() && world.network.is_idle()).then(|| {
-            Incident::IdleFault {
-                fault: PARTITION.to_owned(),
+        let history = &world.clients.history;
+        let workload = &world.clients.workload;
+        let settings = &suite.settings;
+        let partitions = &world.network.partitions;
+        let mut incidents = Vec::from_iter(overload.map(Incident::Overload));
+        // Silent nodes and idle partitions are reported only for a test that ran to its end.
+        if world.clients.failure.is_none() {
+            for node in availability::silent_nodes(history, partitions) {
+                incidents.push(Incident::SilentNode {
+                    node: settings.nodes[node].clone(),
+                });
             }
-        });
-        let incidents = silent.chain(idle).filter(|_| is_whole);
-        let mut verdict = Verdict::new(
-            overload
-                .map(Incident::Overload)
-                .into_iter()
-                .chain(incidents),
-        );
+            if settings.partitions.is_some() && world.network.is_idle() {
+                incidents.push(Incident::IdleFault {
+                    fault: PARTITION.to_owned(),
+                });
+            }
+        }
+        let mut verdict = Verdict::new(incidents);
         let (answers, served) = match world.clients.failure.clone() {
             Some(failure) => (
                 CheckResult::Wrong(failure),
@@ -69,9 +71,11 @@ impl Analysis {
         let chances = chances(world, suite);
         let mut failure = None;
         for (statement, finding) in [(suite.workload.about, answers), (SERVED, served)] {
-            let mut found = None;
+            let mut gathered_evidence = None;
             let mut chances = chances.clone();
-            if let Some(cause) = workload.gap(history).filter(|_| statement != SERVED) {
+            if let Some(cause) = workload.coverage_gap(history)
+                && statement != SERVED
+            {
                 chances.withdraw(
                     None,
                     NotJudgedReason::new(
@@ -82,15 +86,20 @@ impl Analysis {
                 );
             }
             let explain = |failure| {
-                Ok(found
-                    .insert(evidence(failure, history, &world.network.cuts(), folder)?)
+                Ok(gathered_evidence
+                    .insert(evidence(
+                        failure,
+                        history,
+                        &world.network.lossy_partitions(),
+                        folder,
+                    )?)
                     .to_string())
             };
             if let Status::Broken { .. } = verdict.judge(
                 ClaimSource::Promise,
                 claim(statement, (finding, chances), explain)?,
             ) {
-                failure = failure.or(found);
+                failure = failure.or(gathered_evidence);
             }
         }
         for goal in &suite.goals {
@@ -101,7 +110,7 @@ impl Analysis {
         }
         let mut notes = figures
             .as_ref()
-            .map(|it| notes(world, suite, it))
+            .map(|figures| notes(world, suite, figures))
             .unwrap_or_default();
         if Journal::is_cut_short(folder) {
             notes.push("The later messages between nodes are missing in messages.jsonl, because it is full.".to_owned());
@@ -115,14 +124,23 @@ impl Analysis {
     }
 }
 
-/// `None` if the test stopped at a wrong answer.
+/// Computes the figures of a finished test; `None` if the test stopped at a wrong answer.
 pub(crate) fn figures(world: &World<'_>) -> Option<TestMetrics> {
-    let clients = Some(&world.clients).filter(|it| it.failure.is_none())?;
-    let sightings = clients.workload.sightings(&clients.history);
-    let staleness = sightings.map(|it| Staleness::of(&it, &clients.history, &world.network.cuts()));
+    let clients = &world.clients;
+    if clients.failure.is_some() {
+        return None;
+    }
+    let observations = clients.workload.read_observations(&clients.history);
+    let staleness = observations.map(|observations| {
+        Staleness::of(
+            &observations,
+            &clients.history,
+            &world.network.lossy_partitions(),
+        )
+    });
     let load = (
-        clients.load.0,
-        clients.has_probed().then_some(clients.load.1),
+        clients.load_start,
+        clients.has_probed().then_some(clients.load_end),
     );
     Some(TestMetrics::new(
         &clients.history,
@@ -132,13 +150,15 @@ pub(crate) fn figures(world: &World<'_>) -> Option<TestMetrics> {
     ))
 }
 
-/// The requests that were served: by each node that is meant to, and since the first partition that lost a message.
+/// Counts the chances that the claims had to break: the served requests in total, per node, and since the first partition that lost a
+/// message.
 fn chances(world: &World<'_>, suite: &WorkloadSuite<'_>) -> Chances {
-    let (history, network) = (&world.clients.history, &world.network);
+    let history = &world.clients.history;
+    let network = &world.network;
     let name = |node: usize| suite.settings.nodes[node].clone();
     let served = availability::counted(history)
-        .map(|it| it.1)
-        .filter(|it| it.is_served());
+        .map(|(_, operation)| operation)
+        .filter(|operation| operation.is_served());
     let mut chances = Chances::new(served.clone().count() as u64, "answers");
     for operation in served.clone() {
         *chances.nodes.entry(name(operation.node)).or_default() += 1;
@@ -147,8 +167,8 @@ fn chances(world: &World<'_>, suite: &WorkloadSuite<'_>) -> Chances {
     chances
         .nodes
         .extend(silent.into_iter().map(|node| (name(node), 0)));
-    if let Some(first) = network.cuts().first() {
-        let later = served.filter(|it| it.start.at >= first.from);
+    if let Some(first) = network.lossy_partitions().first() {
+        let later = served.filter(|operation| operation.start.at >= first.from);
         chances
             .faults
             .insert(PARTITION.to_owned(), later.count() as u64);
@@ -159,7 +179,7 @@ fn chances(world: &World<'_>, suite: &WorkloadSuite<'_>) -> Chances {
     chances
 }
 
-/// `partitions` are those that lost a message.
+/// Gathers the evidence for a violation, and names the partitions that may have caused it. `partitions` are those that lost a message.
 fn evidence(
     failure: Violation,
     history: &[Operation],
@@ -178,34 +198,41 @@ fn evidence(
         failure.traced.map(Into::into).as_ref(),
     )?;
     let (from, until) = evidence.span;
-    let meanwhile = || partitions.iter().filter(|it| it.overlaps(from, until));
-    let mut behind: Vec<_> = meanwhile()
-        .filter(|it| evidence.losses().any(|at| it.overlaps(at, at)))
-        .collect();
-    if behind.is_empty() {
-        behind = meanwhile().collect();
-    }
-    // A partition that has ended may have left the nodes with different states.
-    behind.extend(
+    let meanwhile = || {
         partitions
             .iter()
-            .rfind(|it| it.from <= from)
-            .filter(|_| behind.is_empty()),
-    );
+            .filter(|partition| partition.overlaps(from, until))
+    };
+    // Prefer the partitions that lost one of the messages in the diagram.
+    let mut suspects: Vec<_> = meanwhile()
+        .filter(|partition| evidence.losses().any(|at| partition.overlaps(at, at)))
+        .collect();
+    if suspects.is_empty() {
+        suspects = meanwhile().collect();
+    }
+    // A partition that has ended may have left the nodes with different states.
+    if suspects.is_empty() {
+        suspects.extend(partitions.iter().rfind(|partition| partition.from <= from));
+    }
     let end = history.last().map_or(Duration::ZERO, |last| last.end.at);
+    if suspects.is_empty() {
+        evidence
+            .faults
+            .push("The network had lost no message.".to_owned());
+    }
     evidence.faults.extend(
-        behind
-            .is_empty()
-            .then(|| "The network had lost no message.".to_owned()),
+        suspects
+            .iter()
+            .take(MAX_LISTED_PARTITIONS)
+            .map(|partition| partition.sentence(end)),
     );
-    evidence
-        .faults
-        .extend(behind.iter().take(MOST_TOLD).map(|it| it.sentence(end)));
     Ok(evidence)
 }
 
+/// The caveats and hints that the report prints below the figures.
 fn notes(world: &World<'_>, suite: &WorkloadSuite<'_>, figures: &TestMetrics) -> Vec<String> {
-    let (settings, clients) = (&suite.settings, &world.clients);
+    let settings = &suite.settings;
+    let clients = &world.clients;
     let mut notes = clients.workload.notes();
     notes.extend(world.notes.values().chain(clients.notes.values()).cloned());
     if settings.partitions.is_some() && world.network.is_unused() {
@@ -230,10 +257,9 @@ fn notes(world: &World<'_>, suite: &WorkloadSuite<'_>, figures: &TestMetrics) ->
         notes.push("To measure the time to converge in a second run, add --probes.".to_owned());
     }
     let expected = settings.rate * settings.time_limit.as_secs_f64();
-    if let Some(rate) = figures
-        .rate
-        .filter(|rate| *rate < BEHIND * settings.rate && expected >= MANY)
-    {
+    if let Some(rate) = figures.rate.filter(|rate| {
+        *rate < LOW_RATE_SHARE * settings.rate && expected >= MIN_OPERATIONS_FOR_RATE_NOTE
+    }) {
         notes.push(format!("The clients reached {} of {} operations per second, because each waits for its answer. Raise --concurrency for more.", number(rate), number(settings.rate)));
     }
     notes
@@ -241,6 +267,7 @@ fn notes(world: &World<'_>, suite: &WorkloadSuite<'_>, figures: &TestMetrics) ->
 
 const PARTITION: &str = "partition";
 const SERVED: &str = "requests are served";
-/// Below this share of the rate, and with this many operations, chance does not explain it.
-const BEHIND: f64 = 0.8;
-const MANY: f64 = 100.0;
+/// The report notes a rate below this share of the requested rate.
+const LOW_RATE_SHARE: f64 = 0.8;
+/// With fewer expected operations than this, a low rate may be due to randomness.
+const MIN_OPERATIONS_FOR_RATE_NOTE: f64 = 100.0;

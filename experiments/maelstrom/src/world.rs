@@ -19,21 +19,22 @@ use tidemark_stats::spread::MS;
 use tidemark_support::terminal::escaped;
 use tidemark_verdict::Overload;
 
+/// One running test: the node programs, the network between them, and the clients.
 pub(crate) struct World<'a> {
     settings: &'a Settings,
     pub(crate) host: ProgramHost<'a, ClientTimer>,
     pub(crate) network: Network,
     pub(crate) clients: Clients<'a>,
-    /// The number of messages whose `src` and `dest` are no clients.
+    /// The number of messages between nodes and services, as opposed to those from or to clients.
     pub(crate) between_servers: u64,
-    /// The first of each kind of message that is allowed, but probably a mistake.
+    /// For each kind of message that is allowed but probably a mistake, a note about its first occurrence.
     pub(crate) notes: BTreeMap<&'static str, String>,
     /// The nodes that have sent a request to themselves.
     self_callers: BTreeSet<String>,
     storm: MessageStormDetector,
-    /// From the start of the load on, in real time.
+    /// Watches whether the machine keeps up. Set from the start of the load on, and only in real time.
     monitor: Option<OverloadMonitor>,
-    /// By how much the timeout of each request before the load was postponed.
+    /// For each request before the load, by how much its timeout was postponed because the machine stalled.
     extensions: BTreeMap<usize, Duration>,
     is_over: bool,
 }
@@ -45,7 +46,7 @@ impl<'a> World<'a> {
         options: HostOptions<'a>,
     ) -> anyhow::Result<Self> {
         let mut host = ProgramHost::start(options)?;
-        let more = match host.begin() {
+        let extra_init_fields = match host.begin() {
             Some(_) => Value::Null,
             None => json!({ "lockstep": true, "seed": settings.seed }),
         };
@@ -53,7 +54,12 @@ impl<'a> World<'a> {
             settings,
             host,
             network: Network::new(settings),
-            clients: Clients::new(settings, (workload.build)(settings), Duration::ZERO, &more),
+            clients: Clients::new(
+                settings,
+                (workload.build)(settings),
+                Duration::ZERO,
+                &extra_init_fields,
+            ),
             between_servers: 0,
             notes: BTreeMap::new(),
             self_callers: BTreeSet::new(),
@@ -64,14 +70,14 @@ impl<'a> World<'a> {
         })
     }
 
-    /// Goes on for a moment. Returns `false` once the test is over.
+    /// Handles the next event. Returns `false` once the test is over.
     pub(crate) fn step(&mut self) -> anyhow::Result<bool> {
         self.apply_actions()?;
         if self.is_over || self.clients.failure.is_some() {
             return Ok(false);
         }
         match self.host.step()? {
-            Some(HostEvent::Alarm(due, alarm)) => self.ring(due, alarm),
+            Some(HostEvent::Alarm(due, alarm)) => self.on_timer(due, alarm),
             Some(HostEvent::Answer(post)) => self.answer(&post)?,
             Some(HostEvent::Message(post)) => {
                 self.inspect(&post)?;
@@ -79,14 +85,15 @@ impl<'a> World<'a> {
             }
             Some(HostEvent::Bounce(_)) | None => {}
         }
+        // A stall of the machine can explain a missing reply, so the node is not blamed for it.
         match self.clients.suspicions.judge(self.host.now()) {
             Err(mistake) if !self.has_stalled() => Err(mistake),
             Ok(()) | Err(_) => Ok(true),
         }
     }
 
-    /// Passes an alarm to the clients. Before the load, a node gets back the time for which the machine stalled.
-    fn ring(&mut self, due: Duration, alarm: ClientTimer) {
+    /// Passes a timer to the clients. Before the load, a timeout is postponed by the time for which the machine stalled.
+    fn on_timer(&mut self, due: Duration, alarm: ClientTimer) {
         if let ClientTimer::Timeout { operation, .. } = alarm
             && self.monitor.is_none()
             && !self.host.is_virtual()
@@ -102,21 +109,22 @@ impl<'a> World<'a> {
                     .set_alarm(due + stalled.saturating_sub(granted), alarm);
             }
         }
-        self.clients.ring(self.host.now(), due, alarm);
+        self.clients.on_timer(self.host.now(), due, alarm);
     }
 
     fn has_stalled(&self) -> bool {
         matches!(self.overload(), Some(Overload::Stall { .. }))
     }
 
-    /// How this machine has fallen behind so far, if it has.
+    /// The way in which this machine has been overloaded so far, if any: a stall, or messages that were delivered late.
     pub(crate) fn overload(&self) -> Option<Overload> {
         let ms = self.host.lateness.quantile(0.99, MS);
-        let is_late = ms > LATE_MS.max(self.settings.latency.as_secs_f64() * 1e3 / 5.0);
+        let is_late = ms > MIN_LATENESS_MS.max(self.settings.latency.as_secs_f64() * 1e3 / 5.0);
         let late = is_late.then_some(Overload::LateMessages { share: 0.01, ms });
         self.monitor.as_ref()?.overload().or(late)
     }
 
+    /// Carries out the actions that the clients have requested.
     fn apply_actions(&mut self) -> anyhow::Result<()> {
         for action in std::mem::take(&mut self.clients.actions) {
             match action {
@@ -156,20 +164,22 @@ impl<'a> World<'a> {
             .host
             .place(post.src())
             .zip(self.host.place(&post.message.dest));
-        let delay = match is_client(post.src()) {
-            true => Some(Duration::ZERO),
-            false => self.network.carry(self.host.now(), ends),
+        let delay = if is_client(post.src()) {
+            Some(Duration::ZERO)
+        } else {
+            self.network.carry(self.host.now(), ends)
         };
-        // Without a least delay, no two operations would overlap in virtual time.
-        let least = if self.host.is_virtual() {
+        // Without a minimum delay, no two operations would overlap in virtual time.
+        let min_delay = if self.host.is_virtual() {
             HOP
         } else {
             Duration::ZERO
         };
         self.between_servers += u64::from(!is_client(post.src()));
-        self.post(post, delay.map(|delay| delay.max(least)), operation)
+        self.post(post, delay.map(|delay| delay.max(min_delay)), operation)
     }
 
+    /// Delivers a node's message to a client.
     fn answer(&mut self, post: &OutgoingMessage) -> anyhow::Result<()> {
         let OutgoingMessage {
             from,
@@ -184,10 +194,11 @@ impl<'a> World<'a> {
         let answered = self
             .clients
             .on_reply(self.host.now(), (from, client), (message, line))?;
-        let operation = answered.map(|it| self.clients.history[it].name.clone());
+        let operation = answered.map(|id| self.clients.history[id].name.clone());
         self.post(post, Some(Duration::ZERO), operation)
     }
 
+    /// Hands a message to the host for delivery after `delay`, or as lost if that is `None`. Prints it if the user asked for that.
     fn post(
         &mut self,
         post: &OutgoingMessage,
@@ -195,10 +206,8 @@ impl<'a> World<'a> {
         operation: Option<String>,
     ) -> anyhow::Result<()> {
         if self.settings.shows_messages {
-            let (body, fate) = (
-                escaped(post.message.body.get()),
-                if delay.is_some() { "" } else { " (lost)" },
-            );
+            let body = escaped(post.message.body.get());
+            let fate = if delay.is_some() { "" } else { " (lost)" };
             eprintln!(
                 "{} {} → {}: {body}{fate}",
                 clock(self.host.now()),
@@ -217,7 +226,8 @@ impl<'a> World<'a> {
             line,
             ..
         } = post;
-        let (src, now) = (post.src(), self.host.now());
+        let src = post.src();
+        let now = self.host.now();
         if self.host.place(from).is_none() {
             return Ok(());
         }
@@ -227,6 +237,7 @@ impl<'a> World<'a> {
             "{from} sent a message as {src:?}: {}\nExpected \"src\": \"{from}\", the \"node_id\" of \"init\".",
             clipped(line)
         );
+        // A reply that a node sends to itself, without ever having sent itself a request, was probably meant for a client.
         if message.dest == *from {
             let body = message.fields();
             if body.get("in_reply_to").is_none() && !text(&body, "type").ends_with("_ok") {
@@ -256,6 +267,7 @@ impl<'a> World<'a> {
         Ok(())
     }
 
+    /// Adds a note if a node left out `src`, which Maelstrom requires.
     fn note_missing_src(
         &mut self,
         OutgoingMessage {
@@ -276,7 +288,7 @@ impl<'a> World<'a> {
         }
     }
 
-    /// The error for a node that does not answer requests like this one.
+    /// Builds the error that says that a node does not answer requests of this operation's type.
     fn silence(&mut self, operation: usize) -> anyhow::Error {
         let operation = &self.clients.history[operation];
         let kind = operation.kind();
@@ -292,4 +304,5 @@ impl<'a> World<'a> {
     }
 }
 
-const LATE_MS: f64 = 20.0;
+/// Messages count as late if 1% of them are delayed by more than this, and by more than a fifth of the mean latency.
+const MIN_LATENESS_MS: f64 = 20.0;

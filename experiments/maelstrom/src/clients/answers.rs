@@ -1,4 +1,4 @@
-//! What clients do with the messages that reach them, and when none does.
+//! How clients handle replies and timeouts.
 
 use super::{ClientAction, Clients};
 use crate::history::{TestPhase, Violation};
@@ -12,7 +12,7 @@ use tidemark_real::programs::message::{Message, clipped, is_definite, text};
 use tidemark_real::programs::mistakes::{is_meant_for, is_unsupported, refused_init, stray};
 
 impl Clients<'_> {
-    /// Takes a message of `node` for a client. Returns the request that it answers, if that is still open.
+    /// Handles a message from `node` to a client. Returns the id of the request that it answers, if that request is still open.
     pub(crate) fn on_reply(
         &mut self,
         now: Duration,
@@ -28,19 +28,24 @@ impl Clients<'_> {
             clipped(line)
         );
         let id = body["in_reply_to"].as_u64();
-        let asked = &mut self.clients[client];
-        let Some(operation) = asked.open.filter(|_| id == Some(asked.sent)) else {
-            match id.and_then(|id| asked.late.remove(&id)) {
+        let client_state = &mut self.clients[client];
+        let answered_request = if id == Some(client_state.sent) {
+            client_state.open
+        } else {
+            None
+        };
+        let Some(operation) = answered_request else {
+            match id.and_then(|id| client_state.late.remove(&id)) {
+                // The reply is too late to count, but shows that the nodes answer this type of request.
                 Some(late) => {
-                    _ = self
-                        .unanswered
-                        .insert(self.history[late].kind().to_owned(), None)
+                    self.unanswered
+                        .insert(self.history[late].kind().to_owned(), None);
                 }
                 None => self.suspect(now, node, (&message.dest, &body), line),
             }
             return Ok(None);
         };
-        self.history[operation].end = self.moment();
+        self.history[operation].end = self.next_moment();
         let kind = self.history[operation].kind().to_owned();
         let mistake = |expected: &str| {
             format!(
@@ -81,17 +86,19 @@ impl Clients<'_> {
         }
         if is_unsupported(&body) {
             let expected = || mistake(&format!("It has served no such request.{OTHER_WORKLOAD}"));
-            // Some nodes refuse like this unless they are the leader.
+            // Some nodes refuse like this unless they are the leader. So suspect a mistake only if every node has refused, or after many
+            // refusals.
             let refusals = self.refusals.entry(kind.clone()).or_default();
             refusals.push(entry.node);
             let nodes = self.settings.nodes.len().min(self.workers.len());
             if refusals.len() > 10 * nodes || (0..nodes).all(|node| refusals.contains(&node)) {
-                let elected = self.load.0 + self.workload.patience() - self.workload.timeout();
+                let elected = self.load_start + self.workload.patience() - self.workload.timeout();
                 self.suspicions.raise(now.max(elected), &kind, expected);
                 refusals.clear();
             }
         } else if id != Some(1) || entry.stage == TestPhase::Setup {
-            // A node that always says "in_reply_to": 1 answers the first request of each client.
+            // A node that always says "in_reply_to": 1 answers the first request of each client, so such a reply does not clear the
+            // suspicion.
             self.suspicions.clear(&kind);
         }
         let answer = NodeReply {
@@ -100,28 +107,15 @@ impl Clients<'_> {
             raw: &message.body,
             result: Cell::default(),
         };
-        let heard = match is_ok && entry.stage != TestPhase::Setup {
-            true => self.workload.on_reply(&self.history, &answer),
-            false => Ok(None),
+        let follow_up = if is_ok && entry.stage != TestPhase::Setup {
+            self.workload.on_reply(&self.history, &answer)
+        } else {
+            Ok(None)
         };
-        let is_extra = |name: &&String| {
-            !["type", "msg_id", "in_reply_to", answer.result.get()].contains(&name.as_str())
-        };
-        if let Some(name) = body
-            .as_object()
-            .filter(|_| is_ok)
-            .and_then(|it| it.keys().find(is_extra))
-            && kind != "init"
-        {
-            let note = || {
-                format!(
-                    "Maelstrom rejects the field {:?} in {kind}_ok.",
-                    clipped(name)
-                )
-            };
-            self.notes.entry(kind.clone()).or_insert_with(note);
+        if is_ok && kind != "init" {
+            self.note_extra_field(&kind, &answer);
         }
-        match heard {
+        match follow_up {
             Ok(follow_up) => self.finish(client, operation, follow_up),
             Err(mut failure) => {
                 failure.sentence = mistake(&failure.sentence);
@@ -132,7 +126,26 @@ impl Clients<'_> {
         Ok(Some(operation))
     }
 
-    /// Looks at a message of a node to a client or to itself that answers no request.
+    /// Adds a note if a successful reply has a field that the workload did not read, because Maelstrom would reject that reply.
+    fn note_extra_field(&mut self, kind: &str, reply: &NodeReply<'_>) {
+        let is_extra = |name: &&String| {
+            !["type", "msg_id", "in_reply_to", reply.result.get()].contains(&name.as_str())
+        };
+        if let Some(fields) = reply.body.as_object()
+            && let Some(name) = fields.keys().find(is_extra)
+        {
+            let note = || {
+                format!(
+                    "Maelstrom rejects the field {:?} in {kind}_ok.",
+                    clipped(name)
+                )
+            };
+            self.notes.entry(kind.to_owned()).or_insert_with(note);
+        }
+    }
+
+    /// Handles a message from a node to a client or to itself that answers no request. If it looks like a misaddressed reply to an open
+    /// request, raises a suspicion.
     pub(crate) fn suspect(
         &mut self,
         now: Duration,
@@ -140,32 +153,38 @@ impl Clients<'_> {
         (dest, body): (&str, &Value),
         line: &str,
     ) {
-        let is_meant = |client: &usize| {
+        let awaits_such_reply = |client: &usize| {
             let open = self.clients[*client].open;
             open.is_some_and(|open| is_meant_for(self.history[open].kind(), body))
         };
-        let has_id = |client: &usize| body["in_reply_to"] == self.clients[*client].sent;
+        let has_matching_id = |client: &usize| body["in_reply_to"] == self.clients[*client].sent;
         let setup = 0..self.clients.len().min(2 * self.settings.nodes.len());
-        let others = setup.chain(self.workers.iter().filter_map(|worker| worker.client));
-        let named = self.find(dest).filter(is_meant);
-        let meant = named.or_else(|| others.filter(is_meant).find(has_id));
+        let active_clients = setup.chain(self.workers.iter().filter_map(|worker| worker.client));
+        let named = self.find(dest).filter(awaits_such_reply);
+        let intended_client = named.or_else(|| {
+            active_clients
+                .filter(awaits_such_reply)
+                .find(has_matching_id)
+        });
         if let Some((client, open)) =
-            meant.and_then(|client| Some((client, self.clients[client].open?)))
+            intended_client.and_then(|client| Some((client, self.clients[client].open?)))
         {
-            let asker = (format!("c{client}"), self.clients[client].sent);
-            let mistake = || stray(node, line, (dest, body), (&asker.0, asker.1));
+            let client_name = format!("c{client}");
+            let msg_id = self.clients[client].sent;
+            let mistake = || stray(node, line, (dest, body), (&client_name, msg_id));
             self.suspicions
                 .raise(now, self.history[open].kind(), mistake);
         }
     }
 
+    /// Gives up a request, unless it was answered. Reports silence if the nodes seem not to handle its type at all.
     pub(super) fn time_out(&mut self, client: usize, operation: usize) {
-        let asked = &mut self.clients[client];
-        if asked.open != Some(operation) {
+        let client_state = &mut self.clients[client];
+        if client_state.open != Some(operation) {
             return;
         }
-        asked.late.insert(asked.sent, operation);
-        self.history[operation].end = self.moment();
+        client_state.late.insert(client_state.sent, operation);
+        self.history[operation].end = self.next_moment();
         let entry = &self.history[operation];
         if entry.stage == TestPhase::Setup {
             return self.actions.push(ClientAction::Silence(operation));
@@ -173,11 +192,12 @@ impl Clients<'_> {
         let unanswered = self.unanswered.entry(entry.kind().to_owned());
         if let Some(count) = unanswered.or_insert(Some(0)) {
             *count += 1;
-            // A partition explains silence, and so does an election.
+            // A partition explains silence, and so does an election early in the load.
+
             let patience = self.workload.patience();
             if *count > 1
                 && self.settings.partitions.is_none()
-                && self.now >= self.load.0 + patience
+                && self.now >= self.load_start + patience
             {
                 self.actions.push(ClientAction::Silence(operation));
             }

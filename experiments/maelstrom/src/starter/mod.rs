@@ -2,13 +2,14 @@
 
 use crate::workload::WorkloadEntry;
 
-/// The text of a node for a workload; `None` for an unknown language.
+/// The source code of a starter node for a workload; `None` for an unknown language.
 #[must_use]
 pub fn text(language: &str, workload: &WorkloadEntry) -> Option<String> {
-    let (_, comment, whole) = FILES.iter().find(|(name, ..)| *name == language)?;
+    let (_, comment, source) = FILES.iter().find(|(name, ..)| *name == language)?;
     let marker = format!("{comment} workload: ");
-    let mut parts = whole.split(&marker);
-    let (mut text, mut function) = (parts.next()?.to_owned(), String::new());
+    let mut parts = source.split(&marker);
+    let mut text = parts.next()?.to_owned();
+    let mut function = String::new();
     for (names, part) in parts.filter_map(|part| part.split_once('\n')) {
         if names.split(' ').any(|name| name == workload.name) {
             function = name_in(language, names.split(' ').next()?);
@@ -20,7 +21,7 @@ pub fn text(language: &str, workload: &WorkloadEntry) -> Option<String> {
     Some(text)
 }
 
-/// `g-set` as the name of a function.
+/// Turns a workload's name into a function name: `g-set` becomes `g_set` in Python, and `gSet` in other languages.
 fn name_in(language: &str, workload: &str) -> String {
     let mut words = workload.split('-');
     let first = words.next().unwrap_or_default().to_owned();
@@ -30,7 +31,7 @@ fn name_in(language: &str, workload: &str) -> String {
     })
 }
 
-/// Each language with how its comments begin.
+/// For each language: its name, the start of its comments, and its starter file.
 const FILES: [(&str, &str, &str); 3] = [
     ("python", "#", include_str!("starter.py")),
     ("javascript", "//", include_str!("starter.js")),

@@ -18,29 +18,34 @@ pub(super) const ENTRY: WorkloadEntry = WorkloadEntry {
     },
 };
 
+/// The `topology` request, which tells a node the neighbours of every node.
 fn topology(
     Settings {
         nodes, topology, ..
     }: &Settings,
 ) -> Value {
-    let of = |node: usize| {
+    let entry_of = |node: usize| {
         let neighbours = neighbours(*topology, node, nodes.len()).into_iter();
         (
             nodes[node].clone(),
-            neighbours.map(|it| nodes[it].as_str()).collect(),
+            neighbours
+                .map(|neighbour| nodes[neighbour].as_str())
+                .collect(),
         )
     };
-    json!({ "type": "topology", "topology": Map::from_iter((0..nodes.len()).map(of)) })
+    json!({ "type": "topology", "topology": Map::from_iter((0..nodes.len()).map(entry_of)) })
 }
 
-/// In Maelstrom's order.
+/// The indices of a node's neighbours among `count` nodes, in the order in which Maelstrom lists them.
 fn neighbours(topology: Topology, node: usize, count: usize) -> Vec<usize> {
-    let all = match topology {
+    let candidates = match topology {
         Topology::Line => vec![node.checked_sub(1), Some(node + 1)],
-        Topology::Total => (0..count).map(|it| (it != node).then_some(it)).collect(),
+        Topology::Total => (0..count)
+            .map(|peer| (peer != node).then_some(peer))
+            .collect(),
         Topology::Tree(children) => {
             let below = (1..=children).map(|child| Some(node * children + child));
-            std::iter::once(node.checked_sub(1).map(|it| it / children))
+            std::iter::once(node.checked_sub(1).map(|previous| previous / children))
                 .chain(below)
                 .collect()
         }
@@ -51,7 +56,11 @@ fn neighbours(topology: Topology, node: usize, count: usize) -> Vec<usize> {
             vec![Some(node + side), node.checked_sub(side), right, left]
         }
     };
-    all.into_iter().flatten().filter(|it| *it < count).collect()
+    candidates
+        .into_iter()
+        .flatten()
+        .filter(|neighbour| *neighbour < count)
+        .collect()
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! What `g-counter` and `pn-counter` share: clients add small numbers, and read the sum.
 
-use super::{ClientStep, NodeReply, Workload, unread};
+use super::{ClientStep, NodeReply, Workload, check_final_reads_served};
 use crate::history::{CheckResult, Operation, TestPhase, Violation};
 use crate::settings::{Rng, Settings};
 use crate::staleness::ReadObservations;
@@ -11,21 +11,23 @@ use std::ops::RangeInclusive;
 use tidemark_core::event::Outcome;
 use tidemark_stats::words::counted;
 
+/// The counter workloads, and their checker.
 pub(super) struct Counter {
     nodes: Vec<String>,
+    /// The lowest delta that clients add: 0 for a counter that only grows.
     lowest_delta: i64,
-    /// What any subset of the deltas so far lies between.
+    /// The lowest and the highest sum of any subset of the deltas sent so far.
     bounds: (i64, i64),
-    /// The acknowledged adds, in the order of their answers.
+    /// The ids of the acknowledged adds, in the order of their replies.
     acknowledged: Vec<usize>,
-    /// The reads with their results.
+    /// The id of each read, with the value that it returned.
     reads: Vec<(usize, i64)>,
-    /// The sums that are right at the end, from the first read after the load on.
+    /// The sums that are correct at the end. Computed at the first read after the load.
     sums: Option<BTreeSet<i64>>,
-    /// The workers that have read a right sum since the load.
-    complete: BTreeSet<usize>,
-    /// The workers that have their final read.
-    done: BTreeSet<usize>,
+    /// The workers that have read a correct sum since the load ended.
+    caught_up_workers: BTreeSet<usize>,
+    /// The workers whose final read has succeeded.
+    finished_workers: BTreeSet<usize>,
 }
 
 impl Counter {
@@ -37,38 +39,40 @@ impl Counter {
             acknowledged: Vec::new(),
             reads: Vec::new(),
             sums: None,
-            complete: BTreeSet::new(),
-            done: BTreeSet::new(),
+            caught_up_workers: BTreeSet::new(),
+            finished_workers: BTreeSet::new(),
         }
     }
 
-    /// For each read, how many of the acknowledged adds it can have had, counted from the first. A sum does not say which adds are in
-    /// it, so this is the most that it allows.
+    /// For each read, the length of the longest prefix of the acknowledged adds that it can have seen. A sum does not say which adds are in
+    /// it, so this is an upper bound.
     fn horizons(&self, history: &[Operation]) -> Vec<usize> {
         let widen = |(low, high): (i64, i64), delta: i64| (low + delta.min(0), high + delta.max(0));
-        // The sums of the negative and of the positive deltas: of all requests up to each one, and of the acknowledged adds.
-        let running = |deltas: &mut dyn Iterator<Item = i64>| {
+        // Running sums of the negative and of the positive deltas, with an entry for each prefix of `deltas`.
+        let prefix_sums = |deltas: &mut dyn Iterator<Item = i64>| {
             let sums = deltas.scan((0, 0), |sums, delta| {
                 *sums = widen(*sums, delta);
                 Some(*sums)
             });
             Vec::from_iter(std::iter::once((0, 0)).chain(sums))
         };
-        let possible = |it: &Operation| {
-            if it.outcome == Outcome::Failed {
+        let possible_delta = |operation: &Operation| {
+            if operation.outcome == Outcome::Failed {
                 0
             } else {
-                delta(it)
+                delta(operation)
             }
         };
-        let sent = running(&mut history.iter().map(possible));
-        let acknowledged = running(&mut self.acknowledged.iter().map(|id| delta(&history[*id])));
+        let sent = prefix_sums(&mut history.iter().map(possible_delta));
+        let acknowledged =
+            prefix_sums(&mut self.acknowledged.iter().map(|id| delta(&history[*id])));
         let horizon = |(id, value): &(usize, i64)| {
             let end = history[*id].end;
-            let (low, high) = sent[history.partition_point(|it| it.start < end)];
+            let (low, high) = sent[history.partition_point(|operation| operation.start < end)];
             let before = self
                 .acknowledged
                 .partition_point(|add| history[*add].end < end);
+            // A read that saw a prefix has all of its deltas, and any subset of the other deltas that were sent.
             let allowed =
                 |(down, up): &(i64, i64)| -> RangeInclusive<i64> { low + up..=high + down };
             let count =
@@ -77,10 +81,27 @@ impl Counter {
         };
         self.reads.iter().map(horizon).collect()
     }
+
+    /// The last read of the load that can have been up to date, and the first few adds that it did not see. Lasting damage came after that read.
+    fn last_fresh_read(&self, history: &[Operation]) -> (Option<usize>, Vec<usize>) {
+        let horizons = self.horizons(history);
+        let is_fresh = |(id, horizon): &(usize, usize)| {
+            let read = &history[*id];
+            let first_unseen = self.acknowledged.get(*horizon);
+            read.stage == TestPhase::Load
+                && first_unseen.is_none_or(|add| history[*add].end > read.start)
+        };
+        let read_ids = self.reads.iter().map(|(id, _)| *id);
+        let fresh = read_ids.zip(horizons).rfind(is_fresh);
+        let seen_adds = fresh.map_or(0, |(_, horizon)| horizon);
+        let later_adds = self.acknowledged[seen_adds..].iter().copied();
+        let later_adds = later_adds.filter(|id| delta(&history[*id]) != 0).take(3);
+        (fresh.map(|(id, _)| id), later_adds.collect())
+    }
 }
 
 impl Workload for Counter {
-    fn gap(&self, history: &[Operation]) -> Option<&'static str> {
+    fn coverage_gap(&self, history: &[Operation]) -> Option<&'static str> {
         let served = BTreeSet::from_iter(
             self.acknowledged
                 .iter()
@@ -91,7 +112,7 @@ impl Workload for Counter {
         }
         let refused = history
             .iter()
-            .map(|it| delta(it).signum())
+            .map(|operation| delta(operation).signum())
             .find(|sign| *sign != 0 && !served.contains(sign))?;
         Some(if refused < 0 {
             "no decrement succeeded"
@@ -100,18 +121,20 @@ impl Workload for Counter {
         })
     }
 
-    fn step(&mut self, _: usize, random: &mut Rng) -> ClientStep {
+    fn step(&mut self, _: usize, rng: &mut Rng) -> ClientStep {
         // As in Maelstrom, a counter that only grows draws again after a negative number.
-        let delta = std::iter::repeat_with(|| {
-            random
-                .random::<bool>()
-                .then(|| random.random_range(-5..5_i64))
-        })
-        .find(|delta| delta.is_none_or(|delta| delta >= self.lowest_delta));
-        let Some(delta) = delta.flatten() else {
-            return ClientStep::Send(json!({ "type": "read" }));
+        let delta = loop {
+            let is_add = rng.random::<bool>();
+            if !is_add {
+                return ClientStep::Send(json!({ "type": "read" }));
+            }
+            let delta = rng.random_range(-5..5_i64);
+            if delta >= self.lowest_delta {
+                break delta;
+            }
         };
-        self.bounds = (self.bounds.0 + delta.min(0), self.bounds.1 + delta.max(0));
+        let (low, high) = self.bounds;
+        self.bounds = (low + delta.min(0), high + delta.max(0));
         ClientStep::Send(json!({ "delta": delta, "type": "add" }))
     }
 
@@ -143,10 +166,10 @@ impl Workload for Counter {
                 .get_or_insert_with(|| sums(history))
                 .contains(&value)
         {
-            self.complete.insert(operation.worker);
+            self.caught_up_workers.insert(operation.worker);
         }
         if operation.stage == TestPhase::Final {
-            self.done.insert(operation.worker);
+            self.finished_workers.insert(operation.worker);
         }
         Ok(None)
     }
@@ -158,7 +181,7 @@ impl Workload for Counter {
             .iter()
             .filter(|(id, _)| history[*id].stage == TestPhase::Final);
         let Some(&(id, value)) = finals.clone().find(|(_, value)| !sums.contains(value)) else {
-            return unread(history, &self.nodes);
+            return check_final_reads_served(history, &self.nodes);
         };
         let sum: i64 = self
             .acknowledged
@@ -167,7 +190,7 @@ impl Workload for Counter {
             .sum();
         let unknown = history
             .iter()
-            .filter(|it| it.outcome == Outcome::Unknown && delta(it) != 0)
+            .filter(|operation| operation.outcome == Outcome::Unknown && delta(operation) != 0)
             .count();
         let allowed = match (unknown, sums.first().zip(sums.last())) {
             (1.., Some((low, high))) => format!(
@@ -176,9 +199,9 @@ impl Workload for Counter {
             ),
             _ => String::new(),
         };
-        let right = finals.clone().find(|(_, value)| sums.contains(value));
+        let correct_read = finals.clone().find(|(_, value)| sums.contains(value));
         let node = history[id].node;
-        let (elsewhere, earlier) = match right {
+        let (elsewhere, earlier) = match correct_read {
             Some((other, value)) => (
                 format!(
                     "{} returns {value}, so {} has missed updates or reads stale state.",
@@ -187,28 +210,15 @@ impl Workload for Counter {
                 Vec::new(),
             ),
             None => {
-                // What went wrong for good came after the last read that was up to date.
-                let horizons = self.horizons(history);
-                let is_fresh = |index: &usize| {
-                    let start = history[self.reads[*index].0].start;
-                    history[self.reads[*index].0].stage == TestPhase::Load
-                        && self
-                            .acknowledged
-                            .get(horizons[*index])
-                            .is_none_or(|next| history[*next].end > start)
+                let (fresh_read, later_adds) = self.last_fresh_read(history);
+                let since = if fresh_read.is_some() {
+                    " The first read below is the last that can have been up to date."
+                } else {
+                    ""
                 };
-                let fresh = (0..self.reads.len()).rfind(is_fresh);
-                let next = self.acknowledged[fresh.map_or(0, |index| horizons[index])..]
-                    .iter()
-                    .copied();
-                let next = next.filter(|id| delta(&history[*id]) != 0).take(3);
-                let since = fresh.map_or(
-                    "",
-                    |_| " The first read below is the last that can have been up to date.",
-                );
                 (
                     format!("No node has the right sum.{since}"),
-                    next.chain(fresh.map(|index| self.reads[index].0)).collect(),
+                    later_adds.into_iter().chain(fresh_read).collect(),
                 )
             }
         };
@@ -216,15 +226,17 @@ impl Workload for Counter {
             "At the end, {} returns {value}, but the acknowledged deltas add up to {sum}.{allowed} {elsewhere}",
             self.nodes[node]
         );
-        let last = self
-            .acknowledged
-            .iter()
-            .rfind(|id| delta(&history[**id]) != 0)
-            .filter(|_| right.is_some());
+        let last_add = if correct_read.is_some() {
+            self.acknowledged
+                .iter()
+                .rfind(|id| delta(&history[**id]) != 0)
+        } else {
+            None
+        };
         let shown = earlier
             .into_iter()
-            .chain(last.copied())
-            .chain(right.map(|(id, _)| *id))
+            .chain(last_add.copied())
+            .chain(correct_read.map(|(id, _)| *id))
             .chain([id]);
         CheckResult::Wrong(Violation::new(sentence, shown).eventual())
     }
@@ -233,7 +245,7 @@ impl Workload for Counter {
         vec!["A sum does not say which adds are in it, so reads may be staler than these figures say.".to_owned()]
     }
 
-    fn sightings(&self, history: &[Operation]) -> Option<ReadObservations<'_>> {
+    fn read_observations(&self, history: &[Operation]) -> Option<ReadObservations<'_>> {
         let horizons = self.horizons(history);
         Some(ReadObservations {
             writes: self
@@ -251,11 +263,12 @@ impl Workload for Counter {
     }
 
     fn probe(&self, worker: usize) -> Option<Value> {
-        (!self.complete.contains(&worker)).then(|| json!({ "type": "read" }))
+        (!self.caught_up_workers.contains(&worker)).then(|| json!({ "type": "read" }))
     }
 
     fn final_step(&mut self, worker: usize) -> Option<ClientStep> {
-        (!self.done.contains(&worker)).then(|| ClientStep::Send(json!({ "type": "read" })))
+        (!self.finished_workers.contains(&worker))
+            .then(|| ClientStep::Send(json!({ "type": "read" })))
     }
 
     fn keeps_client(&self, _: &Operation) -> bool {
@@ -263,21 +276,21 @@ impl Workload for Counter {
     }
 }
 
-/// 0 for a read.
+/// The delta that a request adds; 0 for a read.
 fn delta(operation: &Operation) -> i64 {
     operation.request["delta"].as_i64().unwrap_or_default()
 }
 
-/// The sum of the acknowledged deltas and of any of those whose outcome is unknown.
+/// All sums that are correct at the end: the acknowledged deltas, plus any subset of the deltas whose outcome is unknown.
 fn sums(history: &[Operation]) -> BTreeSet<i64> {
-    let with = |outcome| {
+    let deltas_with = |outcome| {
         history
             .iter()
-            .filter(move |it| it.outcome == outcome)
+            .filter(move |operation| operation.outcome == outcome)
             .map(delta)
     };
-    let mut sums = BTreeSet::from([with(Outcome::Ok).sum()]);
-    for delta in with(Outcome::Unknown).filter(|delta| *delta != 0) {
+    let mut sums = BTreeSet::from([deltas_with(Outcome::Ok).sum()]);
+    for delta in deltas_with(Outcome::Unknown).filter(|delta| *delta != 0) {
         sums.extend(Vec::from_iter(sums.iter().map(|sum| sum + delta)));
     }
     sums

@@ -1,4 +1,4 @@
-//! Nodes send back what they get.
+//! The `echo` workload: nodes send back the payload that they get.
 
 use super::{ClientStep, NodeReply, Workload, WorkloadEntry};
 use crate::history::{Operation, Violation};
@@ -15,8 +15,8 @@ pub(super) const ENTRY: WorkloadEntry = WorkloadEntry {
 struct Echo;
 
 impl Workload for Echo {
-    fn step(&mut self, _: usize, random: &mut Rng) -> ClientStep {
-        let echo = format!("Please echo {}", random.random_range(0..128));
+    fn step(&mut self, _: usize, rng: &mut Rng) -> ClientStep {
+        let echo = format!("Please echo {}", rng.random_range(0..128));
         ClientStep::Send(json!({ "echo": echo, "type": "echo" }))
     }
 

@@ -5,7 +5,10 @@
 //! Reference: Jepsen 0.3.7, `jepsen.tests.kafka`.
 
 use super::keys::KeyPool;
-use super::{ClientStep, NodeReply, Workload, WorkloadEntry, items, meant, unread};
+use super::{
+    ClientStep, NodeReply, Workload, WorkloadEntry, check_final_reads_served, items,
+    sentence_ending,
+};
 use crate::history::{CheckResult, Operation, Violation};
 use crate::settings::{Rng, Settings};
 use rand::RngExt as _;
@@ -21,40 +24,45 @@ pub(super) const ENTRY: WorkloadEntry = WorkloadEntry {
     build: |settings| Box::new(Kafka::new(settings)),
 };
 
+/// The `kafka` workload, and its checker.
 struct Kafka {
     nodes: Vec<String>,
     keys: KeyPool,
-    /// How likely a step closes its client.
-    reconnects: f64,
+    /// The probability that a step closes its client instead of sending a request.
+    reconnect_probability: f64,
     consumers: Vec<Consumer>,
     logs: BTreeMap<String, Log>,
-    /// What each poll returned of each key that it asked for or got.
+    /// The results of polls, with one entry for each key that a poll asked for or returned.
     polls: Vec<Poll>,
 }
 
+/// The state of one worker's client.
 #[derive(Clone, Default)]
 struct Consumer {
-    /// From where it polls each of its keys.
+    /// The offset from which the client polls each of its keys.
     next: BTreeMap<String, i64>,
-    /// The offset of its last message to each key, and the request that sent it.
+    /// For each key, the offset of the client's last message, and the id of the request that sent it.
     sent: BTreeMap<String, (i64, usize)>,
-    /// How many final steps it has taken.
+    /// How many final steps the worker has taken.
     final_steps: u32,
 }
 
+/// What the replies have revealed about the log of one key.
 #[derive(Default)]
 struct Log {
-    /// The last message that was sent. They are numbered from 1.
+    /// The last message that was sent. Messages are the numbers from 1.
     last: u64,
-    /// The message at each offset, and the request that first showed that.
+    /// The message at each offset, and the id of the request that first revealed it.
     messages: BTreeMap<i64, (u64, usize)>,
+    /// The offset of each message.
     offsets: BTreeMap<u64, i64>,
-    /// The messages that a poll has returned, each with the first that did.
+    /// The messages that polls have returned, each with the id of the first such poll.
     polled: BTreeMap<u64, usize>,
     /// The highest offset that a client has asked to commit.
     committed: Option<i64>,
 }
 
+/// The offsets that the poll with this `id` returned for one key, when asked to start at `from`.
 struct Poll {
     id: usize,
     key: String,
@@ -64,24 +72,25 @@ struct Poll {
 
 impl Kafka {
     fn new(settings: &Settings) -> Self {
-        let per_second = settings.concurrency as f64 / CLIENT_LIFE_S;
+        let per_second = settings.concurrency as f64 / MEAN_CLIENT_LIFE_S;
         Self {
             nodes: settings.nodes.clone(),
             keys: KeyPool::new(settings),
-            reconnects: per_second / (per_second + settings.rate),
+            reconnect_probability: per_second / (per_second + settings.rate),
             consumers: vec![Consumer::default(); settings.concurrency],
             logs: BTreeMap::new(),
             polls: Vec::new(),
         }
     }
 
+    /// Checks and records the reply to a poll. Returns the request that commits the polled offsets, if there are any.
     fn on_poll_reply(
         &mut self,
         operation: &Operation,
         answer: &NodeReply<'_>,
     ) -> Result<Option<Value>, Violation> {
-        let what = r#"a list of [offset, message] for each key, like {"7": [[0, 1], [1, 2]]}"#;
-        let mut returned = answer.field("msgs", what, |keys| {
+        let expected = r#"a list of [offset, message] for each key, like {"7": [[0, 1], [1, 2]]}"#;
+        let mut returned = answer.field("msgs", expected, |keys| {
             let pair = |pair| match items(pair)? {
                 [offset, message] => Some((offset.as_i64()?, message)),
                 _ => None,
@@ -107,7 +116,7 @@ impl Kafka {
                 .as_i64()
                 .or(offsets.first().copied())
                 .unwrap_or_default();
-            if !offsets.is_sorted_by(|one, next| one < next)
+            if !offsets.is_sorted_by(|offset, next| offset < next)
                 || offsets.first().is_some_and(|first| *first < from)
             {
                 return Err(answer.wrong(format!(
@@ -116,14 +125,16 @@ impl Kafka {
             }
             let log = self.logs.entry(key.clone()).or_default();
             for (offset, message) in pairs {
-                let Some(message) = message.as_u64().filter(|it| (1..=log.last).contains(it))
+                let Some(message) = message
+                    .as_u64()
+                    .filter(|number| (1..=log.last).contains(number))
                 else {
-                    let end = meant(message, |it| (1..=log.last).contains(&it));
+                    let end = sentence_ending(message, |number| (1..=log.last).contains(&number));
                     return Err(answer.wrong(format!(
                         "It returned {message} for the key {key:?}, which no client sent there{end}"
                     )));
                 };
-                log.place(key, (offset, message), answer.id)?;
+                log.record_offset(key, (offset, message), answer.id)?;
                 log.polled.entry(message).or_insert(answer.id);
             }
             if let Some(&last) = offsets.last() {
@@ -133,7 +144,7 @@ impl Kafka {
                 log.committed = log.committed.max(Some(last));
                 commits.insert(key.clone(), last.into());
             }
-            // Of the polls that find nothing, only the final ones show anything.
+            // An empty poll matters only at the end, where it shows that a message is lost.
             if !offsets.is_empty()
                 || self.consumers[operation.worker].final_steps > 0 && log.end() >= Some(from)
             {
@@ -148,7 +159,8 @@ impl Kafka {
         Ok((!commits.is_empty()).then(|| json!({ "offsets": commits, "type": "commit_offsets" })))
     }
 
-    /// As in Maelstrom, the client then polls each key from where it was, or from 0.
+    /// Checks that no listed offset skips a message that was never committed. As in Maelstrom, the client then polls each key from where it
+    /// was, or from 0.
     fn on_committed_offsets(
         &mut self,
         operation: &Operation,
@@ -186,7 +198,8 @@ impl Kafka {
         Ok(())
     }
 
-    fn skipped(&self) -> Result<(), Violation> {
+    /// Fails if a poll returned some offset, but left out a message that is known to lie before it.
+    fn check_no_poll_skips(&self) -> Result<(), Violation> {
         for Poll {
             id,
             key,
@@ -197,7 +210,7 @@ impl Kafka {
             let Some(last) = offsets.last() else { continue };
             let mut known = self.logs[key].messages.range(from..last);
             if let Some((offset, (message, shown_by))) =
-                known.find(|(it, _)| offsets.binary_search(it).is_err())
+                known.find(|(offset, _)| offsets.binary_search(offset).is_err())
             {
                 let sentence = format!(
                     "A poll of the key {key:?} from offset {from} on returned the offset {last}, but skipped the message {message} at offset {offset}."
@@ -210,17 +223,18 @@ impl Kafka {
 }
 
 impl Log {
-    /// Takes note that a request has shown a message at an offset.
-    fn place(
+    /// Records that the request `id` revealed a message at an offset. Fails if the offset has another message, or the message another
+    /// offset.
+    fn record_offset(
         &mut self,
         key: &str,
         (offset, message): (i64, u64),
         id: usize,
     ) -> Result<(), Violation> {
-        let (there, shown_by) = *self.messages.entry(offset).or_insert((message, id));
-        if there != message {
+        let (known_message, shown_by) = *self.messages.entry(offset).or_insert((message, id));
+        if known_message != message {
             let sentence = format!(
-                "The offset {offset} of the key {key:?} has two messages, {there} and {message}."
+                "The offset {offset} of the key {key:?} has two messages, {known_message} and {message}."
             );
             return Err(Violation::new(sentence, [shown_by, id]));
         }
@@ -229,25 +243,28 @@ impl Log {
             let sentence = format!(
                 "The message {message} of the key {key:?} has two offsets, {first} and {offset}."
             );
-            return Err(Violation::new(sentence, [self.messages[&first].1, id]));
+            let (_, first_shown_by) = self.messages[&first];
+            return Err(Violation::new(sentence, [first_shown_by, id]));
         }
         Ok(())
     }
 
+    /// The highest offset that is known to hold a message.
     fn end(&self) -> Option<i64> {
         self.messages.last_key_value().map(|(offset, _)| *offset)
     }
 }
 
 impl Workload for Kafka {
-    fn step(&mut self, worker: usize, random: &mut Rng) -> ClientStep {
-        if random.random_bool(self.reconnects) {
+    fn step(&mut self, worker: usize, rng: &mut Rng) -> ClientStep {
+        if rng.random_bool(self.reconnect_probability) {
             return ClientStep::Reconnect;
         }
         let next = &self.consumers[worker].next;
-        if random.random_ratio(1, if next.is_empty() { 8 } else { 64 }) {
-            let mut keys = BTreeSet::from([self.keys.any(random).to_string()]);
-            if random.random_ratio(1, 3) {
+        // Now and then the client chooses new keys to poll; sooner if it has none.
+        if rng.random_ratio(1, if next.is_empty() { 8 } else { 64 }) {
+            let mut keys = BTreeSet::from([self.keys.any(rng).to_string()]);
+            if rng.random_ratio(1, 3) {
                 let unseen = self
                     .logs
                     .iter()
@@ -256,10 +273,10 @@ impl Workload for Kafka {
             }
             return ClientStep::Send(json!({ "keys": keys, "type": "list_committed_offsets" }));
         }
-        if random.random() {
+        if rng.random() {
             return ClientStep::Send(json!({ "offsets": next, "type": "poll" }));
         }
-        let (key, message) = self.keys.write(random);
+        let (key, message) = self.keys.write(rng);
         self.logs.entry(key.to_string()).or_default().last = message;
         ClientStep::Send(json!({ "key": key.to_string(), "msg": message, "type": "send" }))
     }
@@ -275,7 +292,7 @@ impl Workload for Kafka {
             ("list_committed_offsets", _) => self.on_committed_offsets(operation, answer)?,
             (_, Some((key, message))) => {
                 let offset = answer.field("offset", "an integer", Value::as_i64)?;
-                self.logs.entry(key.to_owned()).or_default().place(
+                self.logs.entry(key.to_owned()).or_default().record_offset(
                     key,
                     (offset, message),
                     answer.id,
@@ -296,7 +313,7 @@ impl Workload for Kafka {
     }
 
     fn judge(&self, history: &[Operation]) -> CheckResult {
-        if let Err(failure) = self.skipped() {
+        if let Err(failure) = self.check_no_poll_skips() {
             return CheckResult::Wrong(failure);
         }
         let mut unseen = Vec::new();
@@ -318,14 +335,15 @@ impl Workload for Kafka {
             }
         }
         let how_many = counted(unseen.len() as u64, "acknowledged messages");
+        // A message that no poll returned is lost only if a final poll that should have had it came back empty.
         let lost = unseen.iter().find_map(|(id, key, message, offset)| {
-            let poll = self.polls.iter().rfind(|it| it.key == *key && it.from <= *offset && it.offsets.is_empty())?;
+            let poll = self.polls.iter().rfind(|poll| poll.key == *key && poll.from <= *offset && poll.offsets.is_empty())?;
             let sentence = format!("No poll returned {how_many}. The first is {message}, at offset {offset} of the key {key:?}.");
             Some(Violation::new(sentence, [*id, poll.id]).eventual())
         });
         match lost {
             Some(failure) => CheckResult::Wrong(failure),
-            None if unseen.is_empty() => unread(history, &self.nodes),
+            None if unseen.is_empty() => check_final_reads_served(history, &self.nodes),
             None => CheckResult::unknown(
                 ReasonKind::FailedOperations,
                 format!("the final polls failed or were too slow to reach {how_many}"),
@@ -357,7 +375,7 @@ impl Workload for Kafka {
             )
         });
         let behind: Vec<_> = next.filter(|(_, next, end)| next <= end).collect();
-        // It takes turns, so that keys which have lost messages hold up no others.
+        // Rotate through the keys, so that keys which have lost messages do not hold up the others.
         let turn = behind
             .iter()
             .cycle()
@@ -380,22 +398,22 @@ impl Workload for Kafka {
     }
 }
 
-/// The key and the message of a `send`.
+/// The key and the message of a `send` request; `None` for other requests.
 fn sent(operation: &Operation) -> Option<(&str, u64)> {
     operation.request["key"]
         .as_str()
         .zip(operation.request["msg"].as_u64())
 }
 
-/// The fields of an object. Go writes an empty one as null.
+/// The fields of a JSON object; `None` for other values. Null counts as an empty object, because Go writes one that way.
 fn fields(object: &Value) -> Option<impl Iterator<Item = (&String, &Value)>> {
     (object.is_null() || object.is_object()).then(|| object.as_object().into_iter().flatten())
 }
 
-/// At the end. A node that reads each message from a service needs too long for all keys at once.
+/// The most keys in one final poll. A node that reads each message from a service would need too long for all keys at once.
 const KEYS_PER_POLL: usize = 10;
-/// How long a client lasts on average.
-const CLIENT_LIFE_S: f64 = 30.0;
+/// How long a client lasts on average before it reconnects, in seconds.
+const MEAN_CLIENT_LIFE_S: f64 = 30.0;
 
 #[cfg(test)]
 mod tests {
@@ -434,10 +452,8 @@ mod tests {
 
     #[test]
     fn each_anomaly_is_shown_by_two_operations() {
-        let (at, both) = (
-            |offset: u64| json!({ "offset": offset }),
-            || json!([[10, 1], [20, 2]]),
-        );
+        let at = |offset: u64| json!({ "offset": offset });
+        let both = || json!([[10, 1], [20, 2]]);
         assert_eq!(judge(at(20), both()), CheckResult::Right);
         assert_eq!(judge(Value::Null, both()), CheckResult::Right);
         assert_eq!(judge(Value::Null, json!([[10, 1]])), CheckResult::Right);

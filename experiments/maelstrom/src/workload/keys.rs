@@ -5,11 +5,12 @@
 use crate::settings::{Rng, Settings};
 use rand::RngExt as _;
 
+/// The keys that are in use, and the values that were written to them.
 pub(super) struct KeyPool {
     active: Vec<usize>,
     /// The last value of each key. Values begin at 1.
     written: Vec<u64>,
-    most_writes: u64,
+    max_writes: u64,
 }
 
 impl KeyPool {
@@ -17,18 +18,20 @@ impl KeyPool {
         Self {
             active: (0..settings.key_count).collect(),
             written: vec![0; settings.key_count],
-            most_writes: settings.max_writes_per_key,
+            max_writes: settings.max_writes_per_key,
         }
     }
 
-    pub(super) fn any(&self, random: &mut Rng) -> usize {
-        self.active[self.place(random)]
+    /// Draws one of the keys in use.
+    pub(super) fn any(&self, rng: &mut Rng) -> usize {
+        self.active[self.draw_index(rng)]
     }
 
-    /// A key, and a value that it has not had.
-    pub(super) fn write(&mut self, random: &mut Rng) -> (usize, u64) {
-        let index = self.place(random);
-        if self.written[self.active[index]] == self.most_writes {
+    /// Draws a key to write, and returns it with a value that it has never had. A key that has had all its writes is first replaced by a new
+    /// one.
+    pub(super) fn write(&mut self, rng: &mut Rng) -> (usize, u64) {
+        let index = self.draw_index(rng);
+        if self.written[self.active[index]] == self.max_writes {
             self.active[index] = self.written.len();
             self.written.push(0);
         }
@@ -37,9 +40,9 @@ impl KeyPool {
         (key, self.written[key])
     }
 
-    /// Each key is twice as likely as the one before.
-    fn place(&self, random: &mut Rng) -> usize {
+    /// Draws an index into `active`. Each index is twice as likely as the one before.
+    fn draw_index(&self, rng: &mut Rng) -> usize {
         let last = self.active.len() - 1;
-        last - (random.random::<u64>().trailing_zeros() as usize).min(last)
+        last - (rng.random::<u64>().trailing_zeros() as usize).min(last)
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! Departs from Maelstrom: the errors 20 (no such key) and 22 (another value) are results, and are judged too.
 
-use super::{ClientStep, NodeReply, Workload, WorkloadEntry, meant};
-use crate::history::{CheckResult, Operation, Violation};
+use super::{ClientStep, NodeReply, Workload, WorkloadEntry, sentence_ending};
+use crate::history::{CheckResult, KEY_DOES_NOT_EXIST, Operation, PRECONDITION_FAILED, Violation};
 use crate::settings::{Rng, Settings};
 use rand::RngExt as _;
 use serde_json::{Value as Json, json};
@@ -20,22 +20,25 @@ pub(super) const ENTRY: WorkloadEntry = WorkloadEntry {
     build: |settings| Box::new(Registers::new(settings)),
 };
 
+/// The `lin-kv` workload, and its checker.
 struct Registers {
     nodes: usize,
     workers: usize,
     timeout: Duration,
-    /// As in Maelstrom, twice as many workers as there are nodes share a key.
+    /// The current key of each group of workers. As in Maelstrom, a group has twice as many workers as there are nodes.
     groups: Vec<KeyHistory>,
+    /// The number of keys used so far, which is also the next new key.
     keys: usize,
-    /// The result of each read.
+    /// The value that each read returned, by the read's id.
     results: BTreeMap<usize, Value>,
 }
 
+/// The key that a group of workers uses, and how many operations it has had.
 #[derive(Clone, Default)]
 struct KeyHistory {
     key: usize,
     operations: u32,
-    /// The last value that an answer has shown.
+    /// The last value that a reply showed the key to have.
     seen: Option<i64>,
 }
 
@@ -58,7 +61,7 @@ impl Registers {
         }
     }
 
-    /// The operation for the checker, unless it has neither result nor effect.
+    /// Converts an operation for the linearizability checker; `None` if it has neither a result nor an effect.
     fn recorded(&self, id: usize, operation: &Operation) -> Option<RecordedOperation> {
         let number =
             |field: &str| Value::Integer(operation.request[field].as_i64().unwrap_or_default());
@@ -67,10 +70,10 @@ impl Registers {
                 Call::Read(Some(self.results.get(&id).cloned().unwrap_or(Value::Nil))),
                 Outcome::Ok,
             ),
-            ("cas", _) if operation.code() == Some(20) => {
+            ("cas", _) if operation.code() == Some(KEY_DOES_NOT_EXIST) => {
                 (Call::Read(Some(Value::Nil)), Outcome::Ok)
             }
-            ("cas", _) if operation.code() == Some(22) => {
+            ("cas", _) if operation.code() == Some(PRECONDITION_FAILED) => {
                 (Call::refused_cas(number("from")), Outcome::Ok)
             }
             ("read", _) | (_, Outcome::Failed) => return None,
@@ -95,9 +98,10 @@ impl Registers {
 }
 
 impl Workload for Registers {
-    fn step(&mut self, worker: usize, random: &mut Rng) -> ClientStep {
-        let (size, place) = (2 * self.nodes, worker / (2 * self.nodes));
-        let group = &mut self.groups[place];
+    fn step(&mut self, worker: usize, rng: &mut Rng) -> ClientStep {
+        let group_size = 2 * self.nodes;
+        let group_index = worker / (2 * self.nodes);
+        let group = &mut self.groups[group_index];
         // A key with a short history is checked quickly, however many of its writes time out.
         if group.operations == OPERATIONS_PER_KEY {
             *group = KeyHistory {
@@ -108,17 +112,22 @@ impl Workload for Registers {
         }
         group.operations += 1;
         let key = group.key;
-        let is_whole = (place + 1) * size <= self.workers;
-        let reads = if is_whole {
-            worker % size < self.nodes
+        let is_full_group = (group_index + 1) * group_size <= self.workers;
+        // In a full group, each node has one worker that reads and one that writes.
+        let is_read = if is_full_group {
+            worker % group_size < self.nodes
         } else {
-            random.random()
+            rng.random()
         };
-        let [any, value] = [(); 2].map(|()| random.random_range(0..VALUES));
-        // Some expect what was seen last, so that one succeeds even in a short test.
-        let from = group.seen.filter(|_| random.random()).unwrap_or(any);
-        ClientStep::Send(match random.random_range(0..3) {
-            _ if reads => json!({ "key": key, "type": "read" }),
+        let random_from = rng.random_range(0..VALUES);
+        let value = rng.random_range(0..VALUES);
+        // Some `cas` requests expect the value that was seen last, so that one succeeds even in a short test.
+        let from = match group.seen {
+            Some(seen) if rng.random() => seen,
+            _ => random_from,
+        };
+        ClientStep::Send(match rng.random_range(0..3) {
+            _ if is_read => json!({ "key": key, "type": "read" }),
             0 => json!({ "key": key, "value": value, "type": "write" }),
             _ => json!({ "key": key, "from": from, "to": value, "type": "cas" }),
         })
@@ -141,7 +150,7 @@ impl Workload for Registers {
             )?;
             let number = value.as_i64().filter(|number| (0..VALUES).contains(number));
             if number.is_none() && !value.is_null() {
-                let end = meant(value, |number| number < VALUES as u64);
+                let end = sentence_ending(value, |number| number < VALUES as u64);
                 return Err(
                     answer.wrong(format!("It returned {value}, which no client wrote{end}"))
                 );
@@ -189,6 +198,7 @@ impl Workload for Registers {
     }
 }
 
+/// Checks whether the operations of one key are linearizable, if the register starts with `initial`.
 fn verdict(operations: &[RecordedOperation], initial: &Value) -> Verdict {
     let model =
         Model::new("cas-register", Some(initial.clone())).expect("a register holds any value");
@@ -196,96 +206,128 @@ fn verdict(operations: &[RecordedOperation], initial: &Value) -> Verdict {
         operations: operations.to_vec(),
         times: TimeBase::Order,
     };
-    let mut looks = 0..LOOKS;
-    let mut is_over = || looks.next().is_none();
-    let report = check(&recording, &model, &mut Budget::new(MEMORY, &mut is_over));
+    let mut budget_checks = 0..MAX_BUDGET_CHECKS;
+    let mut is_over = || budget_checks.next().is_none();
+    let report = check(
+        &recording,
+        &model,
+        &mut Budget::new(MAX_MEMORY_BYTES, &mut is_over),
+    );
     report.expect("the model has all three functions").valid
 }
 
-/// Finds a few operations of a key that no order explains, whatever the others did.
-fn explain(key: u64, all: Vec<RecordedOperation>, history: &[Operation]) -> Violation {
-    // What a history shows between two moments. An operation that reaches beyond them may have taken effect outside.
+/// Shrinks the history of a key that is not linearizable to a few operations that no order explains, whatever the others did.
+fn explain(
+    key: u64,
+    operations_of_key: Vec<RecordedOperation>,
+    history: &[Operation],
+) -> Violation {
+    // The part of the history between two moments. An operation that reaches beyond them may have taken effect outside, so such a write gets
+    // an unknown outcome, and such a read is dropped.
     let between = |from: u64, until: u64| -> Vec<RecordedOperation> {
-        let inside = all.iter().filter(|it| it.end >= from && it.start <= until);
-        let cut = inside.filter_map(|it| match it.start >= from && it.end <= until {
-            true => Some(it.clone()),
-            false => (!is_read(it)).then(|| RecordedOperation {
-                end: u64::MAX,
-                outcome: Outcome::Unknown,
-                ..it.clone()
-            }),
+        let inside = operations_of_key
+            .iter()
+            .filter(|operation| operation.end >= from && operation.start <= until);
+        let cut = inside.filter_map(|operation| {
+            if operation.start >= from && operation.end <= until {
+                Some(operation.clone())
+            } else {
+                (!is_read(operation)).then(|| RecordedOperation {
+                    end: u64::MAX,
+                    outcome: Outcome::Unknown,
+                    ..operation.clone()
+                })
+            }
         });
         cut.collect()
     };
+    // A part proves the violation only if it is wrong for every value that the register can have had before it.
     let is_wrong = |operations: &[RecordedOperation], from: u64| {
-        let earlier = all.iter().filter(|it| it.start < from);
+        let earlier = operations_of_key
+            .iter()
+            .filter(|operation| operation.start < from);
         let values: BTreeSet<_> = earlier.filter_map(written).chain([&Value::Nil]).collect();
         values
             .into_iter()
             .all(|initial| verdict(operations, initial) == Verdict::False)
     };
-    let mut ends: Vec<_> = all.iter().map(|it| it.end).collect();
+    // Find the earliest end, and then the latest start, that still leave a violation.
+    let mut ends: Vec<_> = operations_of_key
+        .iter()
+        .map(|operation| operation.end)
+        .collect();
     ends.sort_unstable();
     let until = ends[ends
         .partition_point(|end| !is_wrong(&between(0, *end), 0))
         .min(ends.len() - 1)];
-    let mut starts = all
+    let mut starts = operations_of_key
         .iter()
         .rev()
-        .map(|it| it.start)
+        .map(|operation| operation.start)
         .filter(|start| *start < until);
     let from = starts
         .find(|from| is_wrong(&between(*from, until), *from))
         .unwrap_or(0);
-    let mut left = between(from, until);
-    for index in (0..left.len()).rev() {
-        let without = [&left[..index], &left[index + 1..]].concat();
-        if is_read(&left[index]) && is_wrong(&without, from) {
-            left = without;
+    // Drop the reads that the violation does not need.
+    let mut remaining = between(from, until);
+    for index in (0..remaining.len()).rev() {
+        let without = [&remaining[..index], &remaining[index + 1..]].concat();
+        if is_read(&remaining[index]) && is_wrong(&without, from) {
+            remaining = without;
         }
     }
-    let sought: BTreeSet<_> = left
+    // A write with an unknown outcome is shown only if some result depends on its value.
+    let expected_values: BTreeSet<_> = remaining
         .iter()
-        .filter(|it| it.outcome == Outcome::Ok)
+        .filter(|operation| operation.outcome == Outcome::Ok)
         .filter_map(expected)
         .collect();
-    let matters = |it: &&RecordedOperation| {
-        it.outcome == Outcome::Ok || written(it).is_some_and(|value| sought.contains(value))
+    let matters = |operation: &&RecordedOperation| {
+        operation.outcome == Outcome::Ok
+            || written(operation).is_some_and(|value| expected_values.contains(value))
     };
-    let shown = left.iter().filter(matters).map(|it| it.line as usize);
+    let shown = remaining
+        .iter()
+        .filter(matters)
+        .map(|operation| operation.line as usize);
     // A write that was refused explains the last result if it took effect anyway.
-    let last = all.iter().find(|it| it.end == until).and_then(expected);
-    let was_written = all.iter().any(|it| it.start < until && written(it) == last);
+    let last_expected = operations_of_key
+        .iter()
+        .find(|operation| operation.end == until)
+        .and_then(expected);
+    let was_written = operations_of_key
+        .iter()
+        .any(|operation| operation.start < until && written(operation) == last_expected);
     let since = if was_written { from } else { 0 };
-    let refused = history.iter().rposition(|it| {
-        let value = it
+    let refused = history.iter().rposition(|operation| {
+        let value = operation
             .request
             .get("to")
-            .unwrap_or(&it.request["value"])
+            .unwrap_or(&operation.request["value"])
             .as_i64()
             .map(Value::Integer);
-        it.outcome == Outcome::Failed
-            && it.request["key"] == key
-            && (since..until).contains(&it.end.order)
+        operation.outcome == Outcome::Failed
+            && operation.request["key"] == key
+            && (since..until).contains(&operation.end.order)
             && value.is_some()
-            && value.as_ref() == last
+            && value.as_ref() == last_expected
     });
-    let more = refused.map_or_else(String::new, |id| {
+    let refusal_note = refused.map_or_else(String::new, |id| {
         format!(
             " {} would, but its error says that it certainly had no effect.",
             history[id].name
         )
     });
-    let is_first = all
+    let is_first = operations_of_key
         .iter()
-        .all(|it| it.start >= from || written(it).is_none());
-    let first = if is_first {
+        .all(|operation| operation.start >= from || written(operation).is_none());
+    let initial_note = if is_first {
         " It had no value before them."
     } else {
         ""
     };
     let sentence = format!(
-        "No order of these operations on the key {key} explains their results.{first}{more}"
+        "No order of these operations on the key {key} explains their results.{initial_note}{refusal_note}"
     );
     Violation::new(sentence, shown.chain(refused))
 }
@@ -294,6 +336,7 @@ const fn is_read(operation: &RecordedOperation) -> bool {
     matches!(operation.call, Call::Read(_))
 }
 
+/// The value that a write or a `cas` stores.
 const fn written(operation: &RecordedOperation) -> Option<&Value> {
     match &operation.call {
         Call::Write(value) | Call::Cas(_, value) => Some(value),
@@ -301,7 +344,7 @@ const fn written(operation: &RecordedOperation) -> Option<&Value> {
     }
 }
 
-/// What the register must have held for an operation to succeed.
+/// The value that the register must have held for the operation to succeed.
 const fn expected(operation: &RecordedOperation) -> Option<&Value> {
     match &operation.call {
         Call::Read(value) => value.as_ref(),
@@ -310,12 +353,14 @@ const fn expected(operation: &RecordedOperation) -> Option<&Value> {
     }
 }
 
+/// The number of distinct values that clients write.
 const VALUES: i64 = 5;
 const OPERATIONS_PER_KEY: u32 = 100;
+/// How long the nodes may take to elect a leader.
 const ELECTED_WITHIN: Duration = Duration::from_secs(10);
-/// The limits of one search. It looks at them about once a millisecond.
-const LOOKS: u32 = 10_000;
-const MEMORY: usize = 1 << 30;
+/// How often one search may check its budget before it gives up. It checks about once a millisecond.
+const MAX_BUDGET_CHECKS: u32 = 10_000;
+const MAX_MEMORY_BYTES: usize = 1 << 30;
 
 #[cfg(test)]
 mod tests {

@@ -22,6 +22,7 @@ use std::cell::Cell;
 use std::time::Duration;
 use tidemark_verdict::ReasonKind;
 
+/// A workload that `-w` can name, with its constructor.
 pub struct WorkloadEntry {
     pub name: &'static str,
     /// What the nodes must do to pass.
@@ -55,53 +56,55 @@ pub fn named(name: &str) -> Result<&'static WorkloadEntry, String> {
         })
 }
 
-/// Requests are bodies without `msg_id`, and have their fields in Maelstrom's order.
+/// Generates the requests of a test, and checks the replies. A request is a message body without `msg_id`, with its fields in Maelstrom's
+/// order.
 pub(crate) trait Workload {
     /// What a worker does next during the load.
-    fn step(&mut self, worker: usize, random: &mut Rng) -> ClientStep;
+    fn step(&mut self, worker: usize, rng: &mut Rng) -> ClientStep;
 
-    /// Takes an answer of the right type. Returns a request that must follow at once, or fails if the answer cannot be right.
+    /// Handles a successful reply. Returns a request that must follow at once, if any. Fails if the reply cannot be correct.
     fn on_reply(
         &mut self,
         history: &[Operation],
         answer: &NodeReply<'_>,
     ) -> Result<Option<Value>, Violation>;
 
-    /// Judges the whole history, for what no single answer shows.
+    /// Judges the whole history at the end, to find violations that no single reply shows.
     fn judge(&self, _history: &[Operation]) -> CheckResult {
         CheckResult::Right
     }
 
-    /// Why the answers could not have shown a mistake, however many they are.
-    fn gap(&self, _history: &[Operation]) -> Option<&'static str> {
+    /// The reason why this history could not have revealed a mistake, however many replies it has; `None` if it could.
+    fn coverage_gap(&self, _history: &[Operation]) -> Option<&'static str> {
         None
     }
 
-    /// What the verdict does not say.
+    /// Caveats and observations to print with the verdict.
     fn notes(&self) -> Vec<String> {
         Vec::new()
     }
 
-    /// The name and the text of a file for other tools.
+    /// The name and the content of an extra file to write for other tools.
     fn file(&self, _history: &[Operation]) -> Option<(&'static str, String)> {
         None
     }
 
     /// Which reads had which writes, if the workload knows that.
-    fn sightings(&self, _history: &[Operation]) -> Option<ReadObservations<'_>> {
+    fn read_observations(&self, _history: &[Operation]) -> Option<ReadObservations<'_>> {
         None
     }
 
-    /// What each node gets before the load.
+    /// The request that each node gets before the load, if any.
     fn setup(&self) -> Option<Value> {
         None
     }
 
+    /// True if the workload reads the nodes again after a time to recover.
     fn has_final_steps(&self) -> bool {
         false
     }
 
-    /// A read after the load, unless the worker has seen every write.
+    /// The read with which a worker probes its node during the time to recover; `None` once the worker has seen every write.
     fn probe(&self, _worker: usize) -> Option<Value> {
         None
     }
@@ -116,7 +119,7 @@ pub(crate) trait Workload {
         true
     }
 
-    /// A worker has closed its client.
+    /// Drops the state of a worker's client, which has been closed.
     fn forget(&mut self, _worker: usize) {}
 
     /// How long a client waits for an answer.
@@ -135,41 +138,44 @@ pub(crate) trait Workload {
     }
 }
 
+/// What a worker does next.
 pub(crate) enum ClientStep {
     Send(Value),
     /// The worker closes its client, and opens another for its next request.
     Reconnect,
 }
 
+/// A node's reply to a client's request.
 pub(crate) struct NodeReply<'a> {
-    /// The id of its request.
+    /// The id of the request that this reply answers.
     pub(crate) id: usize,
     pub(crate) body: &'a Value,
     /// The body as the node printed it.
     pub(crate) raw: &'a RawValue,
-    /// The field that the workload has read. No answer has more than one.
+    /// The name of the field that the workload has read. No valid reply has more than one result field.
     pub(crate) result: Cell<&'static str>,
 }
 
 impl<'a> NodeReply<'a> {
-    /// Reads a field. `what` says what it must be.
+    /// Parses the field `name` with `read`. If the field is missing or invalid, the violation says that `expected` was expected.
     fn field<T>(
         &self,
         name: &'static str,
-        what: &str,
+        expected: &str,
         read: impl FnOnce(&'a Value) -> Option<T>,
     ) -> Result<T, Violation> {
         self.result.set(name);
-        let wrong = || self.wrong(format!("Expected the field {name:?} with {what}."));
+        let wrong = || self.wrong(format!("Expected the field {name:?} with {expected}."));
         self.body.get(name).and_then(read).ok_or_else(wrong)
     }
 
+    /// A violation that this reply alone shows.
     fn wrong(&self, sentence: String) -> Violation {
         Violation::new(sentence, [self.id])
     }
 }
 
-/// The items of a list. Go writes an empty one as null.
+/// The items of a JSON list; `None` for other values. Null counts as an empty list, because Go writes one that way.
 fn items(list: &Value) -> Option<&[Value]> {
     match list {
         Value::Null => Some(&[]),
@@ -177,12 +183,13 @@ fn items(list: &Value) -> Option<&[Value]> {
     }
 }
 
-/// The end of a sentence about a value that no client has sent, for the case that it is a number in another form.
-fn meant(value: &Value, was_sent: impl Fn(u64) -> bool) -> String {
+/// Ends a sentence about a value that no client sent. If the value is another spelling of a number that was sent, like `"1"` or `1.0`, the
+/// ending names that number.
+fn sentence_ending(value: &Value, was_sent: impl Fn(u64) -> bool) -> String {
     let number = value.as_f64().or_else(|| value.as_str()?.parse().ok());
     let number = number
-        .filter(|it| *it >= 0.0 && it.fract() == 0.0)
-        .map(|it| it as u64);
+        .filter(|number| *number >= 0.0 && number.fract() == 0.0)
+        .map(|number| number as u64);
     let number = number.filter(|number| was_sent(*number));
     number.map_or_else(
         || ".".to_owned(),
@@ -190,12 +197,12 @@ fn meant(value: &Value, was_sent: impl Fn(u64) -> bool) -> String {
     )
 }
 
-/// Names a node that has served no final read.
-fn unread(history: &[Operation], nodes: &[String]) -> CheckResult {
+/// `Right` if every node has served a final read. Otherwise the history cannot be judged, and the result names the first node that has not.
+fn check_final_reads_served(history: &[Operation], nodes: &[String]) -> CheckResult {
     let finals = |node: usize| {
         history
             .iter()
-            .filter(move |it| it.stage == TestPhase::Final && it.node == node)
+            .filter(move |operation| operation.stage == TestPhase::Final && operation.node == node)
     };
     let Some(node) = (0..nodes.len()).find(|node| !finals(*node).any(Operation::is_ok)) else {
         return CheckResult::Right;
@@ -231,7 +238,8 @@ mod script {
     /// A request to a node, with its start and end in milliseconds. Its answer is a body, the code of an error, or null for a timeout.
     pub(super) type Line = (usize, (u64, u64), Value, Value);
 
-    /// Requests from 1,000 ms on are final.
+    /// Feeds a scripted history to a workload, and returns the history with the workload's judgement. Requests from 1,000 ms on are final
+    /// reads.
     pub(super) fn play(
         workload: &mut dyn Workload,
         lines: Vec<Line>,
@@ -263,11 +271,9 @@ mod script {
         let mut answered: Vec<_> = (0..lines.len()).filter(|id| history[*id].is_ok()).collect();
         answered.sort_by_key(|id| history[*id].end);
         for id in answered {
-            let (body, raw) = (
-                &lines[id].3,
-                &serde_json::value::to_raw_value(&lines[id].3).unwrap(),
-            );
-            let begun = history.partition_point(|it| it.start < history[id].end);
+            let (.., body) = &lines[id];
+            let raw = &serde_json::value::to_raw_value(body).unwrap();
+            let begun = history.partition_point(|operation| operation.start < history[id].end);
             if let Err(failure) = workload.on_reply(
                 &history[..begun],
                 &NodeReply {
@@ -290,7 +296,7 @@ mod script {
         (history, finding)
     }
 
-    /// The operations of a failure whose sentence has these words.
+    /// The operations that show a violation. Panics unless `finding` is a violation whose sentence contains `words`.
     pub(super) fn shown(finding: &CheckResult, words: &str) -> Vec<usize> {
         match finding {
             CheckResult::Wrong(failure) if failure.sentence.contains(words) => {

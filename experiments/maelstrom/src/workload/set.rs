@@ -2,7 +2,7 @@
 //!
 //! Departs from Maelstrom, which judges only the last of the final reads: here each of them counts.
 
-use super::{ClientStep, NodeReply, Workload, items, meant, unread};
+use super::{ClientStep, NodeReply, Workload, check_final_reads_served, items, sentence_ending};
 use crate::history::{CheckResult, ElapsedTime, Operation, TestPhase, Violation};
 use crate::settings::{Rng, Settings};
 use crate::staleness::ReadObservations;
@@ -12,33 +12,36 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::event::Outcome;
 use tidemark_stats::words::{count, counted};
 
+/// The set workloads, and their checker.
 pub(super) struct Set {
     words: MessageNames,
     setup: Option<Value>,
     nodes: Vec<String>,
-    /// For each element, the operation that first showed a client that it is there.
+    /// For each element, the id of the first operation whose reply showed that the element is in the set.
     known_by: Vec<Option<usize>>,
     reads: Vec<Read>,
-    /// The workers that have read every known element since the load.
-    complete: BTreeSet<usize>,
-    /// The workers that have their final read.
-    done: BTreeSet<usize>,
+    /// The workers that have read every known element since the load ended.
+    caught_up_workers: BTreeSet<usize>,
+    /// The workers whose final read has succeeded.
+    finished_workers: BTreeSet<usize>,
     /// The number of reads that had an element twice.
-    repeating: u64,
+    reads_with_duplicates: u64,
 }
 
+/// The messages and field names in which the set workloads differ.
 pub(super) struct MessageNames {
-    /// The request that adds an element.
+    /// Builds the request that adds an element.
     pub(super) add: fn(usize) -> Value,
-    /// The field of that request with the element.
+    /// The field of an add request that holds the element.
     pub(super) element: &'static str,
-    /// The field of a read's answer.
+    /// The field of a read's reply that holds all elements.
     pub(super) elements: &'static str,
 }
 
+/// The elements that one read returned.
 struct Read {
     id: usize,
-    /// A bit for each element.
+    /// A bit set, in which bit `i` says whether the read returned the element `i`.
     bits: Vec<u64>,
 }
 
@@ -58,12 +61,13 @@ impl Set {
             nodes: settings.nodes.clone(),
             known_by: Vec::new(),
             reads: Vec::new(),
-            complete: BTreeSet::new(),
-            done: BTreeSet::new(),
-            repeating: 0,
+            caught_up_workers: BTreeSet::new(),
+            finished_workers: BTreeSet::new(),
+            reads_with_duplicates: 0,
         }
     }
 
+    /// The element that a request adds; `None` for a read.
     fn element(&self, add: &Operation) -> Option<usize> {
         Some(add.request.get(self.words.element)?.as_u64()? as usize)
     }
@@ -75,17 +79,18 @@ impl Set {
             .collect()
     }
 
+    /// Each element that is known to be in the set, with the id of the operation that first showed it.
     fn known(&self) -> impl Iterator<Item = (usize, usize)> {
         self.known_by
             .iter()
             .enumerate()
-            .filter_map(|(element, by)| Some((element, (*by)?)))
+            .filter_map(|(element, known_by_id)| Some((element, (*known_by_id)?)))
     }
 }
 
 impl Workload for Set {
-    fn step(&mut self, _: usize, random: &mut Rng) -> ClientStep {
-        if random.random() {
+    fn step(&mut self, _: usize, rng: &mut Rng) -> ClientStep {
+        if rng.random() {
             return ClientStep::Send(json!({ "type": "read" }));
         }
         self.known_by.push(None);
@@ -107,7 +112,7 @@ impl Workload for Set {
         let elements = answer.field(self.words.elements, "a list of all values so far", items)?;
         for value in elements {
             let Some(element) = value.as_u64().filter(|element| *element < sent) else {
-                let end = meant(value, |element| element < sent);
+                let end = sentence_ending(value, |element| element < sent);
                 return Err(
                     answer.wrong(format!("It returned {value}, which no client wrote{end}"))
                 );
@@ -116,16 +121,18 @@ impl Workload for Set {
             self.known_by[element as usize].get_or_insert(answer.id);
         }
         let distinct: u32 = bits.iter().map(|bits| bits.count_ones()).sum();
-        self.repeating += u64::from((distinct as usize) < elements.len());
+        self.reads_with_duplicates += u64::from((distinct as usize) < elements.len());
         let read = Read {
             id: answer.id,
             bits,
         };
         match operation.stage {
             TestPhase::Probe if self.known().all(|(element, _)| read.has(element)) => {
-                _ = self.complete.insert(operation.worker)
+                self.caught_up_workers.insert(operation.worker);
             }
-            TestPhase::Final => _ = self.done.insert(operation.worker),
+            TestPhase::Final => {
+                self.finished_workers.insert(operation.worker);
+            }
             _ => {}
         }
         self.reads.push(read);
@@ -134,15 +141,16 @@ impl Workload for Set {
 
     fn judge(&self, history: &[Operation]) -> CheckResult {
         let adds = self.adds(history);
-        if let Some((element, by)) = self
+        if let Some((element, known_by_id)) = self
             .known()
             .find(|(element, _)| history[adds[*element]].outcome == Outcome::Failed)
         {
             let sentence = format!(
                 "A read returned {element}, although an error had said that adding it certainly failed."
             );
-            return CheckResult::Wrong(Violation::new(sentence, [adds[element], by]));
+            return CheckResult::Wrong(Violation::new(sentence, [adds[element], known_by_id]));
         }
+        // For each element, the final reads that lack it although it was known before they began.
         let mut lacking = BTreeMap::<usize, Vec<usize>>::new();
         let finals = self
             .reads
@@ -151,23 +159,24 @@ impl Workload for Set {
         for read in finals.clone() {
             let due = self
                 .known()
-                .filter(|(_, by)| history[*by].end < history[read.id].start);
+                .filter(|(_, known_by_id)| history[*known_by_id].end < history[read.id].start);
             for (element, _) in due.filter(|(element, _)| !read.has(*element)) {
                 lacking.entry(element).or_default().push(read.id);
             }
         }
         let Some((&element, reads)) = lacking.first_key_value() else {
-            return unread(history, &self.nodes);
+            return check_final_reads_served(history, &self.nodes);
         };
         let nodes: BTreeSet<_> = reads.iter().map(|id| history[*id].node).collect();
-        let (add, node) = (&history[adds[element]], history[reads[0]].node);
-        let had = self
+        let add = &history[adds[element]];
+        let node = history[reads[0]].node;
+        let earlier_read = self
             .reads
             .iter()
             .rfind(|read| history[read.id].node == node && read.has(element));
         let others = match nodes.len() {
             1 => String::new(),
-            all => format!(" and on {}", counted(all as u64 - 1, "other nodes")),
+            node_count => format!(" and on {}", counted(node_count as u64 - 1, "other nodes")),
         };
         let sentence = format!(
             "At the end, {} of {} values are missing on some node. The first is {element}: it was sent to {}, and is missing on {}{others}.{}",
@@ -175,7 +184,7 @@ impl Workload for Set {
             count(self.known().count() as u64),
             self.nodes[add.node],
             self.nodes[node],
-            had.map_or_else(String::new, |_| format!(
+            earlier_read.map_or_else(String::new, |_| format!(
                 " An earlier read at {} had it.",
                 self.nodes[node]
             ))
@@ -183,7 +192,7 @@ impl Workload for Set {
         let shown = [
             Some(adds[element]),
             self.known_by[element],
-            had.map(|read| read.id),
+            earlier_read.map(|read| read.id),
             Some(reads[0]),
         ];
         CheckResult::Wrong(
@@ -194,19 +203,19 @@ impl Workload for Set {
     }
 
     fn notes(&self) -> Vec<String> {
-        let note = || {
-            format!(
-                "{} had a value more than once.",
-                counted(self.repeating, "reads")
-            )
-        };
-        Vec::from_iter((self.repeating > 0).then(note))
+        if self.reads_with_duplicates == 0 {
+            return Vec::new();
+        }
+        vec![format!(
+            "{} had a value more than once.",
+            counted(self.reads_with_duplicates, "reads")
+        )]
     }
 
-    fn sightings(&self, history: &[Operation]) -> Option<ReadObservations<'_>> {
+    fn read_observations(&self, history: &[Operation]) -> Option<ReadObservations<'_>> {
         let adds = self.adds(history);
-        let write = |(element, by): (usize, usize)| -> (usize, ElapsedTime) {
-            (adds[element], history[by].end)
+        let write = |(element, known_by_id): (usize, usize)| -> (usize, ElapsedTime) {
+            (adds[element], history[known_by_id].end)
         };
         let elements: Vec<_> = self.known().map(|(element, _)| element).collect();
         Some(ReadObservations {
@@ -225,11 +234,12 @@ impl Workload for Set {
     }
 
     fn probe(&self, worker: usize) -> Option<Value> {
-        (!self.complete.contains(&worker)).then(|| json!({ "type": "read" }))
+        (!self.caught_up_workers.contains(&worker)).then(|| json!({ "type": "read" }))
     }
 
     fn final_step(&mut self, worker: usize) -> Option<ClientStep> {
-        (!self.done.contains(&worker)).then(|| ClientStep::Send(json!({ "type": "read" })))
+        (!self.finished_workers.contains(&worker))
+            .then(|| ClientStep::Send(json!({ "type": "read" })))
     }
 
     fn keeps_client(&self, operation: &Operation) -> bool {
@@ -328,7 +338,7 @@ mod tests {
         ];
         let mut set = set(2);
         let (history, _) = play(&mut set, lines);
-        let staleness = Staleness::of(&set.sightings(&history).unwrap(), &history, &[]);
+        let staleness = Staleness::of(&set.read_observations(&history).unwrap(), &history, &[]);
         assert_eq!(staleness.stable, [0, 100].map(Duration::from_millis));
         assert_eq!((staleness.stale, staleness.reads), (2, 4));
         assert_eq!(staleness.converged, Some(Duration::from_secs(1)));

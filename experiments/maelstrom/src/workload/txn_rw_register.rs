@@ -1,4 +1,5 @@
-//! Transactions that read and write registers. Read committed is checked whole, and of stronger levels only a part. No key gets a value twice, so each read names its writer.
+//! Transactions that read and write registers. Read committed is checked completely, and stronger levels only in part. No key gets the same
+//! value twice, so the value of a read identifies its writer.
 //!
 //! As in Maelstrom, a write is known to follow another only if its transaction has read that one. Departs from Maelstrom: a
 //! transaction must see its own writes.
@@ -6,7 +7,7 @@
 //! Reference: Adya, Liskov, O'Neil, Generalized Isolation Level Definitions, ICDE 2000, §5.1 and §5.2.
 
 use super::keys::KeyPool;
-use super::{ClientStep, NodeReply, Workload, WorkloadEntry, items, meant};
+use super::{ClientStep, NodeReply, Workload, WorkloadEntry, items, sentence_ending};
 use crate::history::{CheckResult, Operation, Violation};
 use crate::isolation::Isolation;
 use crate::settings::{Rng, Settings};
@@ -23,26 +24,43 @@ pub(super) const ENTRY: WorkloadEntry = WorkloadEntry {
     build: |settings| Box::new(Transactions::new(settings)),
 };
 
+/// The `txn-rw-register` workload, and its checker.
 struct Transactions {
     keys: KeyPool,
-    longest: usize,
+    max_steps: usize,
     levels: Vec<Isolation>,
-    /// For each key and value: its transaction, and whether that wrote the key no further.
-    writers: BTreeMap<(u64, u64), (usize, bool)>,
-    /// How many requests of the history `writers` covers.
-    covered: usize,
+    /// The writer of each pair of key and value.
+    writers: BTreeMap<(u64, u64), Writer>,
+    /// How many requests of the history have been entered into `writers`.
+    indexed_requests: usize,
     reads: Vec<ExternalRead>,
-    /// Whether any transaction has read a write that was sent to another node; `None` if there is no other.
+    /// Whether any transaction has read a write that was sent to another node; `None` if clients use only one node.
     is_replicated: Option<bool>,
     /// What reads return for a key without a value, if that is not null.
     missing_as: Option<String>,
     /// The result of each step of each transaction that succeeded: what it read or wrote.
     results: BTreeMap<usize, Vec<Option<u64>>>,
-    /// How often a transaction wrote a key, and then read another's value there.
+    /// How often a transaction wrote a key, and then read another transaction's value there.
     dirty_writes: u64,
 }
 
-/// A read of a value that the transaction had not written before.
+/// One read or write of a transaction.
+#[derive(Clone, Copy)]
+struct Step {
+    key: u64,
+    /// The value to write; `None` for a read.
+    written: Option<u64>,
+}
+
+/// The transaction that wrote a value.
+#[derive(Clone, Copy)]
+struct Writer {
+    id: usize,
+    /// True if the transaction did not write the same key again afterwards.
+    is_last_write: bool,
+}
+
+/// A transaction's read of a key that the same transaction had not written before.
 struct ExternalRead {
     reader: usize,
     key: u64,
@@ -55,12 +73,12 @@ impl Transactions {
     fn new(settings: &Settings) -> Self {
         Self {
             keys: KeyPool::new(settings),
-            longest: settings.max_txn_length,
+            max_steps: settings.max_txn_length,
             levels: settings.isolation.clone(),
             results: BTreeMap::new(),
             dirty_writes: 0,
             writers: BTreeMap::new(),
-            covered: 0,
+            indexed_requests: 0,
             reads: Vec::new(),
             missing_as: None,
             is_replicated: (settings.nodes.len().min(settings.concurrency) > 1).then_some(false),
@@ -71,71 +89,73 @@ impl Transactions {
         self.levels.iter().any(|level| level.is_read_committed)
     }
 
-    fn writer(&self, read: &ExternalRead) -> (usize, bool) {
+    fn writer(&self, read: &ExternalRead) -> Writer {
         self.writers[&(read.key, read.value)]
     }
 
-    /// A cycle of transactions, in which each has such a read of a write of the next.
-    fn cycle(&self, counts: impl Fn(&ExternalRead) -> bool) -> Option<Vec<&ExternalRead>> {
-        let (mut sources, mut readers) =
-            (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, Vec<_>>::new());
-        for read in self.reads.iter().filter(|read| counts(read)) {
+    /// Finds a cycle of transactions in which each has read a write of the next. Only reads for which `is_edge` is true count.
+    fn cycle(&self, is_edge: impl Fn(&ExternalRead) -> bool) -> Option<Vec<&ExternalRead>> {
+        let mut sources = BTreeMap::<_, Vec<_>>::new();
+        let mut readers = BTreeMap::<_, Vec<_>>::new();
+        for read in self.reads.iter().filter(|read| is_edge(read)) {
             sources.entry(read.reader).or_default().push(read);
             readers
-                .entry(self.writer(read).0)
+                .entry(self.writer(read).id)
                 .or_default()
                 .push(read.reader);
         }
-        // Transactions whose sources are all gone are in no cycle.
-        let mut open: BTreeMap<_, _> = sources
+        // Repeatedly remove the transactions that have read from no remaining transaction: they are in no cycle.
+        let mut remaining_sources: BTreeMap<_, _> = sources
             .iter()
             .map(|(reader, reads)| (*reader, reads.len()))
             .collect();
-        let mut gone: Vec<_> = readers
+        let mut removable: Vec<_> = readers
             .keys()
             .copied()
-            .filter(|it| !open.contains_key(it))
+            .filter(|writer| !remaining_sources.contains_key(writer))
             .collect();
-        while let Some(writer) = gone.pop() {
+        while let Some(writer) = removable.pop() {
             for reader in readers.get(&writer).into_iter().flatten() {
-                let left = open.get_mut(reader)?;
+                let left = remaining_sources.get_mut(reader)?;
                 *left -= 1;
-                gone.extend((*left == 0).then_some(*reader));
+                if *left == 0 {
+                    removable.push(*reader);
+                }
             }
         }
-        open.retain(|_, left| *left > 0);
-        let (mut at, mut path, mut visited) = (
-            *open.keys().next()?,
-            Vec::<&ExternalRead>::new(),
-            BTreeSet::new(),
-        );
-        while visited.insert(at) {
-            let read = *sources[&at]
+        remaining_sources.retain(|_, left| *left > 0);
+        // Every remaining transaction has read from another remaining one, so following the reads must lead into a cycle.
+        let mut current = *remaining_sources.keys().next()?;
+        let mut path = Vec::<&ExternalRead>::new();
+        let mut visited = BTreeSet::new();
+        while visited.insert(current) {
+            let read = *sources[&current]
                 .iter()
-                .find(|read| open.contains_key(&self.writer(read).0))?;
+                .find(|read| remaining_sources.contains_key(&self.writer(read).id))?;
             path.push(read);
-            at = self.writer(read).0;
+            current = self.writer(read).id;
         }
         Some(
             path.into_iter()
-                .skip_while(|read| read.reader != at)
+                .skip_while(|read| read.reader != current)
                 .collect(),
         )
     }
 
-    /// Finds a transaction that read no value at a key which another had written before it began.
+    /// Finds a transaction that found no value at a key, although another transaction had written that key and ended before it began.
     fn missed_write(&self, history: &[Operation]) -> Option<Violation> {
-        let mut first = BTreeMap::<u64, usize>::new();
+        let mut first_writers = BTreeMap::<u64, usize>::new();
         for (&id, results) in &self.results {
-            for ((key, written), result) in steps(&history[id]).into_iter().zip(results) {
-                match (written, result, first.get(&key)) {
+            for (Step { key, written }, result) in steps(&history[id]).into_iter().zip(results) {
+                match (written, result, first_writers.get(&key)) {
                     (Some(_), _, known)
-                        if known.is_none_or(|it| history[id].end < history[*it].end) =>
+                        if known.is_none_or(|writer| history[id].end < history[*writer].end) =>
                     {
-                        _ = first.insert(key, id)
+                        first_writers.insert(key, id);
                     }
                     (None, None, Some(&writer)) if history[writer].end < history[id].start => {
-                        let (reader, name) = (&history[id].name, &history[writer].name);
+                        let reader = &history[id].name;
+                        let name = &history[writer].name;
                         let sentence = format!(
                             "{reader} found no value at the key {key}, although {name} had written one before it began. To allow that, add --consistency-models read-committed."
                         );
@@ -148,74 +168,94 @@ impl Transactions {
         None
     }
 
+    /// Looks for Adya's anomalies: G0 at every level, and G1a, G1b and G1c from read committed on.
     fn check(&self, history: &[Operation]) -> Result<(), Violation> {
-        let told = |read: &ExternalRead| {
-            let (reader, writer) = (
-                &history[read.reader].name,
-                &history[self.writer(read).0].name,
-            );
+        let describe = |read: &ExternalRead| {
+            let reader = &history[read.reader].name;
+            let writer = &history[self.writer(read).id].name;
             format!(
                 "{reader} read {} at the key {}, which {writer} wrote",
                 read.value, read.key
             )
         };
-        let circle = |name: &str, end: &str, cycle: Vec<&ExternalRead>| {
-            let steps = Vec::from_iter(cycle.iter().map(|read| told(read) + end)).join("; ");
+        let cycle_violation = |name: &str, suffix: &str, cycle: Vec<&ExternalRead>| {
+            let steps = Vec::from_iter(cycle.iter().map(|read| describe(read) + suffix)).join("; ");
             Violation::new(
                 format!("{name}: {steps}. None of them can come first."),
                 cycle.iter().map(|read| read.reader),
             )
         };
         if let Some(cycle) = self.cycle(|read| {
-            read.overwrites && self.writer(read).1 && self.writer(read).0 != read.reader
+            let writer = self.writer(read);
+            read.overwrites && writer.is_last_write && writer.id != read.reader
         }) {
-            return Err(circle("A write cycle (G0)", ", and overwrote it", cycle));
+            return Err(cycle_violation(
+                "A write cycle (G0)",
+                ", and overwrote it",
+                cycle,
+            ));
         }
         if !self.is_read_committed() {
             return Ok(());
         }
         for read in &self.reads {
-            let (writer, is_last) = self.writer(read);
+            let Writer {
+                id: writer,
+                is_last_write,
+            } = self.writer(read);
             let sentence = match history[writer].outcome {
                 _ if writer == read.reader => {
-                    format!("A read from the future (G1c): {} only later.", told(read))
+                    format!(
+                        "A read from the future (G1c): {} only later.",
+                        describe(read)
+                    )
                 }
                 Outcome::Failed => format!(
                     "An aborted read (G1a): {}. But its error says that it certainly failed.",
-                    told(read)
+                    describe(read)
                 ),
-                _ if !is_last => format!(
+                _ if !is_last_write => format!(
                     "An intermediate read (G1b): {} and then replaced.",
-                    told(read)
+                    describe(read)
                 ),
                 Outcome::Ok | Outcome::Unknown => continue,
             };
             return Err(Violation::new(sentence, [writer, read.reader]));
         }
         self.cycle(|_| true).map_or(Ok(()), |cycle| {
-            Err(circle("A circular flow of information (G1c)", "", cycle))
+            Err(cycle_violation(
+                "A circular flow of information (G1c)",
+                "",
+                cycle,
+            ))
         })
     }
 }
 
 impl Workload for Transactions {
-    fn gap(&self, history: &[Operation]) -> Option<&'static str> {
-        let has_found = |(id, results): (&usize, &Vec<Option<u64>>)| {
+    fn coverage_gap(&self, history: &[Operation]) -> Option<&'static str> {
+        let has_read_from_another = |(id, results): (&usize, &Vec<Option<u64>>)| {
             let steps = steps(&history[*id]);
+            let is_own_write = |key, value| {
+                steps
+                    .iter()
+                    .any(|step| step.key == key && step.written == value)
+            };
             steps
                 .iter()
                 .zip(results)
-                .any(|(step, found)| found.is_some() && !steps.contains(&(step.0, *found)))
+                .any(|(step, result)| result.is_some() && !is_own_write(step.key, *result))
         };
-        (!self.results.iter().any(has_found))
+        (!self.results.iter().any(has_read_from_another))
             .then_some("no transaction read what another had written")
     }
 
-    fn step(&mut self, _: usize, random: &mut Rng) -> ClientStep {
-        let steps = (0..random.random_range(1..=self.longest)).map(|_| match random.random() {
-            true => json!(["r", self.keys.any(random), null]),
-            false => {
-                let (key, value) = self.keys.write(random);
+    fn step(&mut self, _: usize, rng: &mut Rng) -> ClientStep {
+        let steps = (0..rng.random_range(1..=self.max_steps)).map(|_| {
+            if rng.random() {
+                json!(["r", self.keys.any(rng), null])
+            } else {
+                let (key, value) = self.keys.write(rng);
                 json!(["w", key, value])
             }
         });
@@ -227,22 +267,28 @@ impl Workload for Transactions {
         history: &[Operation],
         answer: &NodeReply<'_>,
     ) -> Result<Option<Value>, Violation> {
-        for (id, operation) in history.iter().enumerate().skip(self.covered) {
-            let mut later = BTreeSet::new();
-            for (key, value) in steps(operation).into_iter().rev() {
-                self.writers
-                    .extend(value.map(|value| ((key, value), (id, later.insert(key)))));
+        for (id, operation) in history.iter().enumerate().skip(self.indexed_requests) {
+            // Going backwards, the first write to each key is the transaction's last.
+            let mut written_keys = BTreeSet::new();
+            for Step { key, written } in steps(operation).into_iter().rev() {
+                if let Some(value) = written {
+                    let is_last_write = written_keys.insert(key);
+                    self.writers
+                        .insert((key, value), Writer { id, is_last_write });
+                }
             }
         }
-        self.covered = history.len();
+        self.indexed_requests = history.len();
         let operation = &history[answer.id];
-        let (asked, sent) = (steps(operation), &operation.request["txn"]);
+        let asked = steps(operation);
+        let sent = &operation.request["txn"];
         let results = answer.field(
             "txn",
             &format!("{sent}, in which only the results of reads are filled in"),
             |txn| {
-                let (done, sent) = (items(txn)?, items(sent)?);
-                let result = |(done, sent): (_, &Value)| match items(done)? {
+                let returned = items(txn)?;
+                let sent = items(sent)?;
+                let result = |(returned, sent): (_, &Value)| match items(returned)? {
                     [kind, key, value]
                         if *kind == sent[0]
                             && *key == sent[1]
@@ -252,25 +298,24 @@ impl Workload for Transactions {
                     }
                     _ => None,
                 };
-                let results = done
+                let results = returned
                     .iter()
                     .zip(sent)
                     .map(result)
                     .collect::<Option<Vec<_>>>();
-                results.filter(|_| done.len() == sent.len())
+                results.filter(|_| returned.len() == sent.len())
             },
         )?;
         let values = results
             .iter()
-            .map(|it| it.as_u64().filter(|value| *value > 0));
+            .map(|result| result.as_u64().filter(|value| *value > 0));
         self.results.insert(answer.id, values.collect());
-        for (index, result) in results
-            .into_iter()
-            .enumerate()
-            .filter(|(index, _)| asked[*index].1.is_none())
-        {
-            let key = asked[index].0;
-            let writer = |value| self.writers.get(&(key, value)).map(|(id, _)| *id);
+        for (index, result) in results.into_iter().enumerate() {
+            let Step { key, written: None } = asked[index] else {
+                // The step is a write, so it has no result to check.
+                continue;
+            };
+            let writer = |value| self.writers.get(&(key, value)).map(|writer| writer.id);
             let written = result
                 .as_u64()
                 .and_then(|value| Some((value, writer(value)?)));
@@ -278,38 +323,41 @@ impl Workload for Transactions {
             if *result == 0 || result == "null" {
                 self.missing_as = Some(result.to_string());
             } else if written.is_none() && !result.is_null() {
-                let end = meant(result, |value| writer(value).is_some());
+                let end = sentence_ending(result, |value| writer(value).is_some());
                 return Err(answer.wrong(format!(
                     "It read {result} at the key {key}, which no client wrote there{end}"
                 )));
             }
-            let writes = |(other, value): &(u64, Option<u64>)| value.filter(|_| *other == key);
-            match (asked[..index].iter().rev().find_map(writes), written) {
+            let write_to_key = |step: &Step| if step.key == key { step.written } else { None };
+            match (asked[..index].iter().rev().find_map(write_to_key), written) {
                 // Read uncommitted lets the write of another transaction come between.
                 (Some(_), Some((_, writer)))
                     if writer != answer.id && !self.is_read_committed() =>
                 {
                     self.dirty_writes += 1
                 }
-                (Some(own), _) if *result != own => {
-                    let sentence =
-                        format!("It wrote {own} to the key {key}, and then read {result} there.");
+                (Some(own_value), _) if *result != own_value => {
+                    let sentence = format!(
+                        "It wrote {own_value} to the key {key}, and then read {result} there."
+                    );
                     return Err(Violation::new(
                         sentence,
                         written.map(|(_, id)| id).into_iter().chain([answer.id]),
                     ));
                 }
                 (None, Some((value, writer))) => {
-                    let overwrites = asked[index..].iter().any(|step| writes(step).is_some());
+                    let overwrites = asked[index..]
+                        .iter()
+                        .any(|step| write_to_key(step).is_some());
                     self.reads.push(ExternalRead {
                         reader: answer.id,
                         key,
                         value,
                         overwrites,
                     });
-                    self.is_replicated = self
-                        .is_replicated
-                        .map(|is| is || history[writer].node != operation.node);
+                    self.is_replicated = self.is_replicated.map(|is_replicated| {
+                        is_replicated || history[writer].node != operation.node
+                    });
                 }
                 _ => {}
             }
@@ -339,29 +387,36 @@ impl Workload for Transactions {
         }
     }
 
-    /// The history as Jepsen writes it, for `elle.rw-register`. A worker is a new process after an unknown outcome.
+    /// The history in Jepsen's format, for Elle's `elle.rw-register` checker. As in Jepsen, a worker becomes a new process after an unknown
+    /// outcome.
     fn file(&self, history: &[Operation]) -> Option<(&'static str, String)> {
         let transactions = history
             .iter()
             .enumerate()
-            .filter(|(_, it)| it.kind() == "txn");
+            .filter(|(_, operation)| operation.kind() == "txn");
         let mut moments: Vec<_> = transactions
-            .flat_map(|(id, it)| [(it.start, false, id), (it.end, true, id)])
+            .flat_map(|(id, operation)| [(operation.start, false, id), (operation.end, true, id)])
             .collect();
         moments.sort_unstable();
-        let workers = history.iter().map(|it| it.worker + 1).max().unwrap_or(0);
-        let (mut processes, mut text) = (Vec::from_iter(0..workers), String::new());
+        let workers = history
+            .iter()
+            .map(|operation| operation.worker + 1)
+            .max()
+            .unwrap_or(0);
+        let mut processes = Vec::from_iter(0..workers);
+        let mut text = String::new();
         for (index, (moment, is_end, id)) in moments.into_iter().enumerate() {
-            let (operation, results) = (&history[id], self.results.get(&id).filter(|_| is_end));
+            let operation = &history[id];
+            let results = self.results.get(&id).filter(|_| is_end);
             let kind = match operation.outcome {
                 _ if !is_end => "invoke",
                 Outcome::Ok if results.is_some() => "ok",
                 Outcome::Failed => "fail",
                 Outcome::Ok | Outcome::Unknown => "info",
             };
-            let step = |(place, (key, written)): (usize, (u64, Option<u64>))| match (
+            let step = |(step_index, Step { key, written }): (usize, Step)| match (
                 written,
-                results.and_then(|it| it[place]),
+                results.and_then(|results| results[step_index]),
             ) {
                 (Some(value), _) => format!("[:w {key} {value}]"),
                 (None, Some(value)) => format!("[:r {key} {value}]"),
@@ -369,21 +424,24 @@ impl Workload for Transactions {
             };
             let value =
                 Vec::from_iter(steps(operation).into_iter().enumerate().map(step)).join(" ");
-            let (time, process) = (moment.at.as_nanos(), &mut processes[operation.worker]);
+            let time = moment.at.as_nanos();
+            let process = &mut processes[operation.worker];
             text += &format!(
                 "{{:index {index}, :time {time}, :type :{kind}, :process {process}, :f :txn, :value [{value}]}}\n"
             );
-            *process += if kind == "info" { workers } else { 0 };
+            if kind == "info" {
+                *process += workers;
+            }
         }
         Some(("history.edn", text))
     }
 
     fn notes(&self) -> Vec<String> {
-        let levels = Vec::from_iter(self.levels.iter().map(|it| it.name)).join(" and ");
+        let levels = Vec::from_iter(self.levels.iter().map(|level| level.name)).join(" and ");
         let is_shared = self
             .reads
             .iter()
-            .any(|read| self.writer(read).0 != read.reader);
+            .any(|read| self.writer(read).id != read.reader);
         let unseen = match self.is_replicated {
             _ if !is_shared && self.dirty_writes == 0 => Some("another's write"),
             Some(false) => Some("a write that was sent to another node"),
@@ -396,17 +454,22 @@ impl Workload for Transactions {
                 "There were dirty writes: in {}, a transaction found another's value at a key that it had just written. They pass, because Adya's G0 counts only the last write of a transaction to a key.",
                 counted(self.dirty_writes, "reads")
             )),
-            self.missing_as.as_ref().map(|it| format!("Reads returned {it}, which was taken for a key without a value. The protocol asks for null.")),
+            self.missing_as.as_ref().map(|value| format!("Reads returned {value}, which was taken for a key without a value. The protocol asks for null.")),
         ];
         notes.into_iter().flatten().collect()
     }
 }
 
-/// The key of each step of a transaction, with the value if it is a write.
-fn steps(operation: &Operation) -> Vec<(u64, Option<u64>)> {
+/// The reads and writes that a transaction's request asks for.
+fn steps(operation: &Operation) -> Vec<Step> {
     let steps = items(&operation.request["txn"]).unwrap_or_default().iter();
     steps
-        .filter_map(|step| Some((step[1].as_u64()?, step[2].as_u64())))
+        .filter_map(|step| {
+            Some(Step {
+                key: step[1].as_u64()?,
+                written: step[2].as_u64(),
+            })
+        })
         .collect()
 }
 

@@ -1,4 +1,4 @@
-//! Nodes make ids, which may be any JSON.
+//! The `unique-ids` workload: nodes generate ids, which may be any JSON value.
 
 use super::{ClientStep, NodeReply, Workload, WorkloadEntry};
 use crate::history::{Operation, Violation};
@@ -15,13 +15,16 @@ pub(super) const ENTRY: WorkloadEntry = WorkloadEntry {
     build: |_| Box::<UniqueIds>::default(),
 };
 
-/// The request that got each id.
+/// The `unique-ids` workload, and its checker.
 #[derive(Default)]
-struct UniqueIds(BTreeMap<String, usize>);
+struct UniqueIds {
+    /// For each generated id in canonical form, the request that received it.
+    request_by_id: BTreeMap<String, usize>,
+}
 
 impl Workload for UniqueIds {
-    fn gap(&self, _: &[Operation]) -> Option<&'static str> {
-        (self.0.len() < 2).then_some("fewer than two ids were given out")
+    fn coverage_gap(&self, _: &[Operation]) -> Option<&'static str> {
+        (self.request_by_id.len() < 2).then_some("fewer than two ids were given out")
     }
 
     fn step(&mut self, _: usize, _: &mut Rng) -> ClientStep {
@@ -40,8 +43,11 @@ impl Workload for UniqueIds {
         }
         answer.field("id", "a new id", Some)?;
         let raw = serde_json::from_str::<Generated<'_>>(answer.raw.get());
-        let id = raw.map_or_else(|_| answer.body["id"].to_string(), |it| canonical(it.id));
-        let Some(first) = self.0.insert(id.clone(), answer.id) else {
+        let id = raw.map_or_else(
+            |_| answer.body["id"].to_string(),
+            |generated| canonical(generated.id),
+        );
+        let Some(first) = self.request_by_id.insert(id.clone(), answer.id) else {
             return Ok(None);
         };
         let sentence = format!("The id {} was given out before.", clipped(&id));
@@ -49,7 +55,7 @@ impl Workload for UniqueIds {
     }
 }
 
-/// The same text for equal values. Numbers keep their digits, since ids often have more than a float holds.
+/// Formats a JSON value so that equal values give the same text. Numbers keep their digits, since ids often have more than a float holds.
 fn canonical(value: &RawValue) -> String {
     let text = value.get();
     if let Ok(items) = serde_json::from_str::<Vec<&RawValue>>(text) {
@@ -61,11 +67,11 @@ fn canonical(value: &RawValue) -> String {
     if let Ok(fields) = serde_json::from_str::<BTreeMap<String, &RawValue>>(text) {
         let fields = fields
             .into_iter()
-            .map(|(name, it)| format!("{}:{}", json!(name), canonical(it)));
+            .map(|(name, field)| format!("{}:{}", json!(name), canonical(field)));
         return format!("{{{}}}", Vec::from_iter(fields).join(","));
     }
     serde_json::from_str::<String>(text)
-        .map_or_else(|_| text.to_owned(), |it| json!(it).to_string())
+        .map_or_else(|_| text.to_owned(), |string| json!(string).to_string())
 }
 
 #[cfg(test)]
