@@ -62,7 +62,7 @@ pub(crate) async fn status_at(control: SocketAddr) -> anyhow::Result<ClusterStat
     Ok(cluster.status(ClusterStatusRequest {}).await?.into_inner())
 }
 
-/// Adds an operation to the history that no node reports, and returns its name.
+/// Adds an operation that no node reports to the history, and returns its id.
 pub(crate) async fn note(
     control: SocketAddr,
     request: ClusterNoteRequest,
@@ -81,6 +81,7 @@ pub fn down(out: &Path) -> anyhow::Result<ClusterDownReply> {
     })
 }
 
+/// Connects to the control service of the cluster in the results folder `out`, and makes one call.
 fn call<T>(
     out: &Path,
     ask: impl AsyncFnOnce(ClusterClient<Channel>) -> Result<Response<T>, Status>,

@@ -15,7 +15,7 @@ use tokio::runtime::{Builder, Runtime};
 use tonic::Code;
 use tonic::transport::Endpoint;
 
-/// The nodes of such a cluster.
+/// A cluster whose nodes were started one by one with `tidemark node`.
 pub struct StandaloneCluster {
     /// Where each node was last known to listen.
     pub addresses: BTreeMap<NodeId, SocketAddr>,
@@ -23,24 +23,24 @@ pub struct StandaloneCluster {
 }
 
 impl StandaloneCluster {
-    /// Asks the node at `address` for the addresses of all.
+    /// Asks the node at `address` for the addresses of all nodes.
     pub fn find(address: SocketAddr) -> anyhow::Result<Self> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let addresses = runtime.block_on(addresses(address))?;
         Ok(Self { addresses, runtime })
     }
 
-    /// Asks every node for the members.
+    /// Asks every node for its membership status. Nodes that do not answer are left out.
     #[must_use]
     pub fn answers(&self) -> Answers {
         let answer = |(node, address): (&NodeId, &SocketAddr)| {
-            let roll = self.runtime.block_on(ask_at(*address, *node, None));
-            Some((*node, roll.ok()?))
+            let status = self.runtime.block_on(ask_at(*address, *node, None));
+            Some((*node, status.ok()?))
         };
         self.addresses.iter().filter_map(answer).collect()
     }
 
-    /// Sends an order to the node that takes it, and returns the members.
+    /// Sends a membership order to the node that must carry it out, and returns that node's membership status.
     pub fn order(&self, order: MembershipOrder) -> anyhow::Result<RollReply> {
         let RoutedOrder { node, order } = route(&self.answers(), order)?;
         let asked = ask_at(self.addresses[&node], node, Some(order));
@@ -50,12 +50,13 @@ impl StandaloneCluster {
     }
 }
 
+/// Asks a node's discovery service where all nodes listen. Fails if one of the addresses is not on loopback.
 async fn addresses(address: SocketAddr) -> anyhow::Result<BTreeMap<NodeId, SocketAddr>> {
     let silent =
         || anyhow!("no node answers at {address}; give --address that of a node that is up");
     let endpoint = Endpoint::from_shared(format!("http://{address}"))?
-        .connect_timeout(ANSWERED_WITHIN)
-        .timeout(ANSWERED_WITHIN);
+        .connect_timeout(REQUEST_TIMEOUT)
+        .timeout(REQUEST_TIMEOUT);
     let channel = endpoint.connect().await.map_err(|_| silent())?;
     let reply = DiscoveryClient::new(channel)
         .exchange(ExchangeRequest::default())
@@ -72,21 +73,21 @@ async fn addresses(address: SocketAddr) -> anyhow::Result<BTreeMap<NodeId, Socke
 
     let mut addresses = BTreeMap::new();
     for entry in reply.into_inner().addresses {
-        let wrong = || {
+        let describe_entry = || {
             format!(
                 "the node at {address} lists {:?} at {:?}",
                 entry.node, entry.address
             )
         };
-        let listed: SocketAddr = entry.address.parse().with_context(wrong)?;
+        let listed: SocketAddr = entry.address.parse().with_context(describe_entry)?;
         ensure!(
             listed.ip().is_loopback(),
             "{}, which is not on loopback",
-            wrong()
+            describe_entry()
         );
-        addresses.insert(entry.node.parse().with_context(wrong)?, listed);
+        addresses.insert(entry.node.parse().with_context(describe_entry)?, listed);
     }
     Ok(addresses)
 }
 
-const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);

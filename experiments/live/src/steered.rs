@@ -13,7 +13,8 @@ use tidemark_runner::backends::in_real_time;
 use tidemark_runner::run::{RunOptions, run_one};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 
-/// `create` makes the run's folder, once nothing stands in the way.
+/// Runs a plan on real processes, with the live view and control service if `request.live` is set, and on the hosts of `request.hosts` if
+/// given. `create` makes the run's folder; it is called only once the lock is taken and the hosts have started.
 pub fn run(
     request: &RunOptions,
     plan: &Plan,
@@ -25,7 +26,7 @@ pub fn run(
         );
         return Err(error).class(ErrorClass::Plan);
     }
-    let claim = request
+    let lock = request
         .live
         .then(|| ClusterLock::take(&request.out))
         .transpose()?;
@@ -35,8 +36,8 @@ pub fn run(
         .map(|file| Hosts::start(file, plan))
         .transpose()?;
     let (folder, record) = create()?;
-    let mut controls = claim
-        .map(|claim| ControlService::open(claim, &folder, &record))
+    let mut controls = lock
+        .map(|lock| ControlService::open(lock, &folder, &record))
         .transpose()?;
     let mut execute = |run: &RunContext, folder: &RunFolder, _: &RunManifest| {
         let steering: &mut dyn LiveFaultInjector = match &mut controls {

@@ -14,53 +14,55 @@ use tidemark_results::record::{ClusterLock, ClusterRecord, RunFolder};
 use tokio::runtime::Runtime;
 use tonic::Status;
 
-/// The control service of a run. `tidemark cluster fault`, `heal`, `status` and `down` find it as they find a cluster's.
+/// The control service of a `run --live`. `tidemark cluster fault`, `heal`, `status` and `down` find it in the same way as that of a
+/// cluster.
 pub(crate) struct ControlService {
-    desk: ControlServer,
+    server: ControlServer,
     faults: FaultTable,
-    claim: ClusterLock,
-    up: ClusterRecord,
+    lock: ClusterLock,
+    cluster_record: ClusterRecord,
     folder: RunFolder,
     runtime: Runtime,
 }
 
 impl ControlService {
     pub(crate) fn open(
-        claim: ClusterLock,
+        lock: ClusterLock,
         folder: &RunFolder,
         record: &RunManifest,
     ) -> anyhow::Result<Self> {
         let runtime = runtime()?;
-        let desk = ControlServer::open(0, runtime.handle())?;
+        let server = ControlServer::open(0, runtime.handle())?;
         Ok(Self {
-            up: ClusterRecord {
+            cluster_record: ClusterRecord {
                 pid: std::process::id(),
-                control: desk.address(),
+                control: server.address(),
                 folder: folder.path().to_owned(),
                 plan: record.name.clone(),
                 nodes: BTreeMap::new(),
                 fronts: BTreeMap::new(),
                 epoch_ns: 0,
             },
-            desk,
+            server,
             faults: FaultTable::new(record.plan.clone(), folder),
-            claim,
+            lock,
             folder: folder.clone(),
             runtime,
         })
     }
 
-    /// Tells the callers that wait for the end where the report is.
+    /// Closes the service, and tells the callers of `cluster down` where the report is.
     pub(crate) fn close(self) {
-        drop(self.claim);
+        drop(self.lock);
         let is_reported = Path::exists(&self.folder.path().join("report.html"));
         let reported = is_reported
             .then_some(&self.folder)
             .ok_or_else(|| "the run failed".to_owned());
-        self.desk.close(reported, self.runtime.handle());
+        self.server.close(reported, self.runtime.handle());
         self.runtime.shutdown_background();
     }
 
+    /// Ends the faults that were added by hand. The plan's own faults go on.
     fn heal(&mut self, target: &mut dyn FaultTarget) -> anyhow::Result<ClusterHealReply> {
         let faults = self.faults.end(target)?;
         self.faults.load(target)?;
@@ -78,20 +80,26 @@ impl ControlService {
         let rolls = target.rolls();
         let node = |(id, life, pid): (NodeId, u32, Option<u32>)| StandingNode {
             name: id.to_string(),
-            address: self.up.nodes.get(&id).cloned().unwrap_or_default(),
+            address: self
+                .cluster_record
+                .nodes
+                .get(&id)
+                .cloned()
+                .unwrap_or_default(),
             life,
             pid,
             moved_percent: None,
             roll: rolls.get(&id).cloned(),
         };
         let (messages, lost, held) = target.messages()?;
+        let (_, operations) = run.progress.read();
         Ok(ClusterStatusReply {
-            plan: self.up.plan.clone(),
-            folder: self.up.folder.display().to_string(),
+            plan: self.cluster_record.plan.clone(),
+            folder: self.cluster_record.folder.display().to_string(),
             up_s: target.now().as_secs_f64(),
             nodes: target.processes().into_iter().map(node).collect(),
             faults: self.faults.standing().map(ActiveFault::to_wire).collect(),
-            operations: run.progress.read().1,
+            operations,
             messages,
             lost,
             held,
@@ -102,13 +110,14 @@ impl ControlService {
 
 impl LiveFaultInjector for ControlService {
     fn begin(&mut self, clock: Clock, nodes: BTreeMap<NodeId, String>) -> anyhow::Result<()> {
-        (self.up.epoch_ns, self.up.nodes) = (clock.epoch_ns(), nodes);
-        self.claim.say(&self.up)
+        self.cluster_record.epoch_ns = clock.epoch_ns();
+        self.cluster_record.nodes = nodes;
+        self.lock.say(&self.cluster_record)
     }
 
     fn steer(&mut self, run: &RunContext, target: &mut dyn FaultTarget) -> anyhow::Result<()> {
         let is_over = target.now() >= run.plan.duration.0;
-        match self.desk.waiting() {
+        match self.server.waiting() {
             Some(ControlCommand::Fault(_, answer)) if is_over => reply(
                 answer,
                 Err(Status::failed_precondition("the run is about to end")),
@@ -122,10 +131,12 @@ impl LiveFaultInjector for ControlService {
             Some(ControlCommand::Status(answer)) => {
                 reply(answer, self.status(run, target).map_err(internal))
             }
-            Some(ControlCommand::Change(_, answer)) => reply(answer, Err(only_by_hand())),
-            Some(ControlCommand::Note(_, answer)) => reply(answer, Err(only_by_hand())),
+            Some(ControlCommand::Change(_, answer)) => {
+                reply(answer, Err(unsupported_in_live_run()))
+            }
+            Some(ControlCommand::Note(_, answer)) => reply(answer, Err(unsupported_in_live_run())),
             Some(ControlCommand::Down(answer)) => {
-                self.desk.promise(answer);
+                self.server.defer_until_closed(answer);
                 run.progress.stop();
             }
             None => {}
@@ -138,6 +149,6 @@ impl LiveFaultInjector for ControlService {
     }
 }
 
-fn only_by_hand() -> Status {
+fn unsupported_in_live_run() -> Status {
     Status::failed_precondition("this works with `cluster up`, but not with `run --live`")
 }

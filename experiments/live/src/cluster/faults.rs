@@ -1,4 +1,4 @@
-//! The faults in force in a cluster that is used by hand: written like a plan's `[[fault]]`, and checked by the same code.
+//! The faults that users add to a running cluster. They are written like a plan's `[[fault]]`, and checked by the same code.
 
 use super::service::internal;
 use anyhow::{Context as _, anyhow, bail, ensure};
@@ -20,25 +20,26 @@ use tidemark_results::record::RunFolder;
 use tidemark_store::system::OWN;
 use tonic::Status;
 
+/// The faults that were added by hand and are in force.
 pub(super) struct FaultTable {
-    /// Its faults are the ones in force.
+    /// The run's plan, with the faults that were added by hand in place of its own.
     plan: Plan,
     standing: Vec<ActiveFault>,
-    /// The faults of the plan itself, which take their course.
+    /// The plan's own faults, which commands do not affect.
     planned: Vec<Fault>,
     folder: RunFolder,
-    /// How many rules and faults of each kind there have been; numbers the names of new ones.
-    numbers: BTreeMap<String, usize>,
+    /// How many rules and faults of each kind there have been. Used to number the names of new ones.
+    count_by_kind: BTreeMap<String, usize>,
 }
 
 /// A fault in force.
 pub(super) struct ActiveFault {
     fault: Fault,
-    /// What it does to machines; `None` for a network fault.
+    /// What the fault does to machines; `None` for a network fault.
     injection: Option<Injection>,
     span: FaultSpan,
-    /// Whether it ends by itself.
-    ends: bool,
+    /// True if the fault ends by itself, because it was given a duration.
+    has_end: bool,
 }
 
 impl FaultTable {
@@ -49,21 +50,21 @@ impl FaultTable {
             Fault::Machine(fault) => Some(fault.kind.name()),
             Fault::Members(_) | Fault::ByRole(_) => None,
         });
-        let mut numbers = BTreeMap::new();
+        let mut count_by_kind = BTreeMap::new();
         for kind in plan
             .network
             .iter()
             .map(|rule| rule.kind.as_str())
             .chain(kinds)
         {
-            *numbers.entry(kind.to_owned()).or_default() += 1;
+            *count_by_kind.entry(kind.to_owned()).or_default() += 1;
         }
         Self {
             plan,
             standing: Vec::new(),
             planned,
             folder: folder.clone(),
-            numbers,
+            count_by_kind,
         }
     }
 
@@ -75,7 +76,8 @@ impl FaultTable {
     ) -> Result<ClusterFaultReply, Status> {
         let begun = self.begin(target.now(), request, &target.up());
         let standing = begun.map_err(|error| Status::invalid_argument(format!("{error:#}")))?;
-        let (fault, span) = (standing.to_wire(), standing.span.clone());
+        let fault = standing.to_wire();
+        let span = standing.span.clone();
         match &standing.injection {
             Some(injection) => target.inject(&injection.nodes, injection.effect),
             None => self.load(target),
@@ -88,15 +90,18 @@ impl FaultTable {
     /// Ends the faults that have expired.
     pub(super) fn expire(&mut self, target: &mut dyn FaultTarget) -> anyhow::Result<()> {
         let now = target.now();
-        let over: Vec<_> = self
+        let expired: Vec<_> = self
             .standing
             .extract_if(.., |fault| fault.span.until <= now)
             .collect();
-        if !over.is_empty() {
-            self.plan.fault = self.standing().map(|one| one.fault.clone()).collect();
+        if !expired.is_empty() {
+            self.plan.fault = self.standing().map(|active| active.fault.clone()).collect();
             self.folder.write_by_hand(&self.plan.fault)?;
         }
-        over.into_iter().try_for_each(|over| over.conclude(target))
+        for fault in expired {
+            fault.conclude(target)?;
+        }
+        Ok(())
     }
 
     /// Ends all faults now, and returns their names. Their rules hold until the network is healed or [loaded](Self::load) again.
@@ -105,24 +110,92 @@ impl FaultTable {
         for fault in &mut self.standing {
             fault.span.until = fault.span.until.min(now);
         }
-        let names = self.standing().map(|it| it.span.name.clone()).collect();
-        self.expire(target).map(|()| names)
+        let names = self
+            .standing()
+            .map(|active| active.span.name.clone())
+            .collect();
+        self.expire(target)?;
+        Ok(names)
     }
 
-    /// Gives the network its current rules.
+    /// Gives the network the plan's faults and the manual ones, and saves the manual ones in the run's folder.
     pub(super) fn load(&self, target: &mut dyn FaultTarget) -> anyhow::Result<()> {
         target.set_faults([&self.planned[..], &self.plan.fault].concat())?;
         self.folder.write_by_hand(&self.plan.fault)
     }
 
-    /// Parses a fault that begins now. `up` are the nodes that are up.
+    /// Parses and checks a fault that begins now, and adds it to the table without applying it. `up` lists the nodes that are up.
     fn begin(
         &mut self,
         now: Duration,
         request: &ClusterFaultRequest,
         up: &[NodeId],
     ) -> anyhow::Result<&ActiveFault> {
-        let mut table = read(&request.rule)?;
+        let (mut fault, has_end) = self.parse_fault(now, request)?;
+        self.check_and_name(&mut fault, up)?;
+
+        // The plan's code computes when the fault is in force: its span is the one that the plan did not have before.
+        let old_spans = spans(&self.plan)?;
+        let mut new_plan = self.plan.clone();
+        new_plan.fault.push(fault);
+        // Check the new fault together with the plan's own faults, too.
+        let fault = [&self.planned[..], &new_plan.fault].concat();
+        resolved(Plan {
+            fault,
+            ..new_plan.clone()
+        })?;
+        let resolved_plan = resolved(new_plan.clone())?;
+        let is_new = |span: &FaultSpan| !old_spans.contains(span);
+        // Vary the seed, so that a fault on random nodes draws them anew each time it is given.
+        let faults_so_far = self.count_by_kind.values().sum::<usize>() as u64;
+        let seed = resolved_plan.seed.wrapping_add(faults_so_far);
+        let mut injection = injections(
+            &Plan {
+                seed,
+                ..resolved_plan.clone()
+            }
+            .scaled(),
+        )
+        .into_iter();
+        let injection = injection.rfind(|injection| is_new(&injection.span));
+        let span = match &injection {
+            Some(injection) => Some(injection.span.clone()),
+            None => spans(&resolved_plan)?.into_iter().find(is_new),
+        };
+        let span = span.context("the fault would have no effect")?;
+        if let Some(injection) = &injection {
+            self.check_planned(injection)?;
+        }
+        if let (Some(Fault::Machine(fault)), Some(injection)) =
+            (new_plan.fault.last_mut(), &injection)
+        {
+            // Name the nodes that were drawn, so that resolving the plan again does not draw others.
+            fault.name = Some(injection.span.name.clone());
+            *fault.kind.targets_mut() = FaultTargets::These(injection.nodes.clone());
+        }
+        let fault = new_plan
+            .fault
+            .last()
+            .cloned()
+            .context("it was just added")?;
+        self.plan = new_plan;
+        *self.count_by_kind.entry(span.kind.clone()).or_default() += 1;
+        self.standing.push(ActiveFault {
+            fault,
+            injection,
+            span,
+            has_end,
+        });
+        Ok(&self.standing[self.standing.len() - 1])
+    }
+
+    /// Parses a request into a fault that begins at `now`. Also returns true if the user gave the fault a duration.
+    fn parse_fault(
+        &self,
+        now: Duration,
+        request: &ClusterFaultRequest,
+    ) -> anyhow::Result<(Fault, bool)> {
+        let mut table = parse_table(&request.rule)?;
         for key in ["at", "until", "every", "jitter"] {
             ensure!(
                 !table.contains_key(key),
@@ -133,33 +206,38 @@ impl FaultTable {
             !MemberChange::KINDS
                 .iter()
                 .any(|kind| table.contains_key(*kind)),
-            NO_FAULT
+            NOT_A_FAULT
         );
         let kind = FaultKind::KINDS
             .iter()
             .find(|kind| table.contains_key(**kind));
-        let length = match kind {
+        let length_key = match kind {
             Some(kind) if FaultKind::is_killing(kind) => "restart_after",
             Some(_) | None => "for",
         };
-        for (key, text) in [("name", &request.name), (length, &request.length)] {
+        for (key, text) in [("name", &request.name), (length_key, &request.length)] {
             if !text.is_empty() {
                 table.insert(key.to_owned(), Value::from(text.clone()));
             }
         }
         let at = Span(now).scaled(1.0 / self.plan.time_scale);
         let left = Span(self.plan.duration.0.saturating_sub(at.0));
-        let ends = table.contains_key(length);
-        if kind.is_none() && !ends {
-            table.insert(length.to_owned(), Value::from(left.to_string()));
+        let has_end = table.contains_key(length_key);
+        // A network rule without a duration lasts for the rest of the run.
+        if kind.is_none() && !has_end {
+            table.insert(length_key.to_owned(), Value::from(left.to_string()));
         }
         table.insert("at".to_owned(), Value::from(at.to_string()));
         let path = tidemark_support::diagnostic::path::Path::default();
         if let Some(error) = replace_sites(&mut table, &self.plan.spec(), &path).first() {
             bail!("{error}");
         }
-        let mut fault = Fault::try_from(table)?;
-        match &mut fault {
+        Ok((Fault::try_from(table)?, has_end))
+    }
+
+    /// Fails unless the fault can be added by hand while the nodes in `up` are up. Gives a network rule a name, if it has none.
+    fn check_and_name(&self, fault: &mut Fault, up: &[NodeId]) -> anyhow::Result<()> {
+        match fault {
             Fault::Machine(fault) => {
                 let kind = fault.kind.name();
                 ensure!(
@@ -172,64 +250,22 @@ impl FaultTable {
                     bail!("{} names {id}, which is already down", fault.kind.name());
                 }
             }
-            Fault::Members(_) => bail!(NO_FAULT),
+            Fault::Members(_) => bail!(NOT_A_FAULT),
             Fault::ByRole(_) => bail!("only a plan can name a role; name a node, like n1"),
             Fault::Rule(rule) => {
-                let number = 1 + self.numbers.get(&rule.kind).copied().unwrap_or_default();
+                let number = 1 + self
+                    .count_by_kind
+                    .get(&rule.kind)
+                    .copied()
+                    .unwrap_or_default();
                 let name = format!("{}-{number}", rule.kind);
                 rule.name.get_or_insert(name);
             }
         }
-        let before = spans(&self.plan)?;
-        let mut broken = self.plan.clone();
-        broken.fault.push(fault);
-        let fault = [&self.planned[..], &broken.fault].concat();
-        resolved(Plan {
-            fault,
-            ..broken.clone()
-        })?;
-        let after = resolved(broken.clone())?;
-        let is_new = |span: &FaultSpan| !before.contains(span);
-        // A random fault draws its nodes anew each time it is given.
-        let drawn = self.numbers.values().sum::<usize>() as u64;
-        let seed = after.seed.wrapping_add(drawn);
-        let mut injection = injections(
-            &Plan {
-                seed,
-                ..after.clone()
-            }
-            .scaled(),
-        )
-        .into_iter();
-        let injection = injection.rfind(|injection| is_new(&injection.span));
-        let span = match &injection {
-            Some(injection) => Some(injection.span.clone()),
-            None => spans(&after)?.into_iter().find(is_new),
-        };
-        let span = span.context("the fault would have no effect")?;
-        if let Some(injection) = &injection {
-            self.check_planned(injection)?;
-        }
-        if let (Some(Fault::Machine(fault)), Some(injection)) =
-            (broken.fault.last_mut(), &injection)
-        {
-            // Keeps the nodes that were drawn.
-            fault.name = Some(injection.span.name.clone());
-            *fault.kind.targets_mut() = FaultTargets::These(injection.nodes.clone());
-        }
-        let fault = broken.fault.last().cloned().context("it was just added")?;
-        self.plan = broken;
-        *self.numbers.entry(span.kind.clone()).or_default() += 1;
-        self.standing.push(ActiveFault {
-            fault,
-            injection,
-            span,
-            ends,
-        });
-        Ok(&self.standing[self.standing.len() - 1])
+        Ok(())
     }
 
-    /// Fails if the plan strikes one of the same nodes meanwhile. The end of one fault would end the other too.
+    /// Fails if a fault of the plan affects one of the same nodes at the same time. The end of one fault would end the other too.
     fn check_planned(&self, injection: &Injection) -> anyhow::Result<()> {
         let fault = self.planned.clone();
         for Injection { nodes, span, .. } in injections(
@@ -244,7 +280,8 @@ impl FaultTable {
                 && span.from < injection.span.until
                 && injection.span.from < span.until
             {
-                let (name, until) = (span.name, Span(span.until));
+                let name = span.name;
+                let until = Span(span.until);
                 bail!(
                     "the plan's fault {name:?} affects {node} until {until}; choose another node, or wait"
                 );
@@ -253,13 +290,14 @@ impl FaultTable {
         Ok(())
     }
 
+    /// The manual faults that are in force.
     pub(super) fn standing(&self) -> impl Iterator<Item = &ActiveFault> {
         self.standing.iter()
     }
 }
 
 impl ActiveFault {
-    /// Notes a finished fault with its actual times, and undoes what it did to machines.
+    /// Records a finished fault in the history with its actual times, and undoes what it did to machines.
     fn conclude(self, target: &mut dyn FaultTarget) -> anyhow::Result<()> {
         target.note(Event::Fault(Box::new(self.span)));
         self.injection.map_or(Ok(()), |injection| {
@@ -281,7 +319,7 @@ impl ActiveFault {
             kind,
             about,
             from_s: from.as_secs_f64(),
-            until_s: self.ends.then_some(until.as_secs_f64()),
+            until_s: self.has_end.then_some(until.as_secs_f64()),
         }
     }
 }
@@ -300,7 +338,7 @@ fn resolved(plan: Plan) -> anyhow::Result<Plan> {
 }
 
 /// Parses a fault's table, given on one line.
-fn read(rule: &str) -> anyhow::Result<Options> {
+fn parse_table(rule: &str) -> anyhow::Result<Options> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Line {
@@ -308,7 +346,7 @@ fn read(rule: &str) -> anyhow::Result<Options> {
     }
     let parsed = |rule: &str| toml::from_str::<Line>(&format!("fault = {{ {rule} }}"));
     // Shells remove quotes easily, so a node's name needs none.
-    let line = parsed(rule).or_else(|error| parsed(&quoted(rule)).map_err(|_| error));
+    let line = parsed(rule).or_else(|error| parsed(&quote_node_names(rule)).map_err(|_| error));
     let line = line.map_err(|error| {
         anyhow!(
             "the rule {rule:?} cannot be read: {}; write it like: {EXAMPLES}",
@@ -318,8 +356,8 @@ fn read(rule: &str) -> anyhow::Result<Options> {
     Ok(line.fault)
 }
 
-/// Puts the names of nodes in quotes.
-fn quoted(rule: &str) -> String {
+/// Puts quotes around each node name in a rule, so that `crash = n2` becomes valid TOML.
+fn quote_node_names(rule: &str) -> String {
     let is_name = |letter: char| letter.is_ascii_alphanumeric();
     let words = rule.split_inclusive(|letter: char| !is_name(letter));
     let quoted = words.map(|word| {
@@ -341,5 +379,5 @@ fn spans(plan: &Plan) -> anyhow::Result<Vec<FaultSpan>> {
 }
 
 const EXAMPLES: &str = r#"partition = { isolate = "n3" } · loss = 0.3, links = "peers" · crash = "n2", restart_after = "2s" · pause = "any" · clock = { node = "n1", offset = "-200ms" }"#;
-const NO_FAULT: &str =
+const NOT_A_FAULT: &str =
     "a membership change is not a fault; use tidemark cluster join, leave or replace";

@@ -51,7 +51,7 @@ pub struct UpRequest {
 
 /// Keeps a cluster up until it is told to end, then writes the run's folder.
 pub fn up(request: &UpRequest) -> anyhow::Result<()> {
-    let (name, mut plan) = prepared(request)?;
+    let (name, mut plan) = load_plan(request)?;
     let store = build(&plan.system)?;
     ensure!(
         !store.is_some_and(|store| match store.nodes {
@@ -60,14 +60,14 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
         }),
         "{name} runs your own programs, which `cluster up` does not support; use `run`"
     );
-    let left_out = std::mem::take(&mut plan.fault).len();
-    let claim = ClusterLock::take(&request.out)?;
+    let skipped_faults = std::mem::take(&mut plan.fault).len();
+    let lock = ClusterLock::take(&request.out)?;
     let progress = Arc::new(Progress::default());
     let stop = Arc::clone(&progress);
     ctrlc(move || stop.stop())?;
     let runtime = runtime()?;
-    let desk = ControlServer::open(request.port.unwrap_or(0), runtime.handle());
-    let mut desk = desk.map_err(with_another_port)?;
+    let server = ControlServer::open(request.port.unwrap_or(0), runtime.handle());
+    let mut server = server.map_err(with_another_port)?;
     let replay = replay(request, plan.seed);
     let (folder, record) =
         RunFolder::create(&request.out, &name, "real", &plan, Vec::new(), replay)?;
@@ -80,7 +80,7 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
     let work = |cluster: &mut Cluster| {
         let up = ClusterRecord {
             pid: std::process::id(),
-            control: desk.address(),
+            control: server.address(),
             folder: folder.path().to_owned(),
             plan: name.clone(),
             nodes: cluster.addresses(),
@@ -89,13 +89,13 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
         };
         cluster.wait_until(Duration::from_nanos(1));
         cluster.reach(Milestone::Started);
-        claim.say(&up)?;
+        lock.say(&up)?;
         point_latest(&request.out, folder.path());
         has_started = true;
-        let welcome = welcome::text(request, &plan, &up, left_out)?;
+        let welcome = welcome::text(request, &plan, &up, skipped_faults)?;
         let administrator = MembershipAdmin::of(&run.plan);
         let changes = MembershipTask::start(administrator, cluster, runtime.handle())?;
-        let mut hand = Supervisor::new(
+        let mut supervisor = Supervisor::new(
             cluster,
             plan.clone(),
             &run,
@@ -104,15 +104,15 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
             &changes,
             &request.out,
         );
-        for (node, reason) in hand.wait_for_members()? {
+        for (node, reason) in supervisor.wait_for_members()? {
             eprintln!("{node} did not start: {reason}");
         }
         print(&welcome)?;
         if request.live {
             show(&request.out, &folder)?;
         }
-        let served = hand.serve(&mut desk);
-        let ended = hand.end(served);
+        let served = supervisor.serve(&mut server);
+        let ended = supervisor.end(served);
         changes.end();
         ended
     };
@@ -128,19 +128,22 @@ pub fn up(request: &UpRequest) -> anyhow::Result<()> {
             )
         })
         .transpose();
-    drop(claim);
+    drop(lock);
     let reported = verdict.as_ref().map(|_| &folder);
-    desk.close(
+    server.close(
         reported.map_err(|error| format!("{error:#}")),
         runtime.handle(),
     );
     runtime.shutdown_background();
-    ended.map_err(|error| match is_port_in_use(&error) {
-        true => with_another_port(error),
-        false => error,
+    ended.map_err(|error| {
+        if is_port_in_use(&error) {
+            with_another_port(error)
+        } else {
+            error
+        }
     })?;
     // Users may kill the nodes of this cluster themselves, so a death is no error.
-    let claims = verdict?.filter(|it| !it.claims().is_empty());
+    let claims = verdict?.filter(|verdict| !verdict.claims().is_empty());
     claims.as_ref().map_or(Ok(()), tidemark_results::exit::of)
 }
 
@@ -151,13 +154,13 @@ fn is_port_in_use(error: &anyhow::Error) -> bool {
     causes.any(|cause| cause.kind() == io::ErrorKind::AddrInUse)
 }
 
-/// Adds how to go on if a port cannot be used.
+/// Adds the advice to choose another port to an error.
 fn with_another_port(error: anyhow::Error) -> anyhow::Error {
     anyhow!("{error:#}; choose another --port, or omit it to use any free ports")
 }
 
 /// Loads the plan. Without load, measuring can start at once and last as long as the cluster may be up.
-fn prepared(request: &UpRequest) -> anyhow::Result<(String, Plan)> {
+fn load_plan(request: &UpRequest) -> anyhow::Result<(String, Plan)> {
     let mut sets = request.sets.clone();
     sets.extend(request.seed.map(|seed| format!("seed={seed}")));
     let (name, mut plan) = load(&request.plan, "real", &sets)?;
@@ -170,23 +173,24 @@ fn prepared(request: &UpRequest) -> anyhow::Result<(String, Plan)> {
     plan.question.clear();
     // The checks know only the faults of a plan, not those made by hand.
     plan.check_promises = false;
-    plan.settle = plan.settle.min(LONGEST_SETTLE);
+    plan.settle = plan.settle.min(MAX_SETTLE);
     if plan.system.kind != OWN {
         // Other stores do not tell who wrote a value that somebody typed.
         plan.events = plan.events.min(DetailLevel::Faults);
     }
     if let Some(port) = request.port {
         let members = u16::try_from(plan.members().len())?;
-        let ports = u16::try_from(1 + plan.front.chosen().count())?;
-        let most = u16::MAX - members * ports;
+        let ports_per_node = u16::try_from(1 + plan.front.chosen().count())?;
+        let max_port = u16::MAX - members * ports_per_node;
         ensure!(
-            (1..=most).contains(&port),
-            "--port is {port}, but the {members} nodes need the ports after it; choose 1 to {most}"
+            (1..=max_port).contains(&port),
+            "--port is {port}, but the {members} nodes need the ports after it; choose 1 to {max_port}"
         );
     }
     Ok((name, plan))
 }
 
+/// The command line that starts the same cluster again.
 fn replay(request: &UpRequest, seed: u64) -> String {
     let plan = quoted(&request.plan);
     let mut command = format!("{} cluster up {plan} --seed {seed}", program());
@@ -196,5 +200,5 @@ fn replay(request: &UpRequest, seed: u64) -> String {
     command
 }
 
-/// The longest settling time: `cluster down` waits for it.
-const LONGEST_SETTLE: Span = Span(Duration::from_secs(1));
+/// The longest time to let the cluster settle at its end. It is short because `cluster down` waits for it.
+const MAX_SETTLE: Span = Span(Duration::from_secs(1));

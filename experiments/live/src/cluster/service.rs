@@ -21,6 +21,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
+/// A call to the control service, with the channel for its reply.
 pub(super) enum ControlCommand {
     Fault(ClusterFaultRequest, ReplySender<ClusterFaultReply>),
     Heal(ReplySender<ClusterHealReply>),
@@ -41,11 +42,12 @@ pub(super) fn internal(error: anyhow::Error) -> Status {
     Status::internal(format!("{error:#}"))
 }
 
-/// Receives calls, and keeps the callers that wait for the end of the cluster.
+/// The gRPC server of the control service. It queues each call as a [`ControlCommand`].
 pub(super) struct ControlServer {
     address: SocketAddr,
-    orders: Receiver<ControlCommand>,
-    leaving: Vec<ReplySender<ClusterDownReply>>,
+    commands: Receiver<ControlCommand>,
+    /// The callers of `cluster down`, which are answered once the report is written.
+    down_callers: Vec<ReplySender<ClusterDownReply>>,
     stop: Arc<Notify>,
     server: JoinHandle<Result<(), tonic::transport::Error>>,
 }
@@ -57,14 +59,14 @@ impl ControlServer {
             .block_on(TcpListener::bind(("127.0.0.1", port)))
             .with_context(|| format!("the control service cannot listen on 127.0.0.1:{port}"))?;
         let address = listener.local_addr()?;
-        let (sender, orders) = sync_channel(MOST_ORDERS);
+        let (sender, commands) = sync_channel(MAX_QUEUED_COMMANDS);
         let reflection = || {
             tonic_reflection::server::Builder::configure()
                 .register_encoded_file_descriptor_set(wire::DESCRIPTORS)
                 .with_service_name(SERVICE_NAME)
         };
         let router = Routes::default()
-            .with(ClusterServer::new(CommandSender(sender)))
+            .with(ClusterServer::new(CommandSender { queue: sender }))
             .with(reflection().build_v1()?)
             .with(reflection().build_v1alpha()?);
         let stop = Arc::new(Notify::new());
@@ -72,8 +74,8 @@ impl ControlServer {
         let server = runtime.spawn(router.serve(listener, stopped));
         Ok(Self {
             address,
-            orders,
-            leaving: Vec::new(),
+            commands,
+            down_callers: Vec::new(),
             stop,
             server,
         })
@@ -83,26 +85,27 @@ impl ControlServer {
         self.address
     }
 
+    /// Waits up to `within` for the next command.
     pub(super) fn next(&self, within: Duration) -> Option<ControlCommand> {
-        self.orders.recv_timeout(within).ok()
+        self.commands.recv_timeout(within).ok()
     }
 
-    /// The next order, if one is waiting.
+    /// The next command, if one is queued. Does not wait.
     pub(super) fn waiting(&self) -> Option<ControlCommand> {
-        self.orders.try_recv().ok()
+        self.commands.try_recv().ok()
     }
 
-    /// Keeps a caller that waits for the end of the cluster.
-    pub(super) fn promise(&mut self, answer: ReplySender<ClusterDownReply>) {
-        self.leaving.push(answer);
+    /// Keeps a caller of `cluster down` waiting until [`Self::close`] answers it.
+    pub(super) fn defer_until_closed(&mut self, answer: ReplySender<ClusterDownReply>) {
+        self.down_callers.push(answer);
     }
 
-    /// Tells the callers that wait for the end where the report is, or why there is none, and closes the service.
+    /// Tells the callers of `cluster down` where the report is, or why there is none, and closes the service.
     pub(super) fn close(mut self, reported: Result<&RunFolder, String>, runtime: &Handle) {
-        while let Ok(order) = self.orders.try_recv() {
-            match order {
-                ControlCommand::Down(answer) => self.promise(answer),
-                // These callers are told that the cluster is shutting down.
+        while let Ok(command) = self.commands.try_recv() {
+            match command {
+                ControlCommand::Down(answer) => self.defer_until_closed(answer),
+                // Dropping the reply channel tells these callers that the cluster is shutting down.
                 ControlCommand::Fault(..)
                 | ControlCommand::Heal(_)
                 | ControlCommand::Change(..)
@@ -110,7 +113,7 @@ impl ControlServer {
                 | ControlCommand::Note(..) => {}
             }
         }
-        drop(self.orders);
+        drop(self.commands);
         let reply = match reported {
             Ok(folder) => Ok(ClusterDownReply {
                 folder: folder.path().display().to_string(),
@@ -119,17 +122,20 @@ impl ControlServer {
                 "the cluster is down, but there is no report: {reason}"
             ))),
         };
-        for answer in self.leaving {
+        for answer in self.down_callers {
             // The caller may be gone.
             let _ = answer.send(reply.clone());
         }
         self.stop.notify_one();
         // A caller that keeps its connection open does not keep the program alive.
-        let _ = runtime.block_on(async { timeout(SAID_WITHIN, self.server).await });
+        let _ = runtime.block_on(async { timeout(SHUTDOWN_TIMEOUT, self.server).await });
     }
 }
 
-struct CommandSender(SyncSender<ControlCommand>);
+/// Implements the gRPC service by queueing each call for the thread that runs the cluster.
+struct CommandSender {
+    queue: SyncSender<ControlCommand>,
+}
 
 #[tonic::async_trait]
 impl Cluster for CommandSender {
@@ -183,14 +189,15 @@ impl Cluster for CommandSender {
 }
 
 impl CommandSender {
+    /// Queues a command and waits for its reply.
     async fn ask<T>(
         &self,
-        order: impl FnOnce(ReplySender<T>) -> ControlCommand,
+        command: impl FnOnce(ReplySender<T>) -> ControlCommand,
     ) -> Result<Response<T>, Status> {
         let ending = || Status::unavailable("the cluster is shutting down");
         let (answer, answered) = oneshot::channel();
-        self.0
-            .try_send(order(answer))
+        self.queue
+            .try_send(command(answer))
             .map_err(|error| match error {
                 TrySendError::Full(_) => {
                     Status::resource_exhausted("too many commands are waiting")
@@ -201,5 +208,6 @@ impl CommandSender {
     }
 }
 
-const SAID_WITHIN: Duration = Duration::from_secs(2);
-const MOST_ORDERS: usize = 64;
+/// How long the server may take to send its last replies.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
+const MAX_QUEUED_COMMANDS: usize = 64;

@@ -24,6 +24,7 @@ use tidemark_results::record::{ClusterRecord, RunFolder};
 use tidemark_support::program::program;
 use tonic::Status;
 
+/// Runs the main loop of `cluster up`.
 pub(super) struct Supervisor<'a> {
     cluster: &'a mut Cluster,
     faults: FaultTable,
@@ -33,14 +34,14 @@ pub(super) struct Supervisor<'a> {
     changes: &'a MembershipTask,
     /// The command that heals this cluster.
     heal: String,
-    /// How many operations were noted that no node reports.
-    noted: u64,
-    /// The writes among them, by key and value; [`OperationId::NONE`] if several wrote the same value.
+    /// How many operations clients have added to the history themselves, because no node reports them.
+    noted_operations: u64,
+    /// The ids of the writes that clients added themselves, by key and value; [`OperationId::NONE`] if several wrote the same value.
     written: BTreeMap<(Bytes, Bytes), OperationId>,
 }
 
 impl<'a> Supervisor<'a> {
-    /// `plan` must have no faults.
+    /// Creates the supervisor of a cluster that has started. `plan` must have no faults.
     pub(super) fn new(
         cluster: &'a mut Cluster,
         plan: Plan,
@@ -58,14 +59,15 @@ impl<'a> Supervisor<'a> {
             up,
             changes,
             heal: format!("{} cluster heal{}", program(), option(out)),
-            noted: 0,
+            noted_operations: 0,
             written: BTreeMap::new(),
         }
     }
 
-    pub(super) fn serve(&mut self, desk: &mut ControlServer) -> anyhow::Result<()> {
+    /// Carries out commands until the cluster is told to stop, or its time is up.
+    pub(super) fn serve(&mut self, server: &mut ControlServer) -> anyhow::Result<()> {
         while !self.run.progress.is_stopped() && self.now() < self.run.plan.duration.0 {
-            match desk.next(LOOK_EVERY) {
+            match server.next(POLL_INTERVAL) {
                 Some(ControlCommand::Fault(request, answer)) => {
                     reply(answer, self.faults.add(self.cluster, &request))
                 }
@@ -76,7 +78,7 @@ impl<'a> Supervisor<'a> {
                 Some(ControlCommand::Status(answer)) => reply(answer, self.status()),
                 Some(ControlCommand::Note(request, answer)) => reply(answer, self.note(*request)),
                 Some(ControlCommand::Down(answer)) => {
-                    desk.promise(answer);
+                    server.defer_until_closed(answer);
                     return Ok(());
                 }
                 None => {}
@@ -104,6 +106,7 @@ impl<'a> Supervisor<'a> {
         Ok(Milestone::Ended)
     }
 
+    /// Ends all faults and restarts the nodes that are down. The reply says which nodes came back, and which did not.
     fn heal(&mut self) -> anyhow::Result<wire::ClusterHealReply> {
         let is_down =
             |(id, _, process): (NodeId, u32, Option<u32>)| process.is_none().then_some(id);
@@ -111,17 +114,17 @@ impl<'a> Supervisor<'a> {
         let faults = self.faults.end(self.cluster)?;
         self.cluster.heal()?;
         let mut failed = BTreeMap::new();
-        // A process that was killed a moment ago may still have looked alive.
+        // A process that was killed a moment ago may still have looked alive. So restart each node that turns out to be dead, but only once.
         loop {
-            let (again, first): (Vec<_>, Vec<_>) = self
+            let (failed_after_restart, newly_dead): (Vec<_>, Vec<_>) = self
                 .wait_for_members()?
                 .into_iter()
                 .partition(|(id, _)| started.contains(id));
-            failed.extend(again);
-            if first.is_empty() {
+            failed.extend(failed_after_restart);
+            if newly_dead.is_empty() {
                 break;
             }
-            let nodes: Vec<_> = first.into_iter().map(|(id, _)| id).collect();
+            let nodes: Vec<_> = newly_dead.into_iter().map(|(id, _)| id).collect();
             self.cluster.recover(&nodes, FaultEffect::Crash)?;
             started.extend(nodes);
         }
@@ -132,9 +135,12 @@ impl<'a> Supervisor<'a> {
             reason,
             folder: folder(id).map_or_else(String::new, |folder| folder.display().to_string()),
         });
-        let restarted = started.iter().map(|id| match self.cluster.has_data(*id) {
-            true => id.to_string(),
-            false => format!("{id} (it lost all its keys, which were only in memory)"),
+        let restarted = started.iter().map(|id| {
+            if self.cluster.has_data(*id) {
+                id.to_string()
+            } else {
+                format!("{id} (it lost all its keys, which were only in memory)")
+            }
         });
         Ok(wire::ClusterHealReply {
             faults,
@@ -143,17 +149,17 @@ impl<'a> Supervisor<'a> {
         })
     }
 
-    /// Adds an operation to the history. A read returned the write of the same value, if only one wrote it.
+    /// Adds an operation that no node reports to the history. A read is matched with the write of the same value, if exactly one wrote it.
     fn note(
         &mut self,
         request: wire::ClusterNoteRequest,
     ) -> Result<wire::ClusterNoteReply, Status> {
-        let seen = request.operation.unwrap_or_default();
-        let operation = Operation::try_from(seen);
+        let wire_operation = request.operation.unwrap_or_default();
+        let operation = Operation::try_from(wire_operation);
         let mut operation =
             operation.map_err(|error| Status::invalid_argument(error.to_string()))?;
-        self.noted += 1;
-        operation.id = OperationId::new(NodeId::client(1), self.noted);
+        self.noted_operations += 1;
+        operation.id = OperationId::new(NodeId::client(1), self.noted_operations);
         // Here only updates have `context_from`, and it names the update itself.
         operation.context_from = operation.context_from.map(|_| operation.id);
         let has_value = operation.kind == OperationKind::Put || !request.value.is_empty();
@@ -165,14 +171,15 @@ impl<'a> Supervisor<'a> {
                 self.run.plan.limits.recorded_value_bytes,
             ),
         }));
-        let place = (operation.key.clone(), request.value);
+        let has_read_value = !request.value.is_empty();
+        let key_and_value = (operation.key.clone(), request.value);
         match operation.kind {
-            OperationKind::Get if operation.outcome == Outcome::Ok && !place.1.is_empty() => {
-                let write = self.written.get(&place).copied();
+            OperationKind::Get if operation.outcome == Outcome::Ok && has_read_value => {
+                let write = self.written.get(&key_and_value).copied();
                 operation.versions = vec![write.unwrap_or(OperationId::NONE)];
             }
             OperationKind::Put if operation.outcome != Outcome::Failed => {
-                let write = self.written.entry(place);
+                let write = self.written.entry(key_and_value);
                 write
                     .and_modify(|write| *write = OperationId::NONE)
                     .or_insert(operation.id);
@@ -191,22 +198,23 @@ impl<'a> Supervisor<'a> {
         }
         let up = |(id, _, process): (NodeId, u32, Option<u32>)| process.map(|_| id);
         let up: Vec<NodeId> = self.cluster.members().filter_map(up).collect();
-        let deadline = self.now() + SERVES_WITHIN;
-        let mut lost = BTreeMap::new();
+        let deadline = self.now() + STARTUP_TIMEOUT;
+        let mut failed = BTreeMap::new();
         for id in up {
-            while !lost.contains_key(&id) && self.changes.ask(id, None).is_err() {
+            while !failed.contains_key(&id) && self.changes.ask(id, None).is_err() {
                 if self.now() > deadline {
-                    let waited = SERVES_WITHIN.as_secs();
-                    lost.insert(id, format!("it has not answered for {waited} s"));
+                    let waited = STARTUP_TIMEOUT.as_secs();
+                    failed.insert(id, format!("it has not answered for {waited} s"));
                 }
                 let died = self.cluster.look_after()?.into_iter();
-                lost.extend(died.map(|(id, status)| (id, status.to_string())));
-                self.cluster.wait_until(self.now() + ASK_EVERY);
+                failed.extend(died.map(|(id, status)| (id, status.to_string())));
+                self.cluster.wait_until(self.now() + RETRY_INTERVAL);
             }
         }
-        Ok(lost)
+        Ok(failed)
     }
 
+    /// Sends a membership order to the node that must carry it out.
     fn change(
         &mut self,
         request: &wire::ClusterChangeRequest,
@@ -223,13 +231,13 @@ impl<'a> Supervisor<'a> {
             }
         };
         let action = order.action;
-        let roll = self.changes.ask(node, Some(order));
-        let roll = roll.map_err(Status::failed_precondition)?;
+        let status = self.changes.ask(node, Some(order));
+        let status = status.map_err(Status::failed_precondition)?;
         if let OrderAction::Begin(change) = action {
             self.changes
                 .want(ScheduledChange::new(self.now(), None, change));
         }
-        Ok(wire::ClusterChangeReply { roll: Some(roll) })
+        Ok(wire::ClusterChangeReply { roll: Some(status) })
     }
 
     /// Says what to do about a registrar that does not answer.
@@ -252,7 +260,7 @@ impl<'a> Supervisor<'a> {
         let node = |(id, life, pid): (NodeId, u32, Option<u32>)| wire::StandingNode {
             moved_percent: (answers.get(&id))
                 .filter(|_| id.role() == Role::Node)
-                .and_then(|roll| roll.moved_percent),
+                .and_then(|status| status.moved_percent),
             name: id.to_string(),
             address: self.up.nodes.get(&id).cloned().unwrap_or_default(),
             life,
@@ -278,7 +286,7 @@ impl<'a> Supervisor<'a> {
     }
 }
 
-/// Reads the order in a request, or says what is wrong with it.
+/// Parses the membership order in a request. The error says what is wrong with the request.
 fn order_of(request: &wire::ClusterChangeRequest) -> Result<MembershipOrder, String> {
     let action = match (request.change.as_str(), request.cancel) {
         ("", true) => OrderAction::Cancel,
@@ -297,7 +305,7 @@ fn order_of(request: &wire::ClusterChangeRequest) -> Result<MembershipOrder, Str
     Ok(MembershipOrder { action, without })
 }
 
-/// How long a node may take until it answers: one that was killed reads its log first.
-const SERVES_WITHIN: Duration = Duration::from_secs(10);
-const ASK_EVERY: Duration = Duration::from_millis(5);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// How long a node may take until it answers. A node that was killed reads its log first.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -13,41 +13,45 @@ use tidemark_replica::replication::quorum::{CoordinatorPolicy, Quorums};
 use tidemark_store::system::OWN;
 use tidemark_support::program::program;
 
+/// Shell commands that demonstrate a stale read on a new cluster.
 pub(super) struct Walkthrough {
     /// What the commands show, as the end of a sentence.
     pub(super) outline: String,
-    /// Lines for a shell.
+    /// The command lines to paste into a shell, in order.
     pub(super) commands: Vec<String>,
 }
 
 impl Walkthrough {
-    /// `out` is the option with which commands find the cluster.
+    /// Chooses the commands that suit the plan's replication strategy. `out` is the option with which commands find the cluster.
     pub(super) fn of(plan: &Plan, out: &str) -> anyhow::Result<Self> {
         let is_own = plan.system.kind == OWN;
-        let replicas = match is_own {
-            true => partitioner(&plan.config())?
+        let replicas = if is_own {
+            partitioner(&plan.config())?
                 .preference(KEY.as_bytes(), plan.replicas())
-                .to_vec(),
-            false => plan.nodes(),
+                .to_vec()
+        } else {
+            plan.nodes()
         };
-        let [writer, victim] =
-            [replicas.first(), replicas.last()].map(|it| it.copied().unwrap_or(NodeId::node(1)));
+        let [writer, victim] = [replicas.first(), replicas.last()]
+            .map(|node| node.copied().unwrap_or(NodeId::node(1)));
         let script = Script {
             out,
             writer,
             victim,
         };
-        let (quorums, log) = (plan.quorums().filter(|_| is_own), plan.log());
+        let quorums = plan.quorums().filter(|_| is_own);
+        let log = plan.log();
         // The replicas that a write needs, whatever its options are.
         let needed = match (&quorums, &log) {
-            (Some(it), _) => it
+            (Some(quorums), _) => quorums
                 .node_confirms
-                .max(it.primary_write)
-                .max(it.durable_write)
+                .max(quorums.primary_write)
+                .max(quorums.durable_write)
                 .max(1),
             (None, Some(_)) => replicas.len() / 2 + 1,
             (None, None) => 1,
         };
+        // If a write needs every replica, none can be cut off.
         if needed >= replicas.len() {
             return Ok(Self {
                 outline: "write a key, read it, and see whether that read was fresh".to_owned(),
@@ -93,47 +97,59 @@ enum IsolatedRead {
     Unknown,
 }
 
+/// Builds the command lines of a walkthrough.
 struct Script<'a> {
+    /// The option with which commands find the cluster.
     out: &'a str,
+    /// The node that receives the writes.
     writer: NodeId,
+    /// The replica that is cut off.
     victim: NodeId,
 }
 
 impl Script<'_> {
-    fn with_quorums(&self, plan: &Plan, quorums: &Quorums, all: usize) -> Vec<String> {
+    /// The commands for quorum replication: write to all replicas, cut one off, write to the rest, read the stale one, heal, and read from
+    /// all.
+    fn with_quorums(&self, plan: &Plan, quorums: &Quorums, replicas: usize) -> Vec<String> {
         let reads_alone = quorums.coordinator == CoordinatorPolicy::Any
             && quorums.primary_read.max(quorums.node_confirms) <= 1;
         let alone = if reads_alone { "--r 1" } else { "--local" };
         // The first request between two nodes also opens their connection, which is slow on a busy machine.
-        let is_hasty = quorums.timeout.scaled(plan.time_scale).0 < Duration::from_secs(1);
-        let timeout = if is_hasty { " --timeout 5s" } else { "" };
-        let mut last = format!("{} --r {all}{timeout}", self.get(self.victim));
+        let has_short_timeout = quorums.timeout.scaled(plan.time_scale).0 < Duration::from_secs(1);
+        let timeout = if has_short_timeout {
+            " --timeout 5s"
+        } else {
+            ""
+        };
+        let mut final_read = format!("{} --r {replicas}{timeout}", self.get(self.victim));
         if quorums.share_fallbacks {
             // A node that still believes its peers to be down would stand in for all of them.
-            last += &format!(" --pr {all}");
+            final_read += &format!(" --pr {replicas}");
         }
         vec![
-            format!("{} --w {all}{timeout}", self.put("apples")),
+            format!("{} --w {replicas}{timeout}", self.put("apples")),
             self.isolate(),
             format!(
                 "{} {alone} | {} --w {}{timeout} --context -",
                 self.get(self.writer),
                 self.put("pears"),
-                all - 1
+                replicas - 1
             ),
             format!("{} {alone}", self.get(self.victim)),
             self.command("why"),
             self.command("cluster heal"),
             if plan.membership.kind == "fixed" {
-                last
+                final_read
             } else {
-                until(&last)
+                until(&final_read)
             },
         ]
     }
 
+    /// The commands for a store whose requests name no quorum. `read` says what to expect from the replica that is cut off.
     fn without_quorums(&self, plan: &Plan, read: IsolatedRead) -> Vec<String> {
-        let (get, mut put) = (self.get(self.victim), self.put("pears"));
+        let get = self.get(self.victim);
+        let mut put = self.put("pears");
         if plan.replication.is_protocol() {
             put = format!("{} | {put} --context -", self.get(self.writer));
         }
@@ -172,11 +188,13 @@ impl Script<'_> {
     }
 
     fn isolate(&self) -> String {
-        let (fault, node) = (self.command("cluster fault"), self.victim);
+        let fault = self.command("cluster fault");
+        let node = self.victim;
         format!("{fault} 'partition = {{ isolate = \"{node}\" }}'")
     }
 }
 
+/// Wraps a command in a shell loop that repeats it until it succeeds.
 fn until(command: &str) -> String {
     format!("until {command}; do sleep 1; done")
 }

@@ -12,25 +12,32 @@ use tidemark_store::scheme::dialects;
 use tidemark_store::system::OWN;
 use tidemark_support::program::program;
 
+/// The welcome text. `skipped_faults` is the number of faults in the plan, none of which is applied.
 pub(super) fn text(
     request: &UpRequest,
     plan: &Plan,
     up: &ClusterRecord,
-    left_out: usize,
+    skipped_faults: usize,
 ) -> anyhow::Result<String> {
-    let (out, program) = (option(&request.out), program());
-    let story = Walkthrough::of(plan, &out)?;
-    let (quorums, clients) = match plan.system.kind == OWN {
-        true => (plan.replication.quorums(), own_clients(up)),
-        false => (None, foreign_clients(plan, up)),
+    let out = option(&request.out);
+    let program = program();
+    let walkthrough = Walkthrough::of(plan, &out)?;
+    let (quorums, clients) = if plan.system.kind == OWN {
+        (plan.replication.quorums(), own_clients(up))
+    } else {
+        (None, foreign_clients(plan, up))
     };
-    let quorums = quorums.map_or_else(String::new, |it| format!(" ({})", it.text()));
+    let quorums = quorums.map_or_else(String::new, |quorums| format!(" ({})", quorums.text()));
     let mut text = format!("{}{quorums} is up, with no load running.", up.plan);
-    if left_out > 0 {
-        let these = if left_out == 1 { "fault" } else { "faults" };
+    if skipped_faults > 0 {
+        let noun = if skipped_faults == 1 {
+            "fault"
+        } else {
+            "faults"
+        };
         write!(
             text,
-            " The plan's {these} will be skipped: break the cluster yourself."
+            " The plan's {noun} will be skipped: break the cluster yourself."
         )?;
     }
     if plan.time_scale > 1.0 {
@@ -55,9 +62,9 @@ pub(super) fn text(
         text,
         "\nIn another terminal, in {}, {}:\n",
         std::env::current_dir()?.display(),
-        story.outline
+        walkthrough.outline
     )?;
-    for command in story.commands {
+    for command in walkthrough.commands {
         writeln!(text, "  {command}")?;
     }
     writeln!(
@@ -71,22 +78,23 @@ It ends by itself after {}.",
     Ok(text)
 }
 
+/// Example commands for generic gRPC clients, and for the clients of any front ends.
 fn own_clients(up: &ClusterRecord) -> String {
-    let any = up.nodes.values().next().cloned().unwrap_or_default();
+    let address = up.nodes.values().next().cloned().unwrap_or_default();
     format!(
             "
 or use any gRPC client (values are in base64):
 
-  grpcurl -plaintext {any} list
-  grpcurl -plaintext -d '{{\"key\": \"k\", \"value\": \"djE=\"}}' {any} tidemark.v1.Kv/Put
-  grpcurl -plaintext -d '{{\"key\": \"k\"}}' {any} tidemark.v1.Kv/Get
-  buf curl --protocol grpc --http2-prior-knowledge -d '{{\"key\": \"k\"}}' http://{any}/tidemark.v1.Kv/Get
+  grpcurl -plaintext {address} list
+  grpcurl -plaintext -d '{{\"key\": \"k\", \"value\": \"djE=\"}}' {address} tidemark.v1.Kv/Put
+  grpcurl -plaintext -d '{{\"key\": \"k\"}}' {address} tidemark.v1.Kv/Get
+  buf curl --protocol grpc --http2-prior-knowledge -d '{{\"key\": \"k\"}}' http://{address}/tidemark.v1.Kv/Get
 {}",
 fronts(up)
 )
 }
 
-/// Commands for the clients of the front ends.
+/// Example commands for Redis and HTTP clients, for each such front end that the cluster has.
 fn fronts(up: &ClusterRecord) -> String {
     let commands = up.fronts.iter().filter_map(|(protocol, addresses)| {
         let address = addresses.values().next()?;
@@ -103,6 +111,7 @@ fn fronts(up: &ClusterRecord) -> String {
     commands.collect()
 }
 
+/// Advice for a cluster of another store, with an example command for that store's own client.
 fn foreign_clients(plan: &Plan, up: &ClusterRecord) -> String {
     let mut systems = dialects().iter().map(|dialect| dialect.system);
     let system = systems.find(|system| system.scheme == plan.system.kind);

@@ -13,10 +13,10 @@ use tidemark_replica::datatype::read_dated;
 use tidemark_replica::request::{Answer, Refusal, Reply, ReturnedVersion, StatusCode, Update};
 use tidemark_support::name::{origin, short};
 
-/// An operation by hand, and its reply.
+/// An operation that a user made from the command line, and its reply.
 #[derive(Clone, Debug)]
 pub struct ManualOperation {
-    /// What was asked for.
+    /// Whether the operation is a get, a put or a delete.
     pub kind: OperationKind,
     /// The operation's key.
     pub key: String,
@@ -26,7 +26,7 @@ pub struct ManualOperation {
     pub reply: Reply,
     /// The key's replicas, most preferred first; empty if they are not known.
     pub holders: Vec<NodeId>,
-    /// The operation's name if the cluster gave it one, because its nodes do not.
+    /// The operation's id, if the cluster assigned one because the reply carries none.
     pub noted: Option<OperationId>,
     /// The command that explains the operation; `None` if it is not known where its history is.
     pub why: Option<String>,
@@ -35,9 +35,9 @@ pub struct ManualOperation {
 /// How much of a value to show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ValueTruncation {
-    /// Its beginning.
+    /// Only the beginning of a long value.
     Cut,
-    /// All of it.
+    /// The whole value.
     Full,
 }
 
@@ -56,7 +56,7 @@ impl ManualOperation {
         }
     }
 
-    /// The operation's own name, unless no value was found, it failed, or no observer runs.
+    /// The operation's id. `None` if no value was found, the operation failed, or no observer runs, unless the cluster assigned an id.
     #[must_use]
     pub fn operation(&self) -> Option<OperationId> {
         self.noted.or_else(|| origin(self.context()?))
@@ -124,8 +124,8 @@ impl ManualOperation {
             Reply::Got(answer) | Reply::Written(answer) => json!({
                 "found": (self.kind == OperationKind::Get).then_some(!answer.versions.is_empty()),
                 "versions": versions_json(&answer.versions),
-                "held": Some(decoded(answer)).filter(|held| !held.is_empty())
-                    .map(|held| held.iter().map(held_json).collect::<Value>()),
+                "held": Some(decoded(answer)).filter(|values| !values.is_empty())
+                    .map(|values| values.iter().map(held_json).collect::<Value>()),
                 "context": encode(&answer.context),
                 "clock": clock_json(&answer.clock),
                 "coordinator": answer.coordinator.map(|node| node.to_string()),
@@ -160,16 +160,17 @@ impl ManualOperation {
         self.kind != OperationKind::Get
     }
 
+    /// Formats a successful answer: a headline, a line for each version, and a line for each fact that is known.
     fn answered(&self, answer: &Answer, length: ValueTruncation) -> String {
-        let said = match (&self.reply, self.kind) {
-            (Reply::Updated(it), _) => {
-                Some(outcome_text(&it.outcome, self.update.as_ref(), length))
+        let effect = match (&self.reply, self.kind) {
+            (Reply::Updated(updated), _) => {
+                Some(outcome_text(&updated.outcome, self.update.as_ref(), length))
             }
             (_, OperationKind::Get) => None,
             (_, OperationKind::Put) => Some("written".to_owned()),
             (_, OperationKind::Delete) => Some("deleted".to_owned()),
         };
-        let held = match answer.versions.len() {
+        let contents = match answer.versions.len() {
             0 if self.is_write() => None,
             0 if answer.context.is_empty() => Some(NOT_FOUND.to_owned()),
             0 if !answer.lapsed.is_empty() => {
@@ -181,36 +182,16 @@ impl ManualOperation {
                 "{count} siblings, none of which supersedes another"
             )),
         };
-        let head: Vec<_> = said.into_iter().chain(held).collect();
+        let head: Vec<_> = effect.into_iter().chain(contents).collect();
         let mut lines = vec![format!("{}: {}", self.key, head.join("; "))];
 
-        let cells = |version: &ReturnedVersion| {
-            let held = read_dated([&version.value], Timestamp(0)).pop();
-            (
-                held.map_or_else(|| "empty".to_owned(), |held| held_text(&held, length)),
-                clock_text(&version.clock),
-                short(version.operation),
-            )
-        };
-        let rows: Vec<_> = answer.versions.iter().map(cells).collect();
-        let width = |cell: fn(&(String, String, String)) -> &String| {
-            rows.iter()
-                .map(|row| cell(row).chars().count())
-                .max()
-                .unwrap_or_default()
-        };
-        let (value_width, clock_width) = (width(|row| &row.0), width(|row| &row.1));
-        let is_known = answer.versions.iter().any(|it| !it.operation.is_none());
-        lines.extend(rows.iter().map(|(value, clock, operation)| {
-            if !is_known {
-                return format!("  {value}");
-            }
-            let name = clock_name(&answer.versions);
-            format!("  {value:value_width$}   {name} {clock:clock_width$}   written by {operation}")
-        }));
+        lines.extend(version_lines(answer, length));
         let holders = (!self.holders.is_empty()).then(|| listed(&self.holders));
-        let merged = Some(decoded(answer)).filter(|held| held.len() < rows.len());
-        let merged = merged.iter().flatten().map(|held| held_text(held, length));
+        let merged = Some(decoded(answer)).filter(|values| values.len() < answer.versions.len());
+        let merged = merged
+            .iter()
+            .flatten()
+            .map(|value| held_text(value, length));
         let facts = [
             ("merged", Some(merged.collect::<Vec<_>>().join("; "))),
             ("clock", Some(clock_text(&answer.clock))),
@@ -222,7 +203,7 @@ impl ManualOperation {
             ("replicas", holders),
             ("context", Some(encode(&answer.context))),
             match &self.why {
-                // It names the operation.
+                // The command already names the operation.
                 Some(why) if self.operation().is_some() => ("explain", Some(why.clone())),
                 _ => ("operation", self.operation().map(short)),
             },
@@ -234,16 +215,19 @@ impl ManualOperation {
         lines.join("\n") + "\n"
     }
 
+    /// Formats a refusal on one line. For a write, says whether it may still take effect.
     fn refused(&self, refusal: &Refusal) -> String {
         let meaning = match (self.is_write(), self.outcome()) {
             (false, _) => "",
             (true, Some(Outcome::Unknown)) => "; the write may still take effect",
             (true, _) => "; nothing was written",
         };
-        let (key, code) = (&self.key, refusal.code.name());
-        // A request that is wrong is wrong at every node.
-        let is_elsewhere = !self.holders.is_empty() && refusal.code != StatusCode::InvalidArgument;
-        let holders = if is_elsewhere {
+        let key = &self.key;
+        let code = refusal.code.name();
+        // An invalid request would fail at every node, so naming the replicas would not help.
+        let names_replicas =
+            !self.holders.is_empty() && refusal.code != StatusCode::InvalidArgument;
+        let holders = if names_replicas {
             format!("; the replicas of {key} are {}", listed(&self.holders))
         } else {
             String::new()
@@ -252,29 +236,73 @@ impl ManualOperation {
     }
 }
 
+/// A line for each version of an answer: its value and, if known, its clock and the write that made it.
+fn version_lines(answer: &Answer, length: ValueTruncation) -> Vec<String> {
+    struct Row {
+        value: String,
+        clock: String,
+        operation: String,
+    }
+    let to_row = |version: &ReturnedVersion| {
+        let value = read_dated([&version.value], Timestamp(0)).pop();
+        Row {
+            value: value.map_or_else(|| "empty".to_owned(), |value| held_text(&value, length)),
+            clock: clock_text(&version.clock),
+            operation: short(version.operation),
+        }
+    };
+    let rows: Vec<_> = answer.versions.iter().map(to_row).collect();
+    if answer
+        .versions
+        .iter()
+        .all(|version| version.operation.is_none())
+    {
+        return rows
+            .iter()
+            .map(|Row { value, .. }| format!("  {value}"))
+            .collect();
+    }
+
+    let width = |cell: fn(&Row) -> &String| {
+        let widths = rows.iter().map(|row| cell(row).chars().count());
+        widths.max().unwrap_or_default()
+    };
+    let value_width = width(|row| &row.value);
+    let clock_width = width(|row| &row.clock);
+    let name = clock_name(&answer.versions);
+    let line = |Row {
+                    value,
+                    clock,
+                    operation,
+                }: &Row| {
+        format!("  {value:value_width$}   {name} {clock:clock_width$}   written by {operation}")
+    };
+    rows.iter().map(line).collect()
+}
+
 /// Encodes a context in base64, as gRPC's JSON does.
 #[must_use]
 pub fn encode(context: &[u8]) -> String {
     STANDARD.encode(context)
 }
 
-/// Finds the context in a text: the context itself, or all that a command printed with it, as text or as JSON. If the key held
-/// nothing, or the store has no contexts because a log orders its writes, the context is empty.
+/// Extracts a context from `text`, which is either the context in base64, or the whole output of an earlier command, as text or JSON. The
+/// context is empty if the key held nothing, or if the store has no contexts because a log orders its writes.
 pub fn decode(text: &str) -> anyhow::Result<Bytes> {
     let json = serde_json::from_str::<Value>(text).ok();
-    let named = |line: &str| line.strip_prefix("context ").map(str::to_owned);
+    let context_of_line = |line: &str| line.strip_prefix("context ").map(str::to_owned);
     let context = match json.as_ref().map(|json| &json["context"]) {
         Some(Value::String(context)) => context.clone(),
         // gRPC's JSON leaves out an empty context.
         Some(_)
             if json
                 .as_ref()
-                .is_some_and(|it| it["coordinator"].is_string()) =>
+                .is_some_and(|json| json["coordinator"].is_string()) =>
         {
             String::new()
         }
         Some(_) if text.trim_start().starts_with('{') => bail!("the JSON has no context"),
-        _ => match text.lines().filter_map(named).next_back() {
+        _ => match text.lines().filter_map(context_of_line).next_back() {
             Some(context) => context,
             None if text.lines().any(|line| line.ends_with(NOT_FOUND)) => String::new(),
             None if is_without_clocks(text) => String::new(),
@@ -288,8 +316,8 @@ pub fn decode(text: &str) -> anyhow::Result<Bytes> {
     Ok(bytes.into())
 }
 
-/// Whether a text is an answer of a store without clocks. Other stores print `clock` before `coordinator`, so an answer that only lost its
-/// last lines does not pass.
+/// True if `text` is the printed answer of a store without clocks. Stores with clocks print `clock` before `coordinator`, so their answers
+/// are not mistaken for one even if the last lines are missing.
 fn is_without_clocks(text: &str) -> bool {
     let has = |name| text.lines().any(|line| line.starts_with(name));
     has("coordinator ") && !has("clock ")
@@ -308,7 +336,7 @@ fn versions_json(versions: &[ReturnedVersion]) -> Value {
     versions.iter().map(version).collect()
 }
 
-/// What to call the clocks of these versions: siblings share one, so the answer has the dot of each instead.
+/// The label for the clocks of these versions. Siblings share one clock, so the answer carries the dot of each instead.
 fn clock_name(versions: &[ReturnedVersion]) -> &'static str {
     if versions.len() > 1 { "dot" } else { "clock" }
 }
@@ -344,7 +372,7 @@ pub fn shown(value: &[u8], length: ValueTruncation) -> String {
                 .collect::<String>()
         ),
     };
-    let cut = (length == ValueTruncation::Cut).then(|| whole.char_indices().nth(LONGEST));
+    let cut = (length == ValueTruncation::Cut).then(|| whole.char_indices().nth(MAX_VALUE_CHARS));
     let size = format!("({} bytes)", value.len());
     match cut.flatten() {
         Some((end, _)) => format!("{}… {size}", &whole[..end]),
@@ -355,7 +383,7 @@ pub fn shown(value: &[u8], length: ValueTruncation) -> String {
 
 const NOT_FOUND: &str = "not found";
 /// The number of characters after which a value is cut.
-const LONGEST: usize = 60;
+const MAX_VALUE_CHARS: usize = 60;
 
 #[cfg(test)]
 mod tests {
@@ -394,8 +422,8 @@ mod tests {
 
     #[test]
     fn a_value_is_shown_on_one_line() {
-        let long = "ü".repeat(LONGEST + 1);
-        let cut = format!("{}… (122 bytes)", "ü".repeat(LONGEST));
+        let long = "ü".repeat(MAX_VALUE_CHARS + 1);
+        let cut = format!("{}… (122 bytes)", "ü".repeat(MAX_VALUE_CHARS));
         for (value, length, expected) in [
             (&b"apples"[..], ValueTruncation::Cut, "apples"),
             (b"", ValueTruncation::Cut, "\"\""),

@@ -34,13 +34,13 @@ pub struct NodeConnection {
     pub(super) address: String,
     pub(super) client: NodeClient,
     pub(super) node: NodeId,
-    /// The running cluster, and the option that chooses it in other commands.
+    /// The running cluster, and the `--out` option that selects it in other commands; `None` if only an address was given.
     pub(super) cluster: Option<(ClusterRecord, String)>,
     /// How long the node may wait for its quorum if the request does not say.
-    pub(super) longest: Duration,
+    pub(super) default_timeout: Duration,
 }
 
-/// What a node speaks.
+/// The client for the protocol that a node speaks.
 pub(super) enum NodeClient {
     /// Tidemark's own service. The proxy or the node records the operations.
     Kv(Box<KvClient<Channel>>),
@@ -49,13 +49,14 @@ pub(super) enum NodeClient {
 }
 
 impl NodeConnection {
-    /// The address that it reaches, with the node's name if known: `n2 at 127.0.0.1:7002`.
+    /// The node's address, with its name if known: `n2 at 127.0.0.1:7002`.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Makes one call; waits a little longer for the answer than the node may wait for its quorum.
+    /// Makes one request, and makes sure that the cluster's history has it. Waits a little longer for the answer than the node may wait for
+    /// its quorum.
     pub async fn ask(
         &self,
         kind: OperationKind,
@@ -64,7 +65,7 @@ impl NodeConnection {
         timeout: Option<Duration>,
         options: RequestOptions,
     ) -> ManualOperation {
-        let is_shown = shows_siblings(&mut call);
+        let added_siblings = request_siblings(&mut call);
         let value = match &call {
             RequestKind::Put { value, .. } => value.clone(),
             RequestKind::Get { .. }
@@ -91,41 +92,44 @@ impl NodeConnection {
         let clock = Clock::since(epoch);
         let begun = clock.elapsed();
         let (mut reply, is_reported) = self.send(request, timeout).await;
+        // The user did not ask for siblings, so show the versions only if there are several.
         if let Reply::Written(answer) = &mut reply
-            && is_shown
+            && added_siblings
             && answer.versions.len() == 1
         {
             answer.versions.clear();
         }
-        let mut asked = ManualOperation {
+        let mut manual = ManualOperation {
             update,
             ..ManualOperation::new(kind, key, reply)
         };
-        let Some((up, option)) = &self.cluster else {
-            return asked;
+        let Some((record, option)) = &self.cluster else {
+            return manual;
         };
-        if !is_reported && matches!(self.client, NodeClient::Kv(_)) && is_tapped(&up.folder) {
-            asked.noted = recorded(&up.folder, self.node, &asked, begun).await;
+        if !is_reported && matches!(self.client, NodeClient::Kv(_)) && is_tapped(&record.folder) {
+            manual.noted = recorded(&record.folder, self.node, &manual, begun).await;
         } else if !is_reported {
             let times = (begun, clock.elapsed());
-            // Without it, only the report lacks the operation.
-            asked.noted = note(up.control, self.noted(&asked, value, times))
+            // If this fails, the only harm is that the report lacks the operation.
+            manual.noted = note(record.control, self.note_request(&manual, value, times))
                 .await
                 .ok();
         }
         if let NodeClient::Kv(_) = self.client {
-            // They only add to the answer.
-            asked.holders = current_holders(up, &asked.key).await.unwrap_or_default();
+            // The replicas are extra information, so an error is ignored.
+            manual.holders = current_holders(record, &manual.key)
+                .await
+                .unwrap_or_default();
         }
-        let name = asked
+        let name = manual
             .operation()
             .map(|operation| format!(" {}", short(operation)));
-        asked.why = Some(format!(
+        manual.why = Some(format!(
             "{} why{option}{}",
             program(),
             name.unwrap_or_default()
         ));
-        asked
+        manual
     }
 
     /// Asks for one page of the keys that begin with `prefix`. The history does not record this.
@@ -138,7 +142,8 @@ impl NodeConnection {
             call: RequestKind::Scan(scan),
             options: Default::default(),
         };
-        match self.send(request, Some(SCANNED_WITHIN)).await.0 {
+        let (reply, _) = self.send(request, Some(SCAN_TIMEOUT)).await;
+        match reply {
             Reply::Scanned(page) => Ok(page),
             Reply::Refused(refusal) => Err(refusal),
             _ => Err(Refusal::new(
@@ -163,9 +168,10 @@ impl NodeConnection {
             .collect()
     }
 
-    /// Returns the reply, and whether a node reports the operation.
+    /// Sends a request. Returns the reply, and `false` if the caller must see to it that the history has the operation, because no node
+    /// reports it.
     async fn send(&self, request: Request, timeout: Option<Duration>) -> (Reply, bool) {
-        let wait = timeout.unwrap_or(self.longest) + ON_THE_WAY;
+        let wait = timeout.unwrap_or(self.default_timeout) + TRANSIT_ALLOWANCE;
         let has_options = request.options != RequestOptions::default();
         let wire = match request.clone().try_into() {
             Ok(wire) => wire,
@@ -201,7 +207,7 @@ impl NodeConnection {
         }
     }
 
-    /// Whether this program is known to have started the node.
+    /// True if the node is known to be built from the same commit as this program.
     fn is_same_build(&self) -> bool {
         let opened = self
             .cluster
@@ -210,8 +216,8 @@ impl NodeConnection {
         opened.is_some_and(|(_, record)| !commit().is_empty() && record.manifest.commit == commit())
     }
 
-    /// Describes an operation that no node reports.
-    fn noted(
+    /// Builds the request that adds an operation to the cluster's history, for operations that no node reports.
+    fn note_request(
         &self,
         asked: &ManualOperation,
         value: Bytes,
@@ -219,8 +225,11 @@ impl NodeConnection {
     ) -> ClusterNoteRequest {
         let (value, status) = match &asked.reply {
             Reply::Got(answer) => {
-                let found = answer.versions.first();
-                (found.map_or_else(Bytes::new, |it| it.value.clone()), "OK")
+                let first_version = answer.versions.first();
+                (
+                    first_version.map_or_else(Bytes::new, |version| version.value.clone()),
+                    "OK",
+                )
             }
             Reply::Written(_)
             | Reply::Updated(_)
@@ -263,8 +272,8 @@ impl NodeConnection {
     }
 }
 
-/// Fails unless a node knows levels and sessions. Protobuf lets an older node ignore both without a word, so this reads at a level that
-/// does not exist: only a node that knows levels refuses that.
+/// Fails unless the node supports consistency levels and sessions. Protobuf lets an older node ignore both silently, so this sends a read
+/// with a level that does not exist: only a node that knows levels refuses it.
 async fn check_takes_options(
     node: &KvClient<Channel>,
     key: &[u8],
@@ -287,8 +296,8 @@ async fn check_takes_options(
     Err(Refusal::new(StatusCode::FailedPrecondition, why))
 }
 
-/// A write may leave siblings that its context does not cover: has the answer list them, if it would not.
-fn shows_siblings(call: &mut RequestKind) -> bool {
+/// Makes a put ask for siblings, because a write may leave some that its context does not cover. Returns true if the request was changed.
+fn request_siblings(call: &mut RequestKind) -> bool {
     match call {
         RequestKind::Put { siblings, .. } if *siblings == ReturnSiblings::Omitted => {
             *siblings = ReturnSiblings::Returned;
@@ -305,9 +314,10 @@ fn shows_siblings(call: &mut RequestKind) -> bool {
     }
 }
 
-const ON_THE_WAY: Duration = Duration::from_secs(1);
+/// The time allowed for the request and the reply to travel, on top of the node's timeout.
+const TRANSIT_ALLOWANCE: Duration = Duration::from_secs(1);
 /// How long to wait for a page. The node itself may take up to `limits.feed.timeout`.
-const SCANNED_WITHIN: Duration = Duration::from_secs(30);
+const SCAN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The client as which the proxy knows requests by hand.
+/// The client id under which the proxy records requests made by hand.
 pub(crate) const YOU: NodeId = NodeId::client(1);

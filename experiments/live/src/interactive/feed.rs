@@ -13,13 +13,14 @@ use tonic::{Status, Streaming};
 /// An open watch.
 pub struct Watcher {
     stream: Streaming<WatchReply>,
+    /// The highest sequence number received so far.
     sequence: u64,
 }
 
 impl Watcher {
     /// Asks a node for a watch. The watch is active once its first message arrives.
     pub async fn open(mut node: FeedClient<Channel>, asked: WatchRequest) -> Result<Self, Refusal> {
-        let stream = in_time(node.watch(asked)).await?.into_inner();
+        let stream = with_timeout(node.watch(asked)).await?.into_inner();
         let sequence = 0;
         Ok(Self { stream, sequence })
     }
@@ -27,7 +28,9 @@ impl Watcher {
     /// The next message with a higher sequence number than all earlier ones.
     pub async fn next(&mut self) -> Result<WatchReply, Refusal> {
         loop {
-            let message = in_time(self.stream.message()).await?.ok_or_else(ended)?;
+            let message = with_timeout(self.stream.message())
+                .await?
+                .ok_or_else(ended)?;
             if message.sequence > self.sequence {
                 self.sequence = message.sequence;
                 return Ok(message);
@@ -39,7 +42,7 @@ impl Watcher {
 /// A subscription that resumes at the next node whenever its stream breaks.
 pub struct Subscriber {
     nodes: Vec<FeedClient<Channel>>,
-    /// `from` is the position after the last message.
+    /// The request with which to subscribe again. Its `from` is the position after the last message.
     request: SubscribeRequest,
     /// The stream, and the number of its last message.
     stream: Option<(Streaming<SubscribeReply>, u64)>,
@@ -72,9 +75,9 @@ impl Subscriber {
             };
             self.stream = None;
             failures += 1;
-            let is_passing =
+            let is_transient =
                 refusal.code.leaves_unknown() || refusal.code == StatusCode::ResourceExhausted;
-            if !is_passing || failures == ATTEMPTS {
+            if !is_transient || failures == MAX_ATTEMPTS {
                 return Err(refusal);
             }
             self.nodes.rotate_left(1);
@@ -82,16 +85,17 @@ impl Subscriber {
         }
     }
 
+    /// Reads the next message in sequence, opening a stream if there is none. Skips duplicates, and fails at a gap.
     async fn read(&mut self) -> Result<SubscribeReply, Refusal> {
         let (stream, sequence) = match &mut self.stream {
             Some(open) => open,
             closed => {
-                let opened = in_time(self.nodes[0].subscribe(self.request.clone())).await?;
+                let opened = with_timeout(self.nodes[0].subscribe(self.request.clone())).await?;
                 closed.insert((opened.into_inner(), 0))
             }
         };
         loop {
-            let message = in_time(stream.message()).await?.ok_or_else(ended)?;
+            let message = with_timeout(stream.message()).await?.ok_or_else(ended)?;
             if message.sequence > *sequence + 1 {
                 return Err(Refusal::new(StatusCode::Unavailable, "a message was lost"));
             }
@@ -104,14 +108,15 @@ impl Subscriber {
     }
 }
 
-async fn in_time<T>(call: impl Future<Output = Result<T, Status>>) -> Result<T, Refusal> {
+/// Awaits a call, and fails if the node stays silent for too long.
+async fn with_timeout<T>(call: impl Future<Output = Result<T, Status>>) -> Result<T, Refusal> {
     let silent = || {
         Refusal::new(
             StatusCode::DeadlineExceeded,
             "the node has stopped answering",
         )
     };
-    let result = timeout(SILENCE, call).await.map_err(|_| silent())?;
+    let result = timeout(MAX_SILENCE, call).await.map_err(|_| silent())?;
     result.map_err(|status| refusal(&status))
 }
 
@@ -120,7 +125,7 @@ fn ended() -> Refusal {
 }
 
 /// How long a stream may be silent. An idle stream still sends a message after each poll.
-const SILENCE: Duration = Duration::from_secs(15);
-const ATTEMPTS: u32 = 20;
+const MAX_SILENCE: Duration = Duration::from_secs(15);
+const MAX_ATTEMPTS: u32 = 20;
 /// How much longer the pause gets after each failed attempt.
 const PAUSE: Duration = Duration::from_millis(50);

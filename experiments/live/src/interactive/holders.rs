@@ -25,19 +25,26 @@ pub async fn current_holders(up: &ClusterRecord, key: &str) -> anyhow::Result<Ve
         .log()
         .is_none_or(|log| log.reassign_after.is_none() && log.partition_by == PartitionBy::Hash)
     {
-        return planned(&record.plan, &up.folder, key);
+        return holders_by_plan(&record.plan, &up.folder, key);
     }
     let nodes = status_at(up.control).await?.nodes.into_iter();
-    let known = nodes
+    let partitions = nodes
         .filter_map(|node| node.roll)
         .flat_map(|roll| roll.partitions);
     // A node that is cut off may have missed a split or a change of hosts.
-    let newest = known
-        .filter(|it| match &it.first_key {
+    let newest = partitions
+        .filter(|partition| match &partition.first_key {
             Some(first) => first.as_str() <= key,
-            None => it.start <= place(key.as_bytes()),
+            None => partition.start <= place(key.as_bytes()),
         })
-        .max_by_key(|it| (it.first_key.clone(), it.start, it.term, it.index))
+        .max_by_key(|partition| {
+            (
+                partition.first_key.clone(),
+                partition.start,
+                partition.term,
+                partition.index,
+            )
+        })
         .context("no node answers, so the replicas are unknown")?;
     newest.hosts.iter().map(|host| Ok(host.parse()?)).collect()
 }
@@ -45,35 +52,39 @@ pub async fn current_holders(up: &ClusterRecord, key: &str) -> anyhow::Result<Ve
 /// Returns the replicas of a key, most preferred first. `folder` is the folder of the cluster's run.
 pub fn holders(folder: &Path, key: &str) -> anyhow::Result<Vec<NodeId>> {
     let (_, record) = RunFolder::open(folder)?;
-    planned(&record.plan, folder, key)
+    holders_by_plan(&record.plan, folder, key)
 }
 
-fn planned(plan: &Plan, folder: &Path, key: &str) -> anyhow::Result<Vec<NodeId>> {
-    let mut roster = MemberList::of(plan.nodes());
+/// Computes the replicas of a key from the plan, and from the membership changes that the run's folder records.
+fn holders_by_plan(plan: &Plan, folder: &Path, key: &str) -> anyhow::Result<Vec<NodeId>> {
+    let mut members = MemberList::of(plan.nodes());
     let path = folder.join("faults.csv");
     let rows = csv::Reader::from_path(&path).with_context(|| path.display().to_string())?;
     for row in rows.into_deserialize::<MembershipRow>() {
-        roster.extend(row?.change());
+        members.extend(row?.change());
     }
     if plan.membership.remove_after().is_some() {
-        roster = reported(folder)?.unwrap_or(roster);
+        members = reported_members(folder)?.unwrap_or(members);
     }
-    let partitioner = partitioner_of(&plan.config(), &roster)?;
+    let partitioner = partitioner_of(&plan.config(), &members)?;
     let replicas = partitioner.preference(key.as_bytes(), plan.replicas());
     Ok(replicas.to_vec())
 }
 
-/// The newest members that a node of a ring that heals itself has reported.
-fn reported(folder: &Path) -> anyhow::Result<Option<MemberList>> {
+/// The newest member list that any node has reported, in a ring that removes failed members by itself.
+fn reported_members(folder: &Path) -> anyhow::Result<Option<MemberList>> {
     let path = folder.join("upkeep.csv");
     let rows = csv::Reader::from_path(&path).with_context(|| path.display().to_string())?;
     // The last row may be written only in part.
     let rows = rows.into_deserialize::<MaintenanceRow>().flatten();
     let changes = rows.filter(|row| row.chore == MaintenanceKind::MembersChanged);
     let configs = changes.filter_map(|row| MembershipConfig::from_bytes(&Key::parse(&row.key)?));
-    Ok(configs.max_by_key(|it| it.number).map(|it| it.roster))
+    Ok(configs
+        .max_by_key(|config| config.number)
+        .map(|config| config.roster))
 }
 
+/// The columns of `upkeep.csv` that are needed to find membership changes.
 #[derive(Deserialize)]
 struct MaintenanceRow {
     chore: MaintenanceKind,
@@ -89,7 +100,7 @@ struct MembershipRow {
 }
 
 impl MembershipRow {
-    /// The change, if it is one and is complete. A failed one also says why it failed, and so does not parse.
+    /// The membership change in this row, if it is complete. The `about` of a failed change also gives the reason, and so does not parse.
     fn change(&self) -> Option<MembershipChange> {
         let about = &self.about;
         let change = match &*self.kind {
@@ -99,6 +110,10 @@ impl MembershipRow {
             _ => return None,
         };
         let is_complete = self.until_ns < nanoseconds(FaultSpan::OPEN);
-        change.parse().ok().filter(|_| is_complete)
+        if is_complete {
+            change.parse().ok()
+        } else {
+            None
+        }
     }
 }

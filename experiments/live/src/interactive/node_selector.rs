@@ -34,16 +34,16 @@ pub struct NodeSelector {
 impl NodeSelector {
     /// Connects to the chosen node. If this fails, no request was sent.
     pub async fn dial(&self) -> anyhow::Result<NodeConnection> {
-        let mut longest = LONGEST_TIMEOUT;
+        let mut default_timeout = FALLBACK_TIMEOUT;
         let (name, address, node, cluster) = match &self.address {
             Some(address) => (address.clone(), address.clone(), NodeId::node(1), None),
             None => {
                 let up = ClusterRecord::read(&self.out)?;
-                let found = match self.node {
+                let chosen = match self.node {
                     Some(node) => up.nodes.get_key_value(&node),
                     None => up.nodes.iter().next(),
                 };
-                let (node, address) = found.with_context(|| {
+                let (node, address) = chosen.with_context(|| {
                     let names: Vec<_> = up.nodes.keys().map(NodeId::to_string).collect();
                     let wanted = self.node.map(|node| format!("there is no {node}; "));
                     format!(
@@ -52,18 +52,19 @@ impl NodeSelector {
                         names.join(", ")
                     )
                 })?;
-                longest = patience(&up.folder).unwrap_or(LONGEST_TIMEOUT);
-                let (node, address) = (*node, address.clone());
+                default_timeout = quorum_timeout(&up.folder).unwrap_or(FALLBACK_TIMEOUT);
+                let node = *node;
+                let address = address.clone();
                 (format!("{node} at {address}"), address, node, Some(up))
             }
         };
-        let connected = tokio::time::timeout(DIALLED_WITHIN, TcpStream::connect(&address)).await;
-        let cannot = |why: &dyn Display| anyhow!("{name} cannot be reached: {why}");
-        let late = |_| cannot(&"no answer");
-        let connected = connected.map_err(late)?;
+        let connected = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(&address)).await;
+        let unreachable = |why: &dyn Display| anyhow!("{name} cannot be reached: {why}");
+        let timed_out = |_| unreachable(&"no answer");
+        let connected = connected.map_err(timed_out)?;
         connected.map_err(|error| match error.kind() {
             ErrorKind::InvalidInput => anyhow!("--address is {address:?}; write host:port"),
-            _ => cannot(&error),
+            _ => unreachable(&error),
         })?;
         let foreign = match &cluster {
             Some(up) => foreign(up)?,
@@ -78,7 +79,7 @@ impl NodeSelector {
             address,
             node,
             cluster: cluster.map(|up| (up, option(&self.out))),
-            longest,
+            default_timeout,
         })
     }
 }
@@ -96,14 +97,14 @@ fn foreign(up: &ClusterRecord) -> anyhow::Result<Option<Arc<dyn Store>>> {
 }
 
 /// How long the nodes of a cluster wait for a quorum, by the plan in its folder.
-fn patience(folder: &Path) -> Option<Duration> {
+fn quorum_timeout(folder: &Path) -> Option<Duration> {
     let (_, record) = RunFolder::open(folder).ok()?;
     let timeout = record.plan.replication.options.get("timeout")?;
     let timeout: Span = serde_json::from_value(timeout.clone()).ok()?;
     Some(timeout.scaled(record.plan.time_scale).0)
 }
 
-/// Returns the option with which other commands find the cluster, after a space; nothing if they find it by default.
+/// The `--out` option with which other commands find the cluster, with a leading space; empty if `out` is the default folder.
 #[must_use]
 pub fn option(out: &Path) -> String {
     if absolute(out).ok() == absolute(DEFAULT_OUT).ok() {
@@ -119,6 +120,6 @@ pub fn newest(out: &Path) -> PathBuf {
 }
 
 const DEFAULT_OUT: &str = "results";
-const DIALLED_WITHIN: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The quorum timeout to assume if the node's plan is unknown.
-const LONGEST_TIMEOUT: Duration = Duration::from_secs(30);
+const FALLBACK_TIMEOUT: Duration = Duration::from_secs(30);

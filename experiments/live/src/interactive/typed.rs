@@ -25,16 +25,15 @@ pub(super) fn outcome_text(
     update: Option<&Update>,
     length: ValueTruncation,
 ) -> String {
-    let mut parts = vec![
-        if outcome.applied {
-            "applied"
-        } else {
-            "not applied"
-        }
-        .to_owned(),
-    ];
-    let name = update.and_then(number_name);
-    parts.extend(name.map(|name| format!("{name} {}", outcome.number)));
+    let applied = if outcome.applied {
+        "applied"
+    } else {
+        "not applied"
+    };
+    let mut parts = vec![applied.to_owned()];
+    if let Some(name) = update.and_then(number_name) {
+        parts.push(format!("{name} {}", outcome.number));
+    }
     if !outcome.values.is_empty() {
         let verb = match update {
             Some(Update::Set(_) | Update::List(_)) => "removed",
@@ -87,11 +86,10 @@ pub(super) fn held_json(dated: &ExpiringValue) -> Json {
     match &held.value {
         Value::String(text) => json["value"] = encode(text).into(),
         Value::Set(elements) | Value::List(elements) => {
-            json["elements"] = elements.iter().map(|it| encode(it)).collect();
+            json["elements"] = elements.iter().map(|element| encode(element)).collect();
         }
         Value::Map(fields) => {
-            let field =
-                |it: &(Bytes, Bytes)| json!({ "name": encode(&it.0), "value": encode(&it.1) });
+            let field = |(name, value): &(Bytes, Bytes)| json!({ "name": encode(name), "value": encode(value) });
             json["fields"] = fields.iter().map(field).collect();
         }
     }

@@ -1,4 +1,4 @@
-//! Finds the name of a call that got no answer, which only the history has.
+//! Finds the id of a call that got no answer. Only the history has that id.
 
 use super::answer::ManualOperation;
 use std::fs::File;
@@ -8,12 +8,13 @@ use tidemark_core::id::{NodeId, OperationId};
 use tidemark_history::{FILES, OperationReader};
 use tidemark_results::record::RunFolder;
 
-/// Whether the proxy of a cluster records calls. That of a release with results format 1 does not.
+/// True if the cluster's proxy records calls. The proxy of a release with results format 1 does not.
 pub(super) fn is_tapped(folder: &Path) -> bool {
     !RunFolder::open(folder).is_ok_and(|(_, record)| record.manifest.format <= 1)
 }
 
-/// The operation that the proxy has recorded for a failed call, which began at `begun`. `None` if it is not in the history in time.
+/// Waits for the proxy to record a failed call that began at `begun`, and returns its id; `None` if it does not appear in the history in
+/// time.
 pub(super) async fn recorded(
     folder: &Path,
     node: NodeId,
@@ -23,14 +24,14 @@ pub(super) async fn recorded(
     let find = || {
         let mut table = OperationReader::new(File::open(folder.join(FILES[0])).ok()?).ok()?;
         let mut rows = std::iter::from_fn(|| table.next().ok()?).flatten();
-        rows.find(|(_, it)| {
-            it.invoked >= begun
-                && !it.is_served()
-                && (it.asked, it.kind) == (node, call.kind)
-                && it.key == call.key
+        rows.find(|(_, operation)| {
+            operation.invoked >= begun
+                && !operation.is_served()
+                && (operation.asked, operation.kind) == (node, call.kind)
+                && operation.key == call.key
         })
     };
-    let found = async {
+    let poll = async {
         loop {
             match find() {
                 Some((_, operation)) => return operation.id,
@@ -38,7 +39,7 @@ pub(super) async fn recorded(
             }
         }
     };
-    tokio::time::timeout(RECORDED_WITHIN, found).await.ok()
+    tokio::time::timeout(RECORDED_WITHIN, poll).await.ok()
 }
 
 const RECORDED_WITHIN: Duration = Duration::from_secs(2);

@@ -11,19 +11,20 @@ use std::sync::Arc;
 use tidemark_support::token::AuthToken;
 use tokio_rustls::TlsAcceptor;
 
-/// What a server needs to listen beyond loopback.
+/// The TLS configuration and the token, which a server needs to listen beyond loopback.
 pub struct AccessControl {
     pub tls: TlsAcceptor,
     pub token: AuthToken,
 }
 
+/// Middleware that rejects requests which must not pass, and adds security headers to every response.
 pub(super) async fn check(
     State(site): State<Arc<ServerState>>,
     request: Request,
     next: Next,
 ) -> Response {
-    let mut response = match answer(&site, &request) {
-        Some(answer) => answer,
+    let mut response = match intercept(&site, &request) {
+        Some(response) => response,
         None => next.run(request).await,
     };
     for (name, value) in [
@@ -37,8 +38,8 @@ pub(super) async fn check(
     response
 }
 
-/// The answer to a request that must not pass.
-fn answer(site: &ServerState, request: &Request) -> Option<Response> {
+/// The response to a request that must not reach its handler: a refusal, or the redirect after a login. `None` lets the request pass.
+fn intercept(site: &ServerState, request: &Request) -> Option<Response> {
     let header = |name| request.headers().get(name)?.to_str().ok();
     let refuse = |status, reason| Some(HttpError(status, reason).into_response());
     let host = header("host").unwrap_or_default();
@@ -56,8 +57,8 @@ fn answer(site: &ServerState, request: &Request) -> Option<Response> {
             if request
                 .uri()
                 .query()
-                .and_then(|it| it.strip_prefix("token="))
-                .is_some_and(|it| token.is(it))
+                .and_then(|query| query.strip_prefix("token="))
+                .is_some_and(|given| token.is(given))
             {
                 let cookie = format!(
                     "{COOKIE}{}; Path=/; Secure; HttpOnly; SameSite=Lax",
@@ -67,7 +68,7 @@ fn answer(site: &ServerState, request: &Request) -> Option<Response> {
             }
             let cookies = header("cookie").unwrap_or_default().split("; ");
             let cookies = cookies.filter_map(|cookie| cookie.strip_prefix(COOKIE));
-            let bearer = header("authorization").and_then(|it| it.strip_prefix("Bearer "));
+            let bearer = header("authorization").and_then(|value| value.strip_prefix("Bearer "));
             if !cookies.chain(bearer).any(|shown| token.is(shown)) {
                 let reason =
                     "the token is missing or wrong; open the address that `tidemark serve` printed";
@@ -76,14 +77,12 @@ fn answer(site: &ServerState, request: &Request) -> Option<Response> {
             "https"
         }
     };
-    let (origin, own) = (
-        header("origin").unwrap_or_default(),
-        format!("{scheme}://{host}"),
-    );
-    if ![Method::GET, Method::HEAD].contains(request.method()) && origin != own {
+    let origin = header("origin").unwrap_or_default();
+    let own_origin = format!("{scheme}://{host}");
+    if ![Method::GET, Method::HEAD].contains(request.method()) && origin != own_origin {
         return refuse(
             StatusCode::FORBIDDEN,
-            format!("Origin is {origin:?}, but only {own} may change a run"),
+            format!("Origin is {origin:?}, but only {own_origin} may change a run"),
         );
     }
     None
@@ -92,7 +91,10 @@ fn answer(site: &ServerState, request: &Request) -> Option<Response> {
 fn is_loopback(host: &str) -> bool {
     host.parse::<Authority>().is_ok_and(|host| {
         let name = host.host().trim_matches(['[', ']']);
-        name == "localhost" || name.parse::<IpAddr>().is_ok_and(|it| it.is_loopback())
+        name == "localhost"
+            || name
+                .parse::<IpAddr>()
+                .is_ok_and(|address| address.is_loopback())
     })
 }
 

@@ -18,17 +18,17 @@ pub(super) enum LinkState {
     Cut,
 }
 
-/// The state of the links between members, and between each member and the clients, for which c1 stands.
+/// The state of the links between members, and between each member and the clients. All clients are shown as c1.
 #[derive(Default)]
 pub(super) struct LinkStates {
-    /// The worse of both directions. The lower id comes first.
+    /// For each link, the worse state of its two directions. The lower id comes first in the key.
     pub(super) states: BTreeMap<(NodeId, NodeId), LinkState>,
-    /// The rules for which these were found.
+    /// The names of the rules that were in force when `states` was computed.
     rules: Option<Vec<String>>,
 }
 
 impl LinkStates {
-    /// Finds the states at a time, unless the same rules are still in force.
+    /// Recomputes the states for the time `now`, unless the same rules are still in force. `by_hand` holds the faults that users added.
     pub(super) fn update(&mut self, plan: &Plan, by_hand: Vec<Fault>, now: Duration) {
         let mut spec = plan.spec();
         spec.fault
@@ -49,13 +49,14 @@ impl LinkStates {
         if rules == self.rules {
             return;
         }
-        (self.rules, self.states) = (rules, BTreeMap::new());
+        self.rules = rules;
+        self.states = BTreeMap::new();
         let members = plan.members();
-        let clients = plan.clients().into_iter().take(MOST_CLIENTS);
+        let clients = plan.clients().into_iter().take(MAX_CLIENTS);
         let peers = members
             .iter()
             .map(|id| (*id, *id, Method::Store, Method::Fetch));
-        for (shown, from, write, read) in
+        for (shown_as, from, write, read) in
             peers.chain(clients.map(|id| (NodeId::client(1), id, Method::Put, Method::Get)))
         {
             for to in members.iter().filter(|to| **to != from) {
@@ -63,7 +64,7 @@ impl LinkStates {
                     [write, read].map(|method| probe(&mut network, (from, *to, method), now));
                 let state = self
                     .states
-                    .entry((shown.min(*to), shown.max(*to)))
+                    .entry((shown_as.min(*to), shown_as.max(*to)))
                     .or_insert(LinkState::Healthy);
                 *state = states.into_iter().fold(*state, LinkState::max);
             }
@@ -71,6 +72,7 @@ impl LinkStates {
     }
 }
 
+/// Finds the state of one direction of a link, by asking the fault model for the fates of [`PROBES`] messages.
 fn probe(
     network: &mut Network,
     (from, to, method): (NodeId, NodeId, Method),
@@ -88,10 +90,10 @@ fn probe(
             .iter()
             .filter(|fate| network.is_faulty(fate.touched_by))
     };
-    match faulty()
+    let lost = faulty()
         .filter(|fate| fate.copies.is_empty() || fate.ends_call())
-        .count() as u64
-    {
+        .count() as u64;
+    match lost {
         PROBES => LinkState::Cut,
         1.. => LinkState::Lossy,
         0 if faulty().next().is_some() => LinkState::Slow,
@@ -99,6 +101,6 @@ fn probe(
     }
 }
 
-/// Enough to notice a loss of 1% on most links.
+/// The number of trial messages per lane. It is enough to notice a loss of 1% on most links.
 const PROBES: u64 = 100;
-const MOST_CLIENTS: usize = 32;
+const MAX_CLIENTS: usize = 32;

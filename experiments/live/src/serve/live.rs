@@ -1,6 +1,6 @@
 //! The live view: its page, its stream of updates, and its buttons.
 
-use super::{HttpError, ServerState, aside, document, view};
+use super::{HttpError, ServerState, document, run_blocking, view};
 use crate::control;
 use anyhow::{Context as _, anyhow};
 use axum::extract::{Form, Query, State};
@@ -18,37 +18,42 @@ use tidemark_support::name::{read, shortened};
 use tokio_stream::StreamExt as _;
 use tokio_stream::wrappers::WatchStream;
 
-/// The parameters of all requests about a run.
+/// The parameters of the live view's requests. Each request uses only some of them.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct RunQuery {
+    /// The run's folder, relative to the results folder.
     run: String,
+    /// The name of the read to explain.
     read: String,
+    /// The fault to add, written as in a plan.
     rule: String,
+    /// The name of the fault to add.
     name: String,
 }
 
-/// Leads to the newest run that is going on.
-pub(super) async fn first(State(site): State<Arc<ServerState>>) -> Response {
-    aside(move || {
-        let mut all = results(&site.out).unwrap_or_default().into_iter();
+/// Redirects to the live view of the newest run in progress, or to the list of results if there is none.
+pub(super) async fn first(State(state): State<Arc<ServerState>>) -> Response {
+    run_blocking(move || {
+        let mut paths = results(&state.out).unwrap_or_default().into_iter();
         let running =
-            all.find(|path| RunFolder::open(path).is_ok_and(|(folder, _)| folder.is_running()));
-        let to = running.map_or("/results".to_owned(), |run| {
-            format!("/live?run={}", site.name(&run))
+            paths.find(|path| RunFolder::open(path).is_ok_and(|(folder, _)| folder.is_running()));
+        let target = running.map_or("/results".to_owned(), |run| {
+            format!("/live?run={}", state.name(&run))
         });
-        Ok(Redirect::to(&to).into_response())
+        Ok(Redirect::to(&target).into_response())
     })
     .await
 }
 
+/// Serves the frame of the live view, which the script then fills from [`events`]. Redirects to the report if the run is over.
 pub(super) async fn page(
-    State(site): State<Arc<ServerState>>,
-    Query(asked): Query<RunQuery>,
+    State(state): State<Arc<ServerState>>,
+    Query(query): Query<RunQuery>,
 ) -> Response {
-    aside(move || {
-        let (folder, record) = RunFolder::open(&site.path(&asked.run)?)?;
-        let run = site.name(folder.path());
+    run_blocking(move || {
+        let (folder, record) = RunFolder::open(&state.path(&query.run)?)?;
+        let run = state.name(folder.path());
         let report = format!("/files/{run}/report.html");
         if !folder.is_running() {
             return Ok(Redirect::to(&report).into_response());
@@ -68,7 +73,7 @@ pub(super) async fn page(
                 }
                 section {
                     h2 { "Break it" }
-                    (controls(&plan.members(), &run, is_controlled(&site, folder.path())))
+                    (controls(&plan.members(), &run, is_controlled(&state, folder.path())))
                 }
                 section {
                     h2 { "What nodes believe" }
@@ -94,6 +99,7 @@ pub(super) async fn page(
     .await
 }
 
+/// The buttons that add and heal faults. They are disabled unless `is_controlled`.
 fn controls(members: &[NodeId], run: &str, is_controlled: bool) -> Markup {
     let action = format!("/live/fault?run={run}");
     let faults = |id: &NodeId| {
@@ -119,9 +125,9 @@ fn controls(members: &[NodeId], run: &str, is_controlled: bool) -> Markup {
             @for id in members {
                 div.controls {
                     b { (id) }
-                    @for (label, state, rule) in faults(id) {
+                    @for (label, effect, rule) in faults(id) {
                         form method="post" action=(action) {
-                            input type="hidden" name="name" value={ (id) " " (state) };
+                            input type="hidden" name="name" value={ (id) " " (effect) };
                             input type="hidden" name="rule" value=(rule);
                             button aria-label={ (label) " " (id) } { (label) }
                         }
@@ -138,52 +144,56 @@ fn controls(members: &[NodeId], run: &str, is_controlled: bool) -> Markup {
     }
 }
 
+/// Streams the updates of a run as server-sent events, and ends with the event `over`.
 pub(super) async fn events(
-    State(site): State<Arc<ServerState>>,
-    Query(asked): Query<RunQuery>,
+    State(state): State<Arc<ServerState>>,
+    Query(query): Query<RunQuery>,
 ) -> Response {
-    aside(move || {
+    run_blocking(move || {
         let over = tokio_stream::once(Event::default().event("over").data("over"));
-        let path = site.path(&asked.run)?;
-        if !RunFolder::open(&path)?.0.is_running() {
+        let path = state.path(&query.run)?;
+        let (folder, _) = RunFolder::open(&path)?;
+        if !folder.is_running() {
             return Ok(Sse::new(over.map(Ok::<_, Infallible>)).into_response());
         }
-        // A browser that is slow skips updates.
-        let updates = WatchStream::new(site.watchers.of(&path)?.updates.clone());
+        // A watch channel keeps only the latest update, so a slow browser skips updates instead of delaying the run.
+        let updates = WatchStream::new(state.watchers.of(&path)?.updates.clone());
         let updates = updates.map(|update| Event::default().data(&*update));
         Ok(Sse::new(updates.chain(over).map(Ok::<_, Infallible>)).into_response())
     })
     .await
 }
 
+/// Explains why one read was stale.
 pub(super) async fn story(
-    State(site): State<Arc<ServerState>>,
-    Query(asked): Query<RunQuery>,
+    State(state): State<Arc<ServerState>>,
+    Query(query): Query<RunQuery>,
 ) -> Response {
-    aside(move || {
-        let operation = read(&asked.read).map_err(|error| anyhow!("{error}"))?;
-        let story = site
+    run_blocking(move || {
+        let operation = read(&query.read).map_err(|error| anyhow!("{error}"))?;
+        let story = state
             .watchers
-            .of(&site.path(&asked.run)?)?
-            .seen()
+            .of(&state.path(&query.run)?)?
+            .state()
             .narrator
             .story(operation);
         let story = story.with_context(|| {
-            format!("{} is no longer in memory; use `tidemark why`", asked.read)
+            format!("{} is no longer in memory; use `tidemark why`", query.read)
         })?;
         Ok(shortened(&story).into_response())
     })
     .await
 }
 
+/// Adds the fault of a submitted form to the run.
 pub(super) async fn fault(
-    State(site): State<Arc<ServerState>>,
-    Query(asked): Query<RunQuery>,
+    State(state): State<Arc<ServerState>>,
+    Query(query): Query<RunQuery>,
     Form(form): Form<RunQuery>,
 ) -> Response {
-    aside(move || {
-        control(&site, &asked)?;
-        let active = control::status(&site.out)?.faults;
+    run_blocking(move || {
+        ensure_controlled(&state, &query)?;
+        let active = control::status(&state.out)?.faults;
         if active.iter().any(|fault| fault.name == form.name) {
             return Err(anyhow!("“{}” is already active.", form.name).into());
         }
@@ -192,7 +202,7 @@ pub(super) async fn fault(
             name: form.name,
             length: String::new(),
         };
-        let fault = control::fault(&site.out, request)?
+        let fault = control::fault(&state.out, request)?
             .fault
             .unwrap_or_default();
         Ok(format!("Started: {}.", fault.name).into_response())
@@ -200,35 +210,38 @@ pub(super) async fn fault(
     .await
 }
 
+/// Ends all faults that were added by hand.
 pub(super) async fn heal(
-    State(site): State<Arc<ServerState>>,
-    Query(asked): Query<RunQuery>,
+    State(state): State<Arc<ServerState>>,
+    Query(query): Query<RunQuery>,
 ) -> Response {
-    aside(move || {
-        control(&site, &asked)?;
-        let said = match &control::heal(&site.out)?.faults[..] {
+    run_blocking(move || {
+        ensure_controlled(&state, &query)?;
+        let message = match &control::heal(&state.out)?.faults[..] {
             [] => "There are no manual faults to heal.".to_owned(),
             faults => format!("Ended: {}.", faults.join(", ")),
         };
-        Ok(said.into_response())
+        Ok(message.into_response())
     })
     .await
 }
 
-/// Fails unless orders to the results folder's cluster reach the run that the page shows.
-fn control(site: &ServerState, asked: &RunQuery) -> Result<(), HttpError> {
-    match is_controlled(site, &site.path(&asked.run)?) {
-        true => Ok(()),
-        false => Err(anyhow!("the run is over, or is view-only").into()),
+/// Fails unless the run that the page shows accepts commands.
+fn ensure_controlled(state: &ServerState, query: &RunQuery) -> Result<(), HttpError> {
+    if is_controlled(state, &state.path(&query.run)?) {
+        Ok(())
+    } else {
+        Err(anyhow!("the run is over, or is view-only").into())
     }
 }
 
-fn is_controlled(site: &ServerState, run: &Path) -> bool {
+/// True if `run` is the run whose control service is recorded in the results folder, so that commands reach it.
+fn is_controlled(state: &ServerState, run: &Path) -> bool {
     // The record's path is relative to where the run was started.
-    let is_its = |up: ClusterRecord| {
-        up.folder.file_name().is_some_and(|name| {
-            site.out.join(&up.plan).join(name).canonicalize().ok() == run.canonicalize().ok()
+    let is_this_run = |record: ClusterRecord| {
+        record.folder.file_name().is_some_and(|name| {
+            state.out.join(&record.plan).join(name).canonicalize().ok() == run.canonicalize().ok()
         })
     };
-    ClusterRecord::read(&site.out).is_ok_and(is_its)
+    ClusterRecord::read(&state.out).is_ok_and(is_this_run)
 }

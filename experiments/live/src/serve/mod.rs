@@ -1,7 +1,7 @@
-//! `tidemark serve`: a web page over results, and over the runs in progress.
+//! `tidemark serve`: a web page that shows the results, and the runs in progress.
 //!
-//! It knows a run only by its files, and changes it only through its control service. So it works for every system, and a slow browser
-//! cannot hold a run up.
+//! The server reads a run only through its files, and changes it only through its control service. So it works for every system, and a slow
+//! browser cannot delay a run.
 
 mod guard;
 mod links;
@@ -37,13 +37,13 @@ use tokio::time::{sleep, timeout};
 use tower::ServiceExt as _;
 use watcher::RunWatchers;
 
-/// A server that is bound to its port.
+/// The web server, bound to its port but not yet serving.
 pub struct Server {
     listener: TcpListener,
     site: Arc<ServerState>,
 }
 
-/// What all requests share.
+/// The state that all requests share.
 struct ServerState {
     /// The folder with the results.
     out: PathBuf,
@@ -79,16 +79,17 @@ impl Server {
         })
     }
 
-    /// The address of its first page, with the token if it needs one.
+    /// The URL of the start page, with the token if the server needs one.
     pub fn url(&self) -> anyhow::Result<String> {
         let address = self.listener.local_addr()?;
-        let host = match address.ip().is_unspecified() {
-            true => format!(
+        let host = if address.ip().is_unspecified() {
+            format!(
                 "{}:{}",
                 std::fs::read_to_string("/proc/sys/kernel/hostname")?.trim(),
                 address.port()
-            ),
-            false => address.to_string(),
+            )
+        } else {
+            address.to_string()
         };
         Ok(match &self.site.protection {
             Some(protection) => format!("https://{host}/?token={}", protection.token.secret()),
@@ -122,22 +123,23 @@ impl Server {
             .with_state(Arc::clone(&self.site));
         runtime()?.block_on(async {
             let listener = tokio::net::TcpListener::from_std(self.listener)?;
-            let slots = Arc::new(Semaphore::new(MOST_CONNECTIONS));
+            let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
             loop {
                 let slot = Arc::clone(&slots).acquire_owned().await?;
                 let Ok((stream, _)) = listener.accept().await else {
-                    sleep(RETRY).await;
+                    sleep(ACCEPT_RETRY_PAUSE).await;
                     continue;
                 };
-                let (router, site) = (router.clone(), Arc::clone(&self.site));
+                let router = router.clone();
+                let site = Arc::clone(&self.site);
                 tokio::spawn(async move {
                     match &site.protection {
-                        None => converse(Box::new(stream), router).await,
+                        None => serve_http(Box::new(stream), router).await,
                         Some(protection) => {
                             if let Ok(Ok(stream)) =
-                                timeout(PATIENCE, protection.tls.accept(stream)).await
+                                timeout(REQUEST_TIMEOUT, protection.tls.accept(stream)).await
                             {
-                                converse(Box::new(stream), router).await;
+                                serve_http(Box::new(stream), router).await;
                             }
                         }
                     }
@@ -161,7 +163,7 @@ pub(crate) fn show(out: &Path, run: &RunFolder) -> anyhow::Result<()> {
         .iter()
         .any(|name| std::env::var_os(name).is_some());
     if has_desktop && std::io::stderr().is_terminal() {
-        // If it fails, the address is there to click on.
+        // If no browser opens, the user can still click on the printed address.
         let _ = Command::new("xdg-open")
             .arg(url)
             .stdout(Stdio::null())
@@ -171,57 +173,61 @@ pub(crate) fn show(out: &Path, run: &RunFolder) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// A connection with or without TLS.
 trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
 
-async fn converse(stream: Box<dyn ByteStream>, router: Router) {
+/// Serves the HTTP requests of one connection until it closes.
+async fn serve_http(stream: Box<dyn ByteStream>, router: Router) {
     let service = hyper::service::service_fn(move |request| router.clone().oneshot(request));
     let mut http = http1::Builder::new();
-    http.timer(TokioTimer::new()).header_read_timeout(PATIENCE);
+    http.timer(TokioTimer::new())
+        .header_read_timeout(REQUEST_TIMEOUT);
     // An error means that the browser has gone.
     let _ = http.serve_connection(TokioIo::new(stream), service).await;
 }
 
 impl ServerState {
-    /// The file or folder with this name below the results. Neither `..` nor a link leads out of them.
+    /// Resolves a name to a path in the results folder. Fails if `..` or a symbolic link would lead out of that folder.
     fn path(&self, name: &str) -> Result<PathBuf, HttpError> {
         let path = self.out.join(name);
         let is_plain = Path::new(name)
             .components()
             .all(|part| matches!(part, Component::Normal(_)));
         let is_inside = || {
-            Some(
-                path.canonicalize()
-                    .ok()?
-                    .starts_with(self.out.canonicalize().ok()?),
-            )
+            let (Ok(path), Ok(out)) = (path.canonicalize(), self.out.canonicalize()) else {
+                return false;
+            };
+            path.starts_with(out)
         };
-        match is_plain && is_inside() == Some(true) {
-            true => Ok(path),
-            false => Err(HttpError(
+        if is_plain && is_inside() {
+            Ok(path)
+        } else {
+            Err(HttpError(
                 StatusCode::NOT_FOUND,
                 format!("{name:?} is not in the results folder"),
-            )),
+            ))
         }
     }
 
-    /// The name of a path below the results, encoded for an address.
+    /// A path relative to the results folder, percent-encoded for use in a URL.
     fn name(&self, path: &Path) -> String {
         let name = path
             .strip_prefix(&self.out)
             .unwrap_or(path)
             .to_string_lossy();
         let encoded = name.bytes().map(|byte| {
-            match byte.is_ascii_alphanumeric() || b"-_./".contains(&byte) {
-                true => char::from(byte).to_string(),
-                false => format!("%{byte:02X}"),
+            if byte.is_ascii_alphanumeric() || b"-_./".contains(&byte) {
+                char::from(byte).to_string()
+            } else {
+                format!("%{byte:02X}")
             }
         });
         encoded.collect()
     }
 }
 
-/// Why a request was not served.
+/// The status code and the message of a request that failed.
 struct HttpError(StatusCode, String);
 
 impl From<anyhow::Error> for HttpError {
@@ -232,12 +238,15 @@ impl From<anyhow::Error> for HttpError {
 
 impl IntoResponse for HttpError {
     fn into_response(self) -> Response {
-        (self.0, self.1 + "\n").into_response()
+        let Self(status, message) = self;
+        (status, message + "\n").into_response()
     }
 }
 
-/// Does work that reads files or waits, without holding up other requests.
-async fn aside(work: impl FnOnce() -> Result<Response, HttpError> + Send + 'static) -> Response {
+/// Runs a handler that reads files or waits on a thread for blocking work, so that it does not delay other requests.
+async fn run_blocking(
+    work: impl FnOnce() -> Result<Response, HttpError> + Send + 'static,
+) -> Response {
     let work: Box<dyn FnOnce() -> _ + Send> = Box::new(work);
     let done = tokio::task::spawn_blocking(work).await;
     done.unwrap_or_else(|panic| {
@@ -249,6 +258,7 @@ async fn aside(work: impl FnOnce() -> Result<Response, HttpError> + Send + 'stat
     .into_response()
 }
 
+/// Wraps a body in the page that all views share, with its navigation, style and script.
 fn document(title: &str, body: &Markup) -> Response {
     let head = html! {
         link rel="icon" href="data:,";
@@ -265,9 +275,9 @@ fn document(title: &str, body: &Markup) -> Response {
     ([("content-security-policy", policy)], Html(page)).into_response()
 }
 
-/// The port that the page has if it is free.
+/// The default port of the web server.
 pub const PORT: u16 = 7300;
-const MOST_CONNECTIONS: usize = 512;
+const MAX_CONNECTIONS: usize = 512;
 /// How long a browser may take for a handshake, or for the head of a request.
-const PATIENCE: Duration = Duration::from_secs(10);
-const RETRY: Duration = Duration::from_millis(50);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const ACCEPT_RETRY_PAUSE: Duration = Duration::from_millis(50);

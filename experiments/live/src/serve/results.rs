@@ -1,6 +1,6 @@
 //! The pages about results: a list with a filter, two results side by side, and their files.
 
-use super::{HttpError, ServerState, aside, document};
+use super::{HttpError, ServerState, document, run_blocking};
 use anyhow::anyhow;
 use axum::body::Body;
 use axum::extract::{Path as UrlPath, Query, State};
@@ -19,30 +19,33 @@ use tokio_stream::wrappers::ReceiverStream;
 
 type QueryParameters = Query<Vec<(String, String)>>;
 
-/// A line of the list.
+/// A run or a sweep in the list of results.
 struct ResultRow {
+    /// The folder, relative to the results folder.
     name: String,
     plan: String,
     started: String,
+    /// The back-end, and the seed or the size of the sweep.
     about: String,
     question: String,
-    /// The command that made it, which the filter also searches.
+    /// The command that produced the result. It is not shown, but the filter searches it.
     replay: String,
     figures: String,
     is_running: bool,
 }
 
+/// Serves the list of results that contain every word of the parameter `filter`.
 pub(super) async fn list(
     State(site): State<Arc<ServerState>>,
     Query(parameters): QueryParameters,
 ) -> Response {
-    aside(move || {
+    run_blocking(move || {
         let filter = values(&parameters, "filter").next().unwrap_or_default();
         let words: Vec<_> = filter.split_whitespace().map(str::to_lowercase).collect();
-        let all = site.out.exists().then(|| results(&site.out)).transpose()?.unwrap_or_default();
-        let rows = all.iter().filter_map(|path| Some((path, ResultRow::of(&site, path)?)));
+        let paths = site.out.exists().then(|| results(&site.out)).transpose()?.unwrap_or_default();
+        let rows = paths.iter().filter_map(|path| Some((path, ResultRow::of(&site, path)?)));
         let rows = rows.filter(|(_, row)| words.iter().all(|word| row.text().contains(word)));
-        let rows: Vec<_> = rows.take(MOST_ROWS).map(|(path, row)| row.with_figures(path)).collect();
+        let rows: Vec<_> = rows.take(MAX_ROWS).map(|(path, row)| row.with_figures(path)).collect();
         let body = html! {
             h1 { "Results" }
             form.controls role="search" {
@@ -65,7 +68,7 @@ pub(super) async fn list(
                     } } }
                     div.controls.sticky { button { "Compare the two checked results" } }
                 }
-                @if rows.len() == MOST_ROWS { p.note { "These are the newest " (MOST_ROWS) ". Use the filter to find older ones." } }
+                @if rows.len() == MAX_ROWS { p.note { "These are the newest " (MAX_ROWS) ". Use the filter to find older ones." } }
             }
         };
         Ok(document("Results", &body))
@@ -74,7 +77,7 @@ pub(super) async fn list(
 }
 
 impl ResultRow {
-    /// `None` if it is neither going on nor has a report.
+    /// Reads the row of a result; `None` if the result is not running and has no report.
     fn of(site: &ServerState, path: &Path) -> Option<Self> {
         let name = path.strip_prefix(&site.out).ok()?;
         let (about, question, manifest, is_running) =
@@ -100,7 +103,9 @@ impl ResultRow {
                 (None, Err(_)) => ("several sweeps".to_owned(), String::new(), None, false),
             };
         let folder = name.file_name()?.to_str()?;
-        let (day, time) = (folder.get(..10)?, folder.get(11..19)?.replace('-', ":"));
+        // A result's folder is named after its start: ten characters for the day, a separator, and eight for the time.
+        let day = folder.get(..10)?;
+        let time = folder.get(11..19)?.replace('-', ":");
         (is_running || path.join("report.html").exists()).then(|| Self {
             name: name.to_string_lossy().into_owned(),
             plan: name.parent().unwrap_or(name).to_string_lossy().into_owned(),
@@ -113,6 +118,7 @@ impl ResultRow {
         })
     }
 
+    /// Adds the shares of stale reads and successful operations, if the result is a run that has figures.
     fn with_figures(mut self, path: &Path) -> Self {
         if let Ok(figures) = RunFolder::open(path).and_then(|(folder, _)| folder.figures()) {
             let whole = &figures.whole;
@@ -132,6 +138,7 @@ impl ResultRow {
         self
     }
 
+    /// The text that the filter searches, in lower case.
     fn text(&self) -> String {
         [
             &self.plan,
@@ -145,11 +152,12 @@ impl ResultRow {
     }
 }
 
+/// Serves a comparison of the two results that the `result` parameters name.
 pub(super) async fn compare(
     State(site): State<Arc<ServerState>>,
     Query(parameters): QueryParameters,
 ) -> Response {
-    aside(move || {
+    run_blocking(move || {
         let mut paths = values(&parameters, "result").map(|name| site.path(name)).collect::<Result<Vec<_>, _>>()?;
         if paths.len() != 2 {
             return Err(anyhow!("select exactly two results; you selected {}", paths.len()).into());
@@ -172,26 +180,32 @@ pub(super) async fn compare(
     .await
 }
 
+/// Serves a file from the results folder.
 pub(super) async fn file(
     State(site): State<Arc<ServerState>>,
     UrlPath(name): UrlPath<String>,
 ) -> Response {
-    aside(move || {
+    run_blocking(move || {
         let path = site.path(&name)?;
-        let file = std::fs::File::open(&path).ok().filter(|_| path.is_file());
-        let mut file = file.ok_or_else(|| HttpError::from(anyhow!("{name:?} is not a file")))?;
-        let kind = match path.extension().and_then(|it| it.to_str()) {
+        let file = std::fs::File::open(&path).ok();
+        let Some(mut file) = file else {
+            return Err(not_a_file(&name));
+        };
+        if !path.is_file() {
+            return Err(not_a_file(&name));
+        }
+        let kind = match path.extension().and_then(|extension| extension.to_str()) {
             Some("html") => "text/html; charset=utf-8",
             Some("svg") => "image/svg+xml",
             Some("png") => "image/png",
             _ => "text/plain; charset=utf-8",
         };
-        // A history may have gigabytes.
+        // Stream the file, because a history may have gigabytes.
         let (send, pieces) = tokio::sync::mpsc::channel(2);
         tokio::task::spawn_blocking(move || {
             loop {
                 let mut piece = Vec::new();
-                let read = (&mut file).take(PIECE).read_to_end(&mut piece);
+                let read = (&mut file).take(CHUNK_BYTES).read_to_end(&mut piece);
                 if matches!(read, Ok(0))
                     || send
                         .blocking_send(read.map(|_| Bytes::from(piece)))
@@ -214,10 +228,15 @@ pub(super) async fn file(
     .await
 }
 
+fn not_a_file(name: &str) -> HttpError {
+    HttpError::from(anyhow!("{name:?} is not a file"))
+}
+
+/// The values of all query parameters with this name.
 fn values<'a>(parameters: &'a [(String, String)], name: &'a str) -> impl Iterator<Item = &'a str> {
     let named = parameters.iter().filter(move |(key, _)| key == name);
     named.map(|(_, value)| value.as_str())
 }
 
-const MOST_ROWS: usize = 200;
-const PIECE: u64 = 1 << 16;
+const MAX_ROWS: usize = 200;
+const CHUNK_BYTES: u64 = 1 << 16;

@@ -1,4 +1,4 @@
-//! The parts of the live view that change.
+//! Renders the parts of the live view that change during a run.
 
 use super::links::LinkState;
 use super::watcher::RunState;
@@ -17,27 +17,27 @@ use tidemark_stats::words::{milliseconds, percent};
 use tidemark_store::system::OWN;
 use tidemark_support::name::short;
 
-/// What browsers are sent: the HTML of each part by its id, and the data of the plots.
-pub(super) fn update(seen: &RunState) -> Value {
-    let until = seen.until.as_secs();
+/// One update for the browsers: the HTML of each part by its element id, and the data of the plots.
+pub(super) fn update(run: &RunState) -> Value {
+    let until = run.until.as_secs();
     let from = until.saturating_sub(SHOWN.as_secs());
-    let faults = seen
+    let faults = run
         .narrator
         .faults()
         .filter(|fault| fault.until.as_secs() >= from);
-    let faults = faults.map(|it| json!({ "name": it.name, "from": it.from.as_secs_f64(), "until": it.until.as_secs_f64() }));
+    let faults = faults.map(|fault| json!({ "name": fault.name, "from": fault.from.as_secs_f64(), "until": fault.until.as_secs_f64() }));
     let clock = |time: Duration| format!("{}:{:02}", time.as_secs() / 60, time.as_secs() % 60);
-    let end = seen.plan.duration.0 + seen.plan.settle.0;
+    let end = run.plan.duration.0 + run.plan.settle.0;
     json!({
         "parts": {
-            "clock": format!("{} of {}", clock(seen.now.min(end)), clock(end)),
-            "links": links(seen).into_string(),
-            "beliefs": beliefs(seen).into_string(),
-            "faults": in_force(seen).into_string(),
-            "calls": calls(seen).into_string(),
-            "reads": reads(seen).into_string(),
+            "clock": format!("{} of {}", clock(run.now.min(end)), clock(end)),
+            "links": links(run).into_string(),
+            "beliefs": beliefs(run).into_string(),
+            "faults": in_force(run).into_string(),
+            "calls": calls(run).into_string(),
+            "reads": reads(run).into_string(),
         },
-        "timeline": seen.timeline,
+        "timeline": run.timeline,
         "faults": faults.collect::<Vec<_>>(),
         "from": from,
         "until": until,
@@ -46,12 +46,12 @@ pub(super) fn update(seen: &RunState) -> Value {
 
 /// The ring, without its links. Each node's arc is its share of the keys, if the plan tells that.
 pub(super) fn ring(plan: &Plan) -> Markup {
-    let point = |turn: f64| place(turn, ARCS);
+    let point = |turn: f64| point_on_circle(turn, ARC_RADIUS);
     html! {
         svg.ring viewBox="-150 -150 300 300" role="img" aria-label="The nodes and their links; the tables say the same in words" {
             @for (id, (from, until)) in arcs(plan) {
-                @let ((x, y), (to_x, to_y)) = (point(from + GAP), point((until - GAP).max(from + GAP)));
-                path.arc d={ (format!("M{x} {y}A{ARCS} {ARCS} 0 {} 1 {to_x} {to_y}", u8::from(until - from - 2.0 * GAP > 0.5))) } {
+                @let ((x, y), (to_x, to_y)) = (point(from + ARC_GAP), point((until - ARC_GAP).max(from + ARC_GAP)));
+                path.arc d={ (format!("M{x} {y}A{ARC_RADIUS} {ARC_RADIUS} 0 {} 1 {to_x} {to_y}", u8::from(until - from - 2.0 * ARC_GAP > 0.5))) } {
                     title { (id) @if has_shares(plan) { " began as the first replica of " (percent(until - from)) " of the keys" } }
                 }
             }
@@ -60,33 +60,37 @@ pub(super) fn ring(plan: &Plan) -> Markup {
     }
 }
 
-fn links(seen: &RunState) -> Markup {
-    let arcs = arcs(&seen.plan).into_iter();
-    let places: BTreeMap<_, _> = arcs
-        .map(|(id, (from, until))| (id, place(from.midpoint(until), NODES)))
+/// Draws the nodes of the ring, and the links between them in the colours of their states.
+fn links(run: &RunState) -> Markup {
+    let arcs = arcs(&run.plan).into_iter();
+    let positions: BTreeMap<_, _> = arcs
+        .map(|(id, (from, until))| (id, point_on_circle(from.midpoint(until), NODE_RADIUS)))
         .collect();
-    let at = |id| places.get(id).copied().unwrap_or_default();
-    let is_crowded = places.len() > CROWD;
+    let at = |id| positions.get(id).copied().unwrap_or_default();
+    let is_crowded = positions.len() > MAX_DETAILED_MEMBERS;
     let is_shown = |ends: [&NodeId; 2], state| {
-        state != LinkState::Healthy || !is_crowded && ends.iter().all(|id| places.contains_key(id))
+        state != LinkState::Healthy
+            || !is_crowded && ends.iter().all(|id| positions.contains_key(id))
     };
     let shown = || {
-        seen.links
+        run.links
             .states
             .iter()
-            .filter(|((one, other), state)| is_shown([one, other], **state))
+            .filter(|((from, to), state)| is_shown([from, to], **state))
     };
     html! {
         @for (wanted, word) in STATES {
-            @for ((one, other), _) in shown().filter(|(_, state)| **state == wanted) {
-                line class=(word) x1=(at(one).0) y1=(at(one).1) x2=(at(other).0) y2=(at(other).1) {}
+            @for ((from, to), _) in shown().filter(|(_, state)| **state == wanted) {
+                @let (x1, y1) = at(from);
+                @let (x2, y2) = at(to);
+                line class=(word) x1=(x1) y1=(y1) x2=(x2) y2=(y2) {}
             }
         }
-        @if shown().any(|((one, other), _)| [one, other].contains(&&NodeId::client(1))) {
+        @if shown().any(|((from, to), _)| [from, to].contains(&&NodeId::client(1))) {
             g.node { rect x="-27" y="-11" width="54" height="22" rx="6" {} text { "clients" } }
         }
-        @for (id, (x, y)) in &places {
-            g class={ "node " (state(seen, *id)) } transform={ "translate(" (x) " " (y) ") scale(" ((CROWD as f64 / places.len() as f64).min(1.0)) ")" } {
+        @for (id, (x, y)) in &positions {
+            g class={ "node " (state(run, *id)) } transform={ "translate(" (x) " " (y) ") scale(" ((MAX_DETAILED_MEMBERS as f64 / positions.len() as f64).min(1.0)) ")" } {
                 circle r="19" {}
                 text { (id) }
             }
@@ -94,11 +98,11 @@ fn links(seen: &RunState) -> Markup {
     }
 }
 
-/// Each node's state, and what it believes of the others.
-fn beliefs(seen: &RunState) -> Markup {
-    let members = seen.plan.members();
-    let has_beliefs = !seen.beliefs.is_empty();
-    let others = if has_beliefs && members.len() <= CROWD {
+/// A table of each node's state, and of what it believes about each other node.
+fn beliefs(run: &RunState) -> Markup {
+    let members = run.plan.members();
+    let has_beliefs = !run.beliefs.is_empty();
+    let others = if has_beliefs && members.len() <= MAX_DETAILED_MEMBERS {
         &members[..]
     } else {
         &[]
@@ -108,9 +112,9 @@ fn beliefs(seen: &RunState) -> Markup {
             thead { tr { th { "node" } th { "is" } @for other in others { th { "sees " (other) } } } }
             tbody { @for id in &members { tr {
                 th { (id) }
-                td class=(state(seen, *id)) { (state(seen, *id)) }
+                td class=(state(run, *id)) { (state(run, *id)) }
                 @for other in others {
-                    @match seen.beliefs.get(&(*id, *other)) {
+                    @match run.beliefs.get(&(*id, *other)) {
                         Some(MaintenanceKind::BelievesUp) => td.muted { "up" },
                         Some(MaintenanceKind::Suspects) => td.paused { "suspect" },
                         Some(_) => td.down { "down" },
@@ -123,32 +127,34 @@ fn beliefs(seen: &RunState) -> Markup {
     }
 }
 
-fn state(seen: &RunState, id: NodeId) -> &'static str {
-    match seen.stopped.get(&id) {
+/// The word for a node's state, which is also its CSS class.
+fn state(run: &RunState, id: NodeId) -> &'static str {
+    match run.stopped.get(&id) {
         Some(MachineChange::Paused) => "paused",
         Some(_) => "down",
-        None if seen.leaders.values().any(|leader| *leader == id) => "leader",
+        None if run.leaders.values().any(|leader| *leader == id) => "leader",
         None => "up",
     }
 }
 
-fn in_force(seen: &RunState) -> Markup {
-    let is_in_force = |fault: &&FaultSpan| seen.until < fault.until;
-    let faults: Vec<_> = seen.narrator.faults().filter(is_in_force).collect();
+/// The list of the faults that are in force.
+fn in_force(run: &RunState) -> Markup {
+    let is_in_force = |fault: &&FaultSpan| run.until < fault.until;
+    let faults: Vec<_> = run.narrator.faults().filter(is_in_force).collect();
     html! {
         @for fault in &faults { li title={ (fault.kind) " " (fault.about) } { b { (fault.name) } " (began at " (fault.from.as_secs()) " s)" } }
         @if faults.is_empty() { li.muted { "No fault is active." } }
     }
 }
 
-/// Empty until a call is made by hand.
-fn calls(seen: &RunState) -> Markup {
+/// A table of the latest calls that were made by hand; empty if there are none.
+fn calls(run: &RunState) -> Markup {
     html! {
-        @if !seen.calls.is_empty() {
+        @if !run.calls.is_empty() {
             h2 { "Your last calls" }
             div.scroll { table {
                 thead { tr { @for head in ["operation", "node", "call", "value", "context of", "latency", "result"] { th { (head) } } } }
-                tbody { @for (call, is_stale) in &seen.calls { tr {
+                tbody { @for (call, is_stale) in &run.calls { tr {
                     @let values = Values(call.values()).quoted();
                     th { (short(call.id)) }
                     td { (call.asked) }
@@ -166,9 +172,10 @@ fn calls(seen: &RunState) -> Markup {
     }
 }
 
-fn reads(seen: &RunState) -> Markup {
+/// The list of the latest stale reads, each as a button that shows its explanation.
+fn reads(run: &RunState) -> Markup {
     html! {
-        @for read in seen.narrator.stale_reads().take(LISTED) {
+        @for read in run.narrator.stale_reads().take(MAX_LISTED_READS) {
             li { button value=(short(read.operation)) {
                 b { (short(read.operation)) } " read " (read.key) " at " (read.asked) ", " (milliseconds(read.behind.as_secs_f64() * 1e3)) " behind"
                 span.muted { (read.at.as_secs()) " s · " (read.blame.cause.words()) }
@@ -177,30 +184,33 @@ fn reads(seen: &RunState) -> Markup {
     }
 }
 
-/// Where each member's arc begins and ends, in turns.
+/// Where each member's arc begins and ends, in fractions of a full turn. Arcs are proportional to the share of keys if that is known, and
+/// equal otherwise.
 fn arcs(plan: &Plan) -> Vec<(NodeId, (f64, f64))> {
     let mut keys: BTreeMap<_, _> = plan.members().into_iter().map(|id| (id, 1.0)).collect();
-    if let Some(partitioner) = partitioner(&plan.config())
-        .ok()
-        .filter(|_| has_shares(plan))
+    if let Ok(partitioner) = partitioner(&plan.config())
+        && has_shares(plan)
     {
-        for key in 0..SAMPLE {
+        for key in 0..SAMPLED_KEYS {
             for first in partitioner.preference(format!("key{key}").as_bytes(), 1) {
                 *keys.entry(first).or_default() += 1.0;
             }
         }
     }
-    let all: f64 = keys.values().sum();
+    let total: f64 = keys.values().sum();
     // The first node is at the top.
-    let start = -keys.values().next().unwrap_or(&0.0) / all / 2.0;
-    let arcs = keys.into_iter().scan(start, |from, (id, keys)| {
-        let until = *from + keys / all;
-        Some((id, (std::mem::replace(from, until), until)))
-    });
-    arcs.collect()
+    let start = -keys.values().next().unwrap_or(&0.0) / total / 2.0;
+    let mut from = start;
+    let mut arcs = Vec::new();
+    for (id, key_count) in keys {
+        let until = from + key_count / total;
+        arcs.push((id, (from, until)));
+        from = until;
+    }
+    arcs
 }
 
-/// Whether the partitioner places the keys, on all members and for the whole run.
+/// True if each member's share of the keys is known: the partitioner places the keys, on all members and for the whole run.
 pub(super) fn has_shares(plan: &Plan) -> bool {
     plan.system.kind == OWN
         && plan.quorums().is_some()
@@ -209,23 +219,27 @@ pub(super) fn has_shares(plan: &Plan) -> bool {
         && plan.spares().is_empty()
 }
 
-fn place(turn: f64, radius: f64) -> (f64, f64) {
+/// The SVG coordinates of the point that lies `turn` of a full turn clockwise from the top.
+fn point_on_circle(turn: f64, radius: f64) -> (f64, f64) {
     let round = |value: f64| (value * radius * 10.0).round() / 10.0;
     (round((turn * TAU).sin()), round(-(turn * TAU).cos()))
 }
 
-/// The time that the plots show.
+/// How far back in time the plots reach.
 pub(super) const SHOWN: Duration = Duration::from_secs(60);
+/// Each link state with its word in the legend, which is also its CSS class.
 pub(super) const STATES: [(LinkState, &str); 4] = [
     (LinkState::Healthy, "healthy"),
     (LinkState::Slow, "slow"),
     (LinkState::Lossy, "lossy"),
     (LinkState::Cut, "cut"),
 ];
-const ARCS: f64 = 142.0;
-const NODES: f64 = 112.0;
-const GAP: f64 = 0.004;
-/// With more members, healthy links and beliefs are left out.
-const CROWD: usize = 12;
-const SAMPLE: u32 = 2_000;
-const LISTED: usize = 5;
+const ARC_RADIUS: f64 = 142.0;
+const NODE_RADIUS: f64 = 112.0;
+/// The space at each end of an arc, as a fraction of a full turn.
+const ARC_GAP: f64 = 0.004;
+/// With more members than this, healthy links and beliefs are left out.
+const MAX_DETAILED_MEMBERS: usize = 12;
+/// The number of keys that are placed to estimate each node's share.
+const SAMPLED_KEYS: u32 = 2_000;
+const MAX_LISTED_READS: usize = 5;

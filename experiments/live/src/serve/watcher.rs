@@ -26,24 +26,28 @@ use tidemark_report::timeline::Timeline;
 use tidemark_results::record::RunFolder;
 use tokio::sync::watch;
 
-/// The runs that are being followed.
+/// The watchers of the runs that are being followed, by the run's folder.
 #[derive(Default)]
-pub(super) struct RunWatchers(Mutex<BTreeMap<PathBuf, Arc<RunWatcher>>>);
+pub(super) struct RunWatchers {
+    by_folder: Mutex<BTreeMap<PathBuf, Arc<RunWatcher>>>,
+}
 
+/// Follows one run from a thread of its own.
 pub(super) struct RunWatcher {
-    seen: Mutex<RunState>,
+    state: Mutex<RunState>,
     /// The latest update for browsers, as JSON. The channel closes when the run is over.
     pub(super) updates: watch::Receiver<Arc<str>>,
 }
 
-/// The state of a run.
+/// What the live view knows about a run so far.
 pub(super) struct RunState {
-    /// With scaled times.
+    /// The run's plan, with its `time_scale` applied.
     pub(super) plan: Plan,
-    /// How far the run has come.
+    /// The run's current time.
     pub(super) now: Duration,
-    /// How far its events have been taken in.
+    /// The time up to which events have been processed. It trails `now` by [`LAG`].
     pub(super) until: Duration,
+    /// Judges the reads, and keeps a sample of the stale ones with their explanations.
     pub(super) narrator: StaleReadSampler,
     pub(super) timeline: Timeline,
     /// The last calls that were made by hand, newest first, and whether each was a stale read.
@@ -51,30 +55,34 @@ pub(super) struct RunState {
     pub(super) links: LinkStates,
     /// The nodes that are down or paused.
     pub(super) stopped: BTreeMap<NodeId, MachineChange>,
-    /// What the first node believes of the second.
+    /// For each pair of nodes, whether the first believes the second to be up, suspect or down.
     pub(super) beliefs: BTreeMap<(NodeId, NodeId), MaintenanceKind>,
     /// The latest leader of each partition of a log.
     pub(super) leaders: BTreeMap<bytes::Bytes, NodeId>,
 }
 
 impl RunWatchers {
-    /// The watcher of a run, which starts if there is none yet.
+    /// Returns the watcher of the run in `path`, and starts one if there is none yet.
     pub(super) fn of(&self, path: &Path) -> anyhow::Result<Arc<RunWatcher>> {
         let (folder, record) = RunFolder::open(&path.canonicalize()?)?;
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(watcher) = all.get(folder.path()) {
+        let mut watchers = self
+            .by_folder
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        if let Some(watcher) = watchers.get(folder.path()) {
             return Ok(Arc::clone(watcher));
         }
-        all.retain(|_, watcher| watcher.updates.has_changed().is_ok());
+        // Forget the watchers whose runs are over: their channels are closed.
+        watchers.retain(|_, watcher| watcher.updates.has_changed().is_ok());
         ensure!(folder.is_running(), "the run is over");
         ensure!(
-            all.len() < MOST_RUNS,
-            "{MOST_RUNS} runs are being watched, which is the limit"
+            watchers.len() < MAX_RUNS,
+            "{MAX_RUNS} runs are being watched, which is the limit"
         );
         let (send, updates) = watch::channel(Arc::from("{}"));
-        let seen = Mutex::new(RunState::new(&record));
-        let watcher = Arc::new(RunWatcher { seen, updates });
-        all.insert(folder.path().to_owned(), Arc::clone(&watcher));
+        let state = Mutex::new(RunState::new(&record));
+        let watcher = Arc::new(RunWatcher { state, updates });
+        watchers.insert(folder.path().to_owned(), Arc::clone(&watcher));
         let following = Arc::clone(&watcher);
         std::thread::Builder::new()
             .name("watcher".to_owned())
@@ -84,34 +92,37 @@ impl RunWatchers {
 }
 
 impl RunWatcher {
-    pub(super) fn seen(&self) -> MutexGuard<'_, RunState> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Locks the state of the run.
+    pub(super) fn state(&self) -> MutexGuard<'_, RunState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Reads the run's history as it grows, and sends an update after each round, until the run is over.
     fn follow(&self, folder: &RunFolder, send: &watch::Sender<Arc<str>>) {
-        let (mut files, mut ahead) = (HistoryFiles::default(), Lookahead::within(LONGEST_WAIT));
+        let mut files = HistoryFiles::default();
+        let mut ahead = Lookahead::within(MAX_LOOKAHEAD);
         while folder.is_running() {
-            // A run that began long ago takes many rounds to catch up with.
+            // Catching up with a run that began long ago takes many rounds, which neither send updates nor pause.
             let behind = files.read(folder.path());
-            let mut seen = self.seen();
-            seen.now = behind.unwrap_or_else(|| seen.now.max(files.now));
-            seen.until = seen.now.saturating_sub(LAG);
-            for event in files.tail.drain_until(seen.until) {
+            let mut state = self.state();
+            state.now = behind.unwrap_or_else(|| state.now.max(files.now));
+            state.until = state.now.saturating_sub(LAG);
+            for event in files.tail.drain_until(state.until) {
                 ahead.push(event);
-                while let Some(event) = seen.narrator.ready(&mut ahead) {
-                    seen.observe(&event);
+                while let Some(event) = state.narrator.ready(&mut ahead) {
+                    state.observe(&event);
                 }
             }
-            let before = seen.until.saturating_sub(view::SHOWN + BIN);
-            seen.timeline.forget(before);
+            let before = state.until.saturating_sub(view::SHOWN + TIMELINE_BIN);
+            state.timeline.forget(before);
             if behind.is_none() {
                 let RunState {
                     links, plan, now, ..
-                } = &mut *seen;
+                } = &mut *state;
                 links.update(plan, folder.by_hand(), *now);
-                send.send_replace(view::update(&seen).to_string().into());
-                drop(seen);
-                std::thread::sleep(EVERY);
+                send.send_replace(view::update(&state).to_string().into());
+                drop(state);
+                std::thread::sleep(UPDATE_INTERVAL);
             }
         }
     }
@@ -124,7 +135,7 @@ impl RunState {
             now: Duration::ZERO,
             until: Duration::ZERO,
             narrator: StaleReadSampler::new(record.plan.view(), record.plan.time_scale),
-            timeline: Timeline::new(BIN),
+            timeline: Timeline::new(TIMELINE_BIN),
             calls: VecDeque::new(),
             links: LinkStates::default(),
             stopped: BTreeMap::new(),
@@ -133,17 +144,17 @@ impl RunState {
         }
     }
 
+    /// Applies one event of the history.
     fn observe(&mut self, event: &Event) {
         let verdict = self.narrator.observe(event);
         match event {
             Event::Returned(operation) if operation.purpose.is_measured() => {
-                let is_stale =
-                    matches!(verdict, Some(Verdict::Judged(it)) if it.staleness.is_some());
-                // By their start, the newest bins would lack the requests that are about to time out.
+                let is_stale = matches!(verdict, Some(Verdict::Judged(judgement)) if judgement.staleness.is_some());
+                // Count by the time of return. Counted by their start, the newest bins would lack the requests that are about to time out.
                 self.timeline.count(operation.returned, operation, is_stale);
                 if operation.manual.is_some() {
                     self.calls.push_front(((**operation).clone(), is_stale));
-                    self.calls.truncate(MOST_CALLS);
+                    self.calls.truncate(MAX_CALLS);
                 }
             }
             Event::Machine { node, change, .. } => match change {
@@ -157,7 +168,9 @@ impl RunState {
                     self.beliefs.retain(|(believer, _), _| believer != node);
                     self.leaders.retain(|_, leader| leader != node);
                 }
-                MachineChange::Paused => self.stopped.extend([(*node, *change)]),
+                MachineChange::Paused => {
+                    self.stopped.insert(*node, *change);
+                }
                 _ => {}
             },
             Event::Upkeep(upkeep) => match (upkeep.kind, upkeep.peer) {
@@ -170,7 +183,7 @@ impl RunState {
                     self.beliefs.insert((upkeep.node, peer), upkeep.kind);
                 }
                 (MaintenanceKind::Elected, _) => {
-                    self.leaders.extend([(upkeep.key.clone(), upkeep.node)])
+                    self.leaders.insert(upkeep.key.clone(), upkeep.node);
                 }
                 _ => {}
             },
@@ -184,19 +197,21 @@ impl RunState {
 struct HistoryFiles {
     tail: HistoryTail,
     offsets: [u64; FILES.len()],
-    /// Whether the last piece of each was a full one.
+    /// For each file, true if the last read filled the buffer, so that more data probably follows.
     has_more: [bool; FILES.len()],
     /// The run's time at the end of the last round.
     now: Duration,
 }
 
 impl HistoryFiles {
-    /// Reads a piece of each file that is not ahead. Returns `None` if all have been read up to `now`, and otherwise the time up to which
-    /// they have been.
+    /// Reads the next chunk of each file that is not ahead of the others. Returns `None` if all files have been read up to `now`, and
+    /// otherwise the time up to which all have been read.
     ///
-    /// One write that is judged before the read that gave it its context can hide stale reads of its key for the rest of the run.
+    /// The order matters: one write that is judged before the read that gave it its context can hide stale reads of its key for the rest of
+    /// the run.
     fn read(&mut self, folder: &Path) -> Option<Duration> {
-        let (mut piece, behind) = (vec![0; PIECE], self.behind());
+        let mut chunk = vec![0; CHUNK_BYTES];
+        let behind = self.behind();
         let mut grown = Vec::new();
         for (index, name) in FILES.iter().enumerate() {
             let before = self.tail.reached(index);
@@ -205,12 +220,14 @@ impl HistoryFiles {
             }
             // The files appear a moment after the folder.
             let read = File::open(folder.join(name))
-                .and_then(|file| file.read_at(&mut piece, self.offsets[index]));
+                .and_then(|file| file.read_at(&mut chunk, self.offsets[index]));
             let length = read.unwrap_or(0);
-            self.tail.push(index, &piece[..length]);
+            self.tail.push(index, &chunk[..length]);
             self.offsets[index] += length as u64;
-            self.has_more[index] = length == PIECE;
-            grown.extend((length > 0).then_some(before));
+            self.has_more[index] = length == CHUNK_BYTES;
+            if length > 0 {
+                grown.push(before);
+            }
         }
         self.now = self.now.max(self.clock(folder));
         // Files that were skipped, or read just before an overdue row arrived, may lack earlier rows. The next round brings those.
@@ -218,33 +235,36 @@ impl HistoryFiles {
         overdue.chain(behind).chain(self.behind()).min()
     }
 
+    /// The earliest time reached among the files that have unread data; `None` if no file has any.
     fn behind(&self) -> Option<Duration> {
         let unread = (0..FILES.len()).filter(|index| self.has_more[*index]);
         unread.map(|index| self.tail.reached(index)).min()
     }
 
-    /// The run's time: that of a file's latest event, plus the time since the file was written.
+    /// Estimates the run's time: the time of a file's latest event, plus the time since that file was written.
     fn clock(&self, folder: &Path) -> Duration {
         let written = FILES.iter().enumerate().filter_map(|(index, name)| {
-            let about = folder.join(name).metadata().ok()?;
-            let since = about.modified().ok()?.elapsed().unwrap_or_default();
+            let metadata = folder.join(name).metadata().ok()?;
+            let since = metadata.modified().ok()?.elapsed().unwrap_or_default();
             let reached = self.tail.reached(index);
-            // A file without a later event may be older than the run's epoch, so it counts only while there is no other.
+            // A file without an event after the epoch may have been written before the epoch. So it counts only while no file has such an
+            // event.
             Some((!reached.is_zero(), reached + since))
         });
-        written.max().unwrap_or_default().1
+        let (_, time) = written.max().unwrap_or_default();
+        time
     }
 }
 
-/// Processes report ten times a second. An event that takes longer than this to arrive is judged out of order.
+/// How long to wait for events to arrive. Processes report ten times a second; an event that takes longer than this is judged out of order.
 const LAG: Duration = Duration::from_millis(700);
-/// How long the view stands still at most, while the verdict on a read depends on a write in flight.
-const LONGEST_WAIT: Duration = Duration::from_secs(10);
-const EVERY: Duration = Duration::from_millis(250);
-const BIN: Duration = Duration::from_secs(1);
-const PIECE: usize = 1 << 18;
-const MOST_CALLS: usize = 8;
-const MOST_RUNS: usize = 8;
+/// The longest time that the view stands still while the verdict on a read depends on a write in flight.
+const MAX_LOOKAHEAD: Duration = Duration::from_secs(10);
+const UPDATE_INTERVAL: Duration = Duration::from_millis(250);
+const TIMELINE_BIN: Duration = Duration::from_secs(1);
+const CHUNK_BYTES: usize = 1 << 18;
+const MAX_CALLS: usize = 8;
+const MAX_RUNS: usize = 8;
 
 #[cfg(test)]
 mod tests {
@@ -267,7 +287,8 @@ mod tests {
             }
             tables.flush().unwrap();
         };
-        let (mut files, mut taken) = (HistoryFiles::default(), Vec::new());
+        let mut files = HistoryFiles::default();
+        let mut taken = Vec::new();
         let mut round = || {
             let behind = files.read(folder.path());
             let until = behind.unwrap_or(files.now).saturating_sub(LAG);
@@ -298,9 +319,10 @@ mod tests {
         assert!(files.now < Duration::from_secs(1_000_000));
     }
 
-    /// Most go to one file, which needs several pieces, and a few to another.
+    /// A test event. Most of them go to one file, which then needs several chunks, and a few go to another.
     fn event(at_ms: u64) -> Event {
-        let (at, node) = (Duration::from_millis(at_ms), NodeId::node(1));
+        let at = Duration::from_millis(at_ms);
+        let node = NodeId::node(1);
         match at_ms % 100 {
             0 => Event::Upkeep(Box::new(MaintenanceEvent {
                 at,
