@@ -1,4 +1,5 @@
-//! Hands down to the other crates what only this one knows: the commit, the built-in plans, and the adapters of other stores and of Python.
+//! Registers what only this crate knows, for the other crates to look up: the commit, the built-in plans, and the adapters of other stores
+//! and of Python.
 
 use tidemark_adapters::{DIALECTS, ENTRIES, PYTHON};
 use tidemark_replica::replication::LinkedEntry;

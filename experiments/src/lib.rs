@@ -18,8 +18,8 @@
 //! # anyhow::Ok(())
 //! ```
 //!
-//! This crate has the command line, and lists what is public. It alone knows the adapters of other stores, the built-in plans and the
-//! commit, and hands them down in `bundle.rs`. The working code is in the crates beside it, and is free to change.
+//! This crate holds the command line, and lists the public API. It alone knows the adapters of other stores, the built-in plans and the
+//! commit, and registers them for the other crates in `bundle.rs`. The working code is in the crates beside it, and is free to change.
 
 #![warn(missing_docs)]
 
@@ -59,7 +59,7 @@ pub mod plan {
         pub use tidemark_support::diagnostic::path::{Path, PathError, PathSegment as Step};
     }
 
-    /// The texts that a plan is made of, and where in them a value is written.
+    /// The source texts of a plan, and the position of each value in them.
     pub mod source {
         pub use tidemark_support::diagnostic::source::{KeyOrValue as Side, Source, SourceKind};
     }
@@ -88,7 +88,7 @@ pub mod plan {
         };
     }
 
-    /// Reads measured latencies from files, for predictions and for `samples` in plans. `format/` has the formats.
+    /// Reads measured latencies from files, for predictions and for `samples` in plans.
     pub mod samples {
         pub use tidemark_plan::samples::{
             LatencyTable as Table, TableError, place_files, read_files,
@@ -100,7 +100,7 @@ pub mod plan {
         pub use tidemark_plan::schema::file;
     }
 
-    /// A plan as text: as TOML with all defaults, with the meaning of each key, as a template for a new plan, and in three lines.
+    /// Formats a plan: as TOML with all defaults, with the meaning of each key, as a template for a new plan, or as a three-line outline.
     pub mod text {
         pub use crate::compat::draft::{explained, outline, to_toml};
         pub use tidemark_plan::starter::starter;
@@ -116,7 +116,7 @@ pub mod workload {
     };
 }
 
-/// What the requests of a workload consist of.
+/// The parts of a workload's requests: which keys they choose, how long their values are, and the mix of operations.
 pub mod request {
     pub use tidemark_plan::request::{
         Exponential, Hotspot, InsertOrder, Latest, LengthDistribution as Length, MOST_RECORDS,
@@ -209,10 +209,11 @@ pub mod cluster {
     pub use tidemark_live::control::{change, down, fault, heal, status};
 }
 
-/// Operations by hand.
+/// Operations that a user makes by hand, as with `tidemark get` and `put`.
 pub mod hand {
 
-    /// Short names for operations by hand: `n2.7` is the seventh that node n2 received in its first life, `n2~3.7` in its third.
+    /// Short names for operations made by hand: `n2.7` is the seventh operation that node n2 received in its first life, and `n2~3.7` the
+    /// seventh in its third life.
     pub mod name {
         pub use tidemark_support::name::{origin, read, short, shortened};
     }
@@ -236,7 +237,7 @@ pub mod hand {
         pub use tidemark_live::interactive::holders::holders;
     }
 
-    /// Makes requests by hand, and notes in the cluster's history those that no node reports.
+    /// A connection to a node for requests made by hand. It adds the requests that no node reports to the cluster's history.
     pub mod line {
         pub use crate::compat::manual::Line;
     }
@@ -266,7 +267,7 @@ pub mod administrator {
     pub use tidemark_harness::administrator::MembershipRequest as Ask;
 }
 
-/// Reads measured latencies from files, for predictions and for `samples` in plans. `format/` has the formats.
+/// Reads measured latencies from files, for predictions and for `samples` in plans.
 pub mod samples {
     pub use tidemark_plan::samples::{LatencyTable as Table, TableError, place_files, read_files};
 }
@@ -324,20 +325,19 @@ pub mod showdown {
     };
 }
 
-/// `tidemark test`: runs a node's program without trouble, with lost messages, in partitions and through crashes, and judges its
-/// promises.
+/// `tidemark test`: runs a node's program without faults, with lost messages, with partitions and with crashes, and judges its promises.
 pub mod trial {
     pub use crate::compat::measure::Trial;
     pub use tidemark_runner::trial::{Judgement, PROMISES, Promise};
 }
 
-/// A client's call over gRPC, in the core's own types.
+/// Makes a client's call over gRPC, with the core's request and reply types.
 pub mod call {
     pub use crate::compat::store::{call, try_call};
     pub use tidemark_store::call::{intercepted, refusal};
 }
 
-/// What clients can do with any store: read and write its keys.
+/// The interface through which clients read and write the keys of any store.
 pub mod store {
     pub use crate::compat::store::{Address, Attached, Store};
     pub use tidemark_store::{BoxFuture as Soon, TlsConfig as Tls, TlsOptions as Encryption};

@@ -24,7 +24,7 @@ pub type Row = (&'static str, &'static str, Vec<Guarantee>);
 /// A guarantee of a strategy, and its conditions as text, which can be empty.
 pub type Guarantee = (&'static str, String);
 
-/// Every seam with its entries.
+/// The name of every seam, with a row for each strategy that a plan can choose there.
 #[must_use]
 pub fn seams() -> Vec<(&'static str, Vec<Row>)> {
     vec![
@@ -40,11 +40,11 @@ pub fn seams() -> Vec<(&'static str, Vec<Row>)> {
         ("network, fault", rows(rule::ENTRIES)),
         (
             "machine fault",
-            keys(FaultKind::KINDS.into_iter().zip(FaultKind::ABOUT)),
+            plain_rows(FaultKind::KINDS.into_iter().zip(FaultKind::ABOUT)),
         ),
         (
             "membership change",
-            keys(MemberChange::KINDS.into_iter().zip(MemberChange::ABOUT)),
+            plain_rows(MemberChange::KINDS.into_iter().zip(MemberChange::ABOUT)),
         ),
         ("workload", rows(workload::ENTRIES)),
         ("back-end", rows(backends::ENTRIES)),
@@ -54,11 +54,13 @@ pub fn seams() -> Vec<(&'static str, Vec<Row>)> {
 /// The formats that `tidemark check` reads, and the models it checks them against.
 #[must_use]
 pub fn recordings() -> Vec<(&'static str, Vec<Row>)> {
-    let formats = format::ENTRIES.iter().map(|it| (it.name, it.about));
+    let formats = format::ENTRIES
+        .iter()
+        .map(|format| (format.name, format.about));
     let models = model::ENTRIES.iter().map(|model| (model.name, model.about));
     vec![
-        ("history format", keys(formats)),
-        ("history model", keys(models)),
+        ("history format", plain_rows(formats)),
+        ("history model", plain_rows(models)),
     ]
 }
 
@@ -72,13 +74,15 @@ pub fn text() -> String {
         writeln!(text, "  {name:<width$}{question}").expect("memory takes every write");
     }
     let stores = SYSTEMS.iter().map(|system| (system.scheme, system.about));
-    let stores = ("store to measure", keys(stores));
-    let added = datatype::CustomType::all().iter().map(|it| &it.entry);
+    let stores = ("store to measure", plain_rows(stores));
+    let added = datatype::CustomType::all()
+        .iter()
+        .map(|custom| &custom.entry);
     let types = datatype::ENTRIES
         .iter()
         .chain(added)
-        .map(|it| (it.name, it.about));
-    let others = [("data type", keys(types)), stores];
+        .map(|entry| (entry.name, entry.about));
+    let others = [("data type", plain_rows(types)), stores];
     let seams = seams().into_iter().chain(recordings()).chain(others);
     for (seam, rows) in seams {
         writeln!(text, "\n{seam}").expect("memory takes every write");
@@ -116,18 +120,21 @@ pub fn text() -> String {
     text
 }
 
-fn keys(rows: impl Iterator<Item = (&'static str, &'static str)>) -> Vec<Row> {
+/// Rows without guarantees, from pairs of a name and a description.
+fn plain_rows(rows: impl Iterator<Item = (&'static str, &'static str)>) -> Vec<Row> {
     rows.map(|(kind, about)| (kind, about, Vec::new()))
         .collect()
 }
 
+/// A row for each strategy of a seam, with its promises and their conditions.
 fn rows<B>(entries: &[Entry<B>]) -> Vec<Row> {
     let row = |entry: &Entry<B>| {
         let schema = (entry.schema)();
         let options = schema.get("properties");
-        let has = |option: &str| options.is_some_and(|options| options.get(option).is_some());
+        let has_option =
+            |option: &str| options.is_some_and(|options| options.get(option).is_some());
         let promises = entry.promises.iter();
-        let promises = promises.map(|promise| with_conditions(*promise, has));
+        let promises = promises.map(|promise| with_conditions(*promise, has_option));
         (
             entry.name,
             entry.about,
@@ -147,7 +154,7 @@ fn declared<B>(entry: &Entry<B>) -> Vec<Guarantee> {
     Vec::from_iter(
         promises
             .into_iter()
-            .map(|it| (it, "with the default options".to_owned())),
+            .map(|promise| (promise, "with the default options".to_owned())),
     )
 }
 
@@ -156,7 +163,7 @@ fn replications() -> Vec<Row> {
     let session = (LevelPromise::Session, QUORUM_SESSION);
     let mut rows = rows(replication::SEAM.entries());
     for (name, _, guarantees) in &mut rows {
-        let is_built_in = replication::ENTRIES.iter().any(|it| it.name == *name);
+        let is_built_in = replication::ENTRIES.iter().any(|entry| entry.name == *name);
         let of_levels: &[_] = match *name {
             "strict" => &[
                 (LevelPromise::FreshByTimestamps, BY_TIMESTAMPS),
@@ -176,15 +183,17 @@ fn replications() -> Vec<Row> {
             _ if is_built_in => &[session],
             _ => &[],
         };
-        for (promise, conditions) in guarantees.iter_mut().filter(|_| is_built_in) {
-            if *promise == Promise::Converges.text() {
-                let is_log = matches!(*name, "raft" | "harpoon");
-                (if is_log {
-                    LOG_CONVERGES
-                } else {
-                    STREAMS_CONVERGE
-                })
-                .clone_into(conditions);
+        if is_built_in {
+            let is_log = matches!(*name, "raft" | "harpoon");
+            let converges_if = if is_log {
+                LOG_CONVERGES
+            } else {
+                STREAMS_CONVERGE
+            };
+            for (promise, conditions) in guarantees.iter_mut() {
+                if *promise == Promise::Converges.text() {
+                    converges_if.clone_into(conditions);
+                }
             }
         }
         let of_levels = of_levels.iter().chain(&[(LevelPromise::Recovers, "")]);
@@ -199,8 +208,9 @@ const QUORUM_SESSION: &str = "needs session; with deletes, also needs tombstones
 const LOG_CONVERGES: &str = "unless a host loses its storage, or every copy of a key is damaged";
 const STREAMS_CONVERGE: &str = "unless a node loses its storage or a disk flips bits";
 
-/// A promise, with the strategies of other seams that it needs. `has` tells which options the strategy has.
-fn with_conditions(promise: Promise, has: impl Fn(&str) -> bool) -> Guarantee {
+/// A promise with its conditions in words: the strategies that it needs in other seams, and the options that break it. `has_option` tells
+/// whether the strategy has an option.
+fn with_conditions(promise: Promise, has_option: impl Fn(&str) -> bool) -> Guarantee {
     let PromiseConditions {
         needs,
         with_deletes,
@@ -208,20 +218,23 @@ fn with_conditions(promise: Promise, has: impl Fn(&str) -> bool) -> Guarantee {
     } = promise.conditions();
     let mut conditions = Vec::new();
     let mut add = |when: &str, needs: &[Promise]| {
-        let choices: Vec<_> = needs.iter().map(|need| promising(*need)).collect();
+        let choices: Vec<_> = needs
+            .iter()
+            .map(|need| strategies_promising(*need))
+            .collect();
         if !choices.is_empty() {
             conditions.push(format!("{when} {}", choices.join(" and ")));
         }
     };
     add("needs", needs);
     add("with deletes, also needs", with_deletes);
-    let broken_by = broken_by.iter().filter(|(option, _)| has(option));
+    let broken_by = broken_by.iter().filter(|(option, _)| has_option(option));
     conditions.extend(broken_by.map(|(option, value)| format!("not with {option} = \"{value}\"")));
     (promise.text(), conditions.join("; "))
 }
 
 /// The strategies that make a promise, like "versioning = vector or dotted".
-fn promising(promise: Promise) -> String {
+fn strategies_promising(promise: Promise) -> String {
     fn of<B>(seam: &str, entries: &[Entry<B>], promise: Promise) -> Option<String> {
         let making = entries
             .iter()

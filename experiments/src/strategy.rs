@@ -27,7 +27,7 @@
 //!     }
 //!
 //!     fn rank(&mut self, _: &mut Node<'_, ()>, _: &Bytes, candidates: &mut [Candidate]) {
-//!         candidates.sort_by_key(|it| it.outstanding);
+//!         candidates.sort_by_key(|candidate| candidate.outstanding);
 //!     }
 //! }
 //!
@@ -58,7 +58,7 @@ pub use tidemark_replica::plugin::{
 pub struct Registry(PluginEntries);
 
 impl Registry {
-    /// Starts without any.
+    /// Creates a registry without strategies or data types.
     pub fn new() -> Self {
         Self::default()
     }
@@ -99,9 +99,10 @@ impl Registry {
         self
     }
 
-    /// Runs Tidemark's command line. Call it first in `main`: real nodes are further processes of the same program.
+    /// Registers the strategies, and runs Tidemark's command line. Call it first in `main`, because real nodes are further processes of the
+    /// same program.
     ///
-    /// If a name is taken or malformed, it prints that and returns the exit code of a wrong command line.
+    /// If a name is taken or malformed, prints an error and returns the exit code of a wrong command line.
     pub fn main(self) -> ExitCode {
         match self.0.register() {
             Ok(()) => crate::command::main(),

@@ -15,7 +15,7 @@ use tidemark_support::terminal::print;
 #[derive(clap::Args)]
 pub(super) struct Arguments {
     /// Run only this anomaly; may be repeated.
-    #[arg(long, value_name = "ANOMALY", value_parser = known())]
+    #[arg(long, value_name = "ANOMALY", value_parser = anomaly_names())]
     only: Vec<String>,
     /// Number of seeds per cell; by default what each plan says.
     #[arg(long)]
@@ -31,7 +31,7 @@ pub(super) struct Arguments {
     json: bool,
 }
 
-/// Fails if an oracle does not hold.
+/// Runs the anomaly plans, and exits with an error code if a result contradicts its oracle.
 pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let request = AnomalyOptions {
         seeds: arguments.seeds,
@@ -43,19 +43,21 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     ctrlc(move || stop.stop())?;
     let only = &arguments.only;
     let is_asked_for = |name: &&str| only.is_empty() || only.iter().any(|only| only == name);
-    let mut all = Vec::new();
+    let mut results = Vec::new();
     for name in names().filter(is_asked_for) {
         match anomalies::execute(&format!("{FOLDER}{name}"), &request, &progress)? {
-            Some(figures) => all.push(figures),
+            Some(figures) => results.push(figures),
             None => return Ok(ErrorClass::Interrupted.into()),
         }
     }
     print(&match OutputFormat::json(arguments.json) {
-        OutputFormat::Json => serde_json::to_string_pretty(&all)? + "\n",
-        OutputFormat::Text => table(&all),
+        OutputFormat::Json => serde_json::to_string_pretty(&results)? + "\n",
+        OutputFormat::Text => table(&results),
     })?;
-    let checked = all.iter().flat_map(|figures| &figures.oracles);
-    let missed = checked.filter(|one| one.verdict != Verdict::Holds).count();
+    let checked = results.iter().flat_map(|figures| &figures.oracles);
+    let missed = checked
+        .filter(|oracle| oracle.verdict != Verdict::Holds)
+        .count();
     if missed == 0 {
         return Ok(ExitCode::SUCCESS);
     }
@@ -64,6 +66,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     Ok(ErrorClass::Other.into())
 }
 
-fn known() -> clap::builder::PossibleValuesParser {
+/// Accepts the names of the built-in anomalies.
+fn anomaly_names() -> clap::builder::PossibleValuesParser {
     names().collect::<Vec<_>>().into()
 }

@@ -12,13 +12,13 @@ use tidemark_results::check::{CheckOptions, ExtraMetrics, carry_out_and_tell};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::terminal::{escaped, print};
 
-const AFTER: &str = "Exit codes: 0 valid, 1 invalid, 2 unknown, 254 the command line or the file is wrong.
+const AFTER_HELP: &str = "Exit codes: 0 valid, 1 invalid, 2 unknown, 254 the command line or the file is wrong.
 The verdict is “unknown” if no read could have contradicted a write.
 Keys whose reads returned siblings cannot be judged. The verdict is then “unknown”, or “invalid” if another key fails.
 The first broken key is named on standard error as soon as it is found.";
 
 #[derive(clap::Args)]
-#[command(after_help = AFTER)]
+#[command(after_help = AFTER_HELP)]
 pub(super) struct Arguments {
     /// A history from Jepsen, Maelstrom, Porcupine, Tidemark or your own program, or the folder of a test or a run. Without it, or
     /// with -, standard input is read.
@@ -54,10 +54,11 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
-    answer(arguments).class(ErrorClass::Check)
+    check_history(arguments).class(ErrorClass::Check)
 }
 
-fn answer(arguments: Arguments) -> anyhow::Result<ExitCode> {
+/// Checks the history, prints the result, and returns Jepsen's exit code for it.
+fn check_history(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let timeout = Duration::try_from_secs_f64(arguments.timeout)
         .map_err(|error| anyhow::anyhow!("--timeout is {}: {error}", arguments.timeout))?;
     let path = match arguments.file {
@@ -69,24 +70,25 @@ fn answer(arguments: Arguments) -> anyhow::Result<ExitCode> {
         nil: arguments.nil,
         pairs: arguments.pairs,
     };
-    let question = CheckOptions {
+    let request = CheckOptions {
         path,
         model: arguments.model,
         initial: arguments.initial,
         format: arguments.format,
         timeout,
         memory: arguments.memory.saturating_mul(1 << 20),
-        figures: match arguments.metrics {
-            true => ExtraMetrics::Metrics,
-            false => ExtraMetrics::Scores,
+        figures: if arguments.metrics {
+            ExtraMetrics::Metrics
+        } else {
+            ExtraMetrics::Scores
         },
     };
-    let checked = carry_out_and_tell(&question, options, &mut |broken| {
+    let checked = carry_out_and_tell(&request, options, &mut |broken| {
         if arguments.fail_fast {
             return ControlFlow::Break(());
         }
-        // The report repeats it, so a closed pipe is no reason to stop.
-        _ = writeln!(std::io::stderr(), "{}; the check goes on", escaped(broken));
+        // The report names the broken key again, so a closed pipe is no reason to stop.
+        let _ = writeln!(std::io::stderr(), "{}; the check goes on", escaped(broken));
         ControlFlow::Continue(())
     })?;
     if arguments.json {
@@ -101,6 +103,7 @@ fn answer(arguments: Arguments) -> anyhow::Result<ExitCode> {
     }))
 }
 
+/// Parses the value of `--nil`.
 fn nil(word: String) -> NilMeaning {
     match &*word {
         "unknown" => NilMeaning::Unknown,
@@ -108,6 +111,7 @@ fn nil(word: String) -> NilMeaning {
     }
 }
 
+/// Parses the value of `--pairs`.
 fn pairs(word: String) -> PairMeaning {
     match &*word {
         "keys" => PairMeaning::Keys,

@@ -13,6 +13,7 @@ pub(super) enum Command {
     New,
 }
 
+/// Writes the starter client program and its plan into the current folder, unless one of the files exists.
 pub(super) fn execute(Command::New: &Command) -> anyhow::Result<ExitCode> {
     if let Some((name, _)) = FILES.iter().find(|(name, _)| Path::new(name).exists()) {
         return Err(anyhow::anyhow!(

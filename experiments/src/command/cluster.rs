@@ -124,7 +124,7 @@ pub(super) struct StatusArguments {
 }
 
 impl StatusArguments {
-    /// Asks for the status of a cluster of `cluster up`, as text.
+    /// The arguments of a plain `cluster status` for the cluster in this results folder.
     pub(super) fn of(of: ClusterFolder) -> Self {
         let at = ClusterLocation { address: None, of };
         Self { json: false, at }
@@ -152,7 +152,8 @@ pub(super) fn execute(command: Command) -> anyhow::Result<ExitCode> {
                 name: fault.name.unwrap_or_default(),
             };
             let reply = control::fault(&fault.of.out, request)?;
-            let line = |it: StandingFault| format!("{}\n", line(&it, None, &fault.of.out));
+            let line =
+                |added: StandingFault| format!("{}\n", fault_line(&added, None, &fault.of.out));
             print(&reply.fault.map(line).unwrap_or_default())?;
         }
         Command::Heal(of) => {
@@ -162,10 +163,10 @@ pub(super) fn execute(command: Command) -> anyhow::Result<ExitCode> {
                 _ => format!("{what}: {}\n", names.join(", ")),
             };
             let failed = healed.failed.iter().map(failure).collect::<String>();
-            let said =
+            let text =
                 list("ended", &healed.faults) + &list("started again", &healed.restarted) + &failed;
             let nothing = "nothing to heal\n".to_owned();
-            print(&if said.is_empty() { nothing } else { said })?;
+            print(&if text.is_empty() { nothing } else { text })?;
             if !failed.is_empty() {
                 return Ok(ErrorClass::Process.into());
             }
@@ -192,9 +193,9 @@ pub(super) fn execute(command: Command) -> anyhow::Result<ExitCode> {
         Command::Status(status) => {
             let reply = control::status(&status.at.of.out)?;
             print(&if status.json {
-                serde_json::to_string_pretty(&json(&reply))? + "\n"
+                serde_json::to_string_pretty(&status_json(&reply))? + "\n"
             } else {
-                text(&reply, &status.at)?
+                status_text(&reply, &status.at)?
             })?;
         }
         Command::Down(of) => {
@@ -225,11 +226,11 @@ fn failure(failed: &FailedStart) -> String {
 fn standalone_status(address: SocketAddr, arguments: &StatusArguments) -> anyhow::Result<String> {
     let cluster = StandaloneCluster::find(address).class(ErrorClass::Cluster)?;
     let answers = cluster.answers();
-    let roll = overview(&answers);
+    let membership = overview(&answers);
     let describe = |(id, address): (&NodeId, &SocketAddr)| StandingNode {
         name: id.to_string(),
         address: address.to_string(),
-        moved_percent: answers.get(id).and_then(|roll| roll.moved_percent),
+        moved_percent: answers.get(id).and_then(|status| status.moved_percent),
         roll: answers.get(id).cloned(),
         ..StandingNode::default()
     };
@@ -238,13 +239,14 @@ fn standalone_status(address: SocketAddr, arguments: &StatusArguments) -> anyhow
         let node = |node: &StandingNode| {
             serde_json::json!({
                 "name": node.name, "address": node.address, "answers": node.roll.is_some(),
-                "part": part(node, roll.as_ref()), "moved_percent": node.moved_percent,
+                "part": role_of(node, membership.as_ref()), "moved_percent": node.moved_percent,
                 "hints": hints_json(node),
             })
         };
         let nodes: Vec<_> = nodes.iter().map(node).collect();
-        let all = serde_json::json!({ "nodes": nodes, "roll": roll.as_ref().map(roll_json) });
-        return Ok(serde_json::to_string_pretty(&all)? + "\n");
+        let json =
+            serde_json::json!({ "nodes": nodes, "roll": membership.as_ref().map(membership_json) });
+        return Ok(serde_json::to_string_pretty(&json)? + "\n");
     }
 
     let mut text = String::new();
@@ -254,17 +256,19 @@ fn standalone_status(address: SocketAddr, arguments: &StatusArguments) -> anyhow
         } else {
             "no answer"
         };
-        let (name, address) = (&node.name, &node.address);
-        let duties = duties(node, roll.as_ref());
+        let name = &node.name;
+        let address = &node.address;
+        let duties = duties(node, membership.as_ref());
         writeln!(text, "  {name:<4} {address:<15}  {state:<9}  {duties}")?;
     }
-    if let Some(roll) = &roll {
-        writeln!(text, "\n  {}", arguments.at.progress(roll))?;
+    if let Some(membership) = &membership {
+        writeln!(text, "\n  {}", arguments.at.progress(membership))?;
     }
     Ok(text)
 }
 
-fn text(status: &ClusterStatusReply, at: &ClusterLocation) -> anyhow::Result<String> {
+/// Formats the status of a cluster of `cluster up`: its nodes, membership, faults and message counts.
+fn status_text(status: &ClusterStatusReply, at: &ClusterLocation) -> anyhow::Result<String> {
     let out = &at.of.out;
     let mut text = format!("{} · up for {}\n\n", status.plan, seconds(status.up_s));
     for node in &status.nodes {
@@ -273,7 +277,9 @@ fn text(status: &ClusterStatusReply, at: &ClusterLocation) -> anyhow::Result<Str
             None => "down".to_owned(),
         };
         let duties = duties(node, status.roll.as_ref());
-        let (name, address, life) = (&node.name, &node.address, node.life);
+        let name = &node.name;
+        let address = &node.address;
+        let life = node.life;
         writeln!(
             text,
             "  {name:<4} {address:<15}  start no. {life}  {process:<14}  {duties}"
@@ -281,12 +287,12 @@ fn text(status: &ClusterStatusReply, at: &ClusterLocation) -> anyhow::Result<Str
     }
     text += "\n";
     match &status.roll {
-        Some(roll) => writeln!(text, "  {}", at.progress(roll))?,
+        Some(membership) => writeln!(text, "  {}", at.progress(membership))?,
         None if status.nodes.iter().any(|node| node.pid.is_some()) => {}
         None => text += "  no node answers, so the members are unknown\n",
     }
     for fault in &status.faults {
-        writeln!(text, "  {}", line(fault, Some(status.up_s), out))?;
+        writeln!(text, "  {}", fault_line(fault, Some(status.up_s), out))?;
     }
     if status.faults.is_empty() {
         text += "  no fault is active\n";
@@ -299,39 +305,40 @@ fn text(status: &ClusterStatusReply, at: &ClusterLocation) -> anyhow::Result<Str
     Ok(text)
 }
 
-/// Like `member, 40% moved, keeps 2 hints for n3`.
-fn duties(node: &StandingNode, roll: Option<&RollReply>) -> String {
+/// Describes a node's role and its pending work, like `member, 40% moved, keeps 2 hints for n3`.
+fn duties(node: &StandingNode, membership: Option<&RollReply>) -> String {
     let moved = node.moved_percent;
     let moved = moved.map_or_else(String::new, |percent| format!(", {percent}% moved"));
-    format!("{}{moved}{}", part(node, roll), hints(node))
+    format!("{}{moved}{}", role_of(node, membership), hints(node))
 }
 
-/// Like `, keeps 2 hints for n3, 1 hint for n4`.
+/// Describes the hints that a node keeps, like `, keeps 2 hints for n3, 1 hint for n4`; empty if it has none.
 fn hints(node: &StandingNode) -> String {
-    let all = node.roll.iter().flat_map(|roll| &roll.hints);
-    let phrases = all.enumerate().map(|(index, it)| {
+    let hints_by_target = node.roll.iter().flat_map(|status| &status.hints);
+    let phrases = hints_by_target.enumerate().map(|(index, hints)| {
         let verb = if index == 0 { "keeps " } else { "" };
-        let noun = if it.count == 1 { "hint" } else { "hints" };
-        format!(", {verb}{} {noun} for {}", count(it.count), it.target)
+        let noun = if hints.count == 1 { "hint" } else { "hints" };
+        format!(", {verb}{} {noun} for {}", count(hints.count), hints.target)
     });
     phrases.collect()
 }
 
-fn part(node: &StandingNode, members_config: Option<&RollReply>) -> &'static str {
-    let Some(members_config) = members_config else {
+/// Whether a node is a gateway, a member or a spare; empty if the membership is unknown.
+fn role_of(node: &StandingNode, membership: Option<&RollReply>) -> &'static str {
+    let Some(membership) = membership else {
         return "";
     };
     if node.name.starts_with('g') {
         "gateway"
-    } else if members_config.members.contains(&node.name) {
+    } else if membership.members.contains(&node.name) {
         "member"
     } else {
         "spare"
     }
 }
 
-/// Describes a fault, and since when it is in force if `now` is known.
-fn line(fault: &StandingFault, now: Option<f64>, out: &Path) -> String {
+/// Describes a fault and when it ends. If the run's time `now` is given, also says how long the fault has been in force.
+fn fault_line(fault: &StandingFault, now: Option<f64>, out: &Path) -> String {
     let since = now.map(|now| format!(" for {}", seconds(now - fault.from_s)));
     let end = match fault.until_s {
         Some(until) => {
@@ -340,24 +347,30 @@ fn line(fault: &StandingFault, now: Option<f64>, out: &Path) -> String {
         }
         None => format!("until `{} cluster heal{}`", program(), option(out)),
     };
-    let (name, kind, about) = (&fault.name, &fault.kind, &fault.about);
-    // Machine faults are named after what happens.
-    let what = match FaultKind::KINDS.contains(&kind.as_str()) {
-        true => name.clone(),
-        false => format!("{name}: {kind}, {about}"),
+    let name = &fault.name;
+    let kind = &fault.kind;
+    let about = &fault.about;
+    // The name of a machine fault already says what happens.
+    let description = if FaultKind::KINDS.contains(&kind.as_str()) {
+        name.clone()
+    } else {
+        format!("{name}: {kind}, {about}")
     };
-    format!("{what}; in force{}, {end}", since.unwrap_or_default())
+    format!(
+        "{description}; in force{}, {end}",
+        since.unwrap_or_default()
+    )
 }
 
-fn json(status: &ClusterStatusReply) -> serde_json::Value {
+fn status_json(status: &ClusterStatusReply) -> serde_json::Value {
     let node = |node: &StandingNode| {
         serde_json::json!({
             "name": node.name, "address": node.address, "life": node.life, "pid": node.pid,
-            "part": part(node, status.roll.as_ref()), "moved_percent": node.moved_percent,
+            "part": role_of(node, status.roll.as_ref()), "moved_percent": node.moved_percent,
             "hints": hints_json(node),
         })
     };
-    let roll = status.roll.as_ref().map(roll_json);
+    let membership = status.roll.as_ref().map(membership_json);
     let fault = |fault: &StandingFault| {
         serde_json::json!({
             "name": fault.name, "kind": fault.kind, "about": fault.about,
@@ -369,7 +382,7 @@ fn json(status: &ClusterStatusReply) -> serde_json::Value {
         "folder": status.folder,
         "up_s": status.up_s,
         "nodes": status.nodes.iter().map(node).collect::<Vec<_>>(),
-        "roll": roll,
+        "roll": membership,
         "faults": status.faults.iter().map(fault).collect::<Vec<_>>(),
         "operations": status.operations,
         "messages": status.messages,
@@ -384,12 +397,12 @@ fn hints_json(node: &StandingNode) -> Option<BTreeMap<&String, u64>> {
     Some(waiting.map(|hints| (&hints.target, hints.count)).collect())
 }
 
-fn roll_json(roll: &RollReply) -> serde_json::Value {
+fn membership_json(membership: &RollReply) -> serde_json::Value {
     serde_json::json!({
-        "number": roll.number, "members": roll.members, "change": roll.change,
-        "step": roll.step, "awaited": roll.awaited, "down": roll.down,
-        "registrar": roll.registrar, "blocked_by": roll.blocked_by,
-        "without": roll.without, "cancelled": roll.cancelled,
+        "number": membership.number, "members": membership.members, "change": membership.change,
+        "step": membership.step, "awaited": membership.awaited, "down": membership.down,
+        "registrar": membership.registrar, "blocked_by": membership.blocked_by,
+        "without": membership.without, "cancelled": membership.cancelled,
     })
 }
 

@@ -48,15 +48,12 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         if comparison.is_identical {
             text += "All figures are exactly the same.\n";
         }
-        text.extend(
-            comparison
-                .cells
-                .iter()
-                .map(|cell| summary::comparison(cell, style())),
-        );
+        for cell in &comparison.cells {
+            text += &summary::comparison(cell, style());
+        }
         print(&text)?;
     }
-    // On standard error, so that standard output stays JSON.
+    // The claims go to standard error, so that standard output stays valid JSON.
     eprint!(
         "{}",
         escaped(&summary::claims(&verdict, |_| true, ColourMode::Plain))

@@ -49,6 +49,7 @@ pub(super) struct AgentArguments {
     attached: bool,
 }
 
+/// Runs a plan with its nodes on the hosts that the hosts file lists.
 pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let request = RunOptions {
         plan: arguments.plan,
@@ -72,18 +73,20 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     .map(code)
 }
 
+/// Runs the agent, which starts nodes on this host for a remote runner. An attached agent ends when its standard input closes.
 pub(super) fn agent(arguments: &AgentArguments) -> anyhow::Result<ExitCode> {
-    let token = match arguments.attached {
-        true => AuthToken::of(
+    let token = if arguments.attached {
+        AuthToken::of(
             &std::io::stdin()
                 .lines()
                 .next()
                 .transpose()?
                 .unwrap_or_default(),
-        ),
-        false => AuthToken::given()?.with_context(|| {
+        )
+    } else {
+        AuthToken::given()?.with_context(|| {
             format!("{VARIABLE} is not set, and an agent does not listen without a token")
-        }),
+        })
     };
     let closed = async {
         if !arguments.attached {

@@ -1,4 +1,4 @@
-//! How a command that fails ends: its message and its exit code.
+//! Turns the error of a command into a message and an exit code.
 
 use clap::error::{ContextKind, ContextValue};
 use miette::GraphicalTheme;
@@ -21,12 +21,16 @@ pub(super) fn fail(error: &anyhow::Error) -> ExitCode {
             } else {
                 GraphicalTheme::unicode_nocolor()
             };
-            eprint!("{}", harmless(&errors.render(theme, WIDTH)));
+            eprint!("{}", harmless(&errors.render(theme, ERROR_WIDTH)));
         }
         None => {
             let error = escaped(&format!("{error:#}"));
-            let is_out_of_files = error.contains(OUT_OF_FILES);
-            let advice = if is_out_of_files { MORE_FILES } else { "" };
+            let is_out_of_files = error.contains(TOO_MANY_OPEN_FILES);
+            let advice = if is_out_of_files {
+                OPEN_FILES_ADVICE
+            } else {
+                ""
+            };
             eprintln!("tidemark: {error}{advice}");
         }
     }
@@ -35,22 +39,24 @@ pub(super) fn fail(error: &anyhow::Error) -> ExitCode {
 
 /// Prints what is wrong with the command line, or the help that was asked for.
 pub(super) fn misused(error: &clap::Error) -> ExitCode {
-    match without_passwords(error).filter(|_| error.use_stderr()) {
-        Some(text) => eprint!("{}", harmless(&text)),
-        // If printing fails, nobody would read it anyway.
-        None => drop(error.print()),
+    match without_passwords(error) {
+        Some(text) if error.use_stderr() => eprint!("{}", harmless(&text)),
+        // If printing fails, nobody would read a message about that either.
+        _ => drop(error.print()),
     }
     let is_check = std::env::args_os()
         .nth(1)
         .is_some_and(|word| word == "check");
-    match error.use_stderr() {
-        false => ExitCode::SUCCESS,
-        true if is_check => ErrorClass::Check.into(),
-        true => ErrorClass::Usage.into(),
+    if !error.use_stderr() {
+        ExitCode::SUCCESS
+    } else if is_check {
+        ErrorClass::Check.into()
+    } else {
+        ErrorClass::Usage.into()
     }
 }
 
-/// Describes the error without the word that caused it, if that word may hold a password.
+/// If the word that caused a usage error may hold a password, returns a message that leaves the word out. Otherwise returns `None`.
 fn without_passwords(error: &clap::Error) -> Option<String> {
     let words = error.context().filter_map(|(kind, value)| match value {
         ContextValue::String(word) => Some((kind, word)),
@@ -83,6 +89,6 @@ pub(super) const HELP: &str = "Exit codes:
    10  a goal, a limit, a promise or a measurement could not be judged
   130  interrupted
 `tidemark check` uses Jepsen's codes instead: 0 valid, 1 invalid, 2 unknown, 254 the command line or the file is wrong.";
-const OUT_OF_FILES: &str = "(os error 24)";
-const MORE_FILES: &str = "; raise the open-file limit with ulimit -n";
-const WIDTH: usize = 100;
+const TOO_MANY_OPEN_FILES: &str = "(os error 24)";
+const OPEN_FILES_ADVICE: &str = "; raise the open-file limit with ulimit -n";
+const ERROR_WIDTH: usize = 100;

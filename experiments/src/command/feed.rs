@@ -108,34 +108,41 @@ pub(super) fn execute<T: clap::Args>(
 }
 
 impl ScanArguments {
-    pub(super) async fn run(self, line: &NodeConnection) -> anyhow::Result<()> {
+    /// Prints the keys page by page, until the range or the limit is exhausted.
+    pub(super) async fn run(self, connection: &NodeConnection) -> anyhow::Result<()> {
         let until = self.until.map(Bytes::from);
         let prefix = Bytes::from(self.prefix.unwrap_or_default());
-        let (mut from, mut left) = (Bytes::from(self.from.unwrap_or_default()), self.limit);
+        let mut from = Bytes::from(self.from.unwrap_or_default());
+        let mut remaining = self.limit;
         let mut missing = Vec::new();
         loop {
             let until = until.clone();
             let scan = request::Scan {
                 from: ScanFrom::Key { from, until },
-                limit: left.unwrap_or_default(),
-                values: match self.keys {
-                    true => ScanValues::Omitted,
-                    false => ScanValues::Returned,
+                limit: remaining.unwrap_or_default(),
+                values: if self.keys {
+                    ScanValues::Omitted
+                } else {
+                    ScanValues::Returned
                 },
                 quorum: self.r,
             };
-            let page = line.scan(prefix.clone(), scan).await.map_err(failure)?;
+            let page = connection
+                .scan(prefix.clone(), scan)
+                .await
+                .map_err(refusal_error)?;
             let lines = page.entries.iter().map(|entry| self.format.entry(entry));
             print(&lines.collect::<String>())?;
+            // Warn once for each set of silent replicas, not on every page.
             if page.missing != missing && !page.missing.is_empty() {
                 let nodes = listed(&page.missing);
                 eprintln!("no answer from {nodes}; the keys come from the other replicas");
             }
             missing = page.missing;
             let count = u32::try_from(page.entries.len()).unwrap_or(u32::MAX);
-            left = left.map(|left| left.saturating_sub(count));
+            remaining = remaining.map(|remaining| remaining.saturating_sub(count));
             match page.next {
-                Some(ScanFrom::Key { from: next, .. }) if left != Some(0) => from = next,
+                Some(ScanFrom::Key { from: next, .. }) if remaining != Some(0) => from = next,
                 Some(_) | None => return Ok(()),
             }
         }
@@ -143,14 +150,17 @@ impl ScanArguments {
 }
 
 impl WatchArguments {
-    pub(super) async fn run(self, line: &NodeConnection) -> anyhow::Result<()> {
-        let (key, prefix) = (self.key, self.prefix);
-        let opened = Watcher::open(line.feeds()?.remove(0), WatchRequest { key, prefix }).await;
-        let mut watcher = opened.map_err(failure)?;
+    /// Opens a watch on the connected node, and prints its changes.
+    pub(super) async fn run(self, connection: &NodeConnection) -> anyhow::Result<()> {
+        let key = self.key;
+        let prefix = self.prefix;
+        let opened =
+            Watcher::open(connection.feeds()?.remove(0), WatchRequest { key, prefix }).await;
+        let mut watcher = opened.map_err(refusal_error)?;
         let next = async || {
             let message = watcher.next().await?;
             if message.sequence == 1 {
-                eprintln!("watching through {}", line.name());
+                eprintln!("watching through {}", connection.name());
             }
             if message.dropped > 0 {
                 let dropped = message.dropped;
@@ -163,16 +173,20 @@ impl WatchArguments {
 }
 
 impl SubscribeArguments {
-    pub(super) async fn run(self, line: &NodeConnection) -> anyhow::Result<()> {
+    /// Subscribes to the log, and prints its changes.
+    pub(super) async fn run(self, connection: &NodeConnection) -> anyhow::Result<()> {
         self.from
             .parse::<StartPosition>()
             .class(ErrorClass::Usage)?;
-        let (prefix, from) = (self.prefix.unwrap_or_default(), self.from);
-        let mut subscriber = Subscriber::new(line.feeds()?, SubscribeRequest { prefix, from });
+        let prefix = self.prefix.unwrap_or_default();
+        let from = self.from;
+        let mut subscriber =
+            Subscriber::new(connection.feeds()?, SubscribeRequest { prefix, from });
         let mut has_begun = false;
         let next = async || {
             let message = subscriber.next().await?;
-            if !std::mem::replace(&mut has_begun, true) {
+            if !has_begun {
+                has_begun = true;
                 eprintln!(
                     "subscribed; each line begins with the position that --from resumes after"
                 );
@@ -190,11 +204,11 @@ impl FollowArguments {
         mut next: impl AsyncFnMut() -> Result<Vec<FeedChange>, Refusal>,
     ) -> anyhow::Result<()> {
         let printing = async {
-            let mut left = self.count.unwrap_or(u64::MAX);
-            while left > 0 {
-                let mut changes = next().await.map_err(failure)?;
-                changes.truncate(usize::try_from(left).unwrap_or(usize::MAX));
-                left -= changes.len() as u64;
+            let mut remaining = self.count.unwrap_or(u64::MAX);
+            while remaining > 0 {
+                let mut changes = next().await.map_err(refusal_error)?;
+                changes.truncate(usize::try_from(remaining).unwrap_or(usize::MAX));
+                remaining -= changes.len() as u64;
                 let lines = changes.iter().map(|change| self.format.change(change));
                 // `print` would hide a closed pipe, and the command would never end.
                 match std::io::stdout().write_all(lines.collect::<String>().as_bytes()) {
@@ -214,6 +228,7 @@ impl FollowArguments {
 }
 
 impl OutputArguments {
+    /// Formats one key of a scan as a line of text or JSON.
     fn entry(&self, entry: &ScanEntry) -> String {
         let values = entry.answer.versions.iter().map(|version| &version.value);
         if self.json {
@@ -230,6 +245,7 @@ impl OutputArguments {
         }
     }
 
+    /// Formats one change as a line of text or JSON.
     fn change(&self, change: &FeedChange) -> String {
         let position = Some(&change.position).filter(|position| !position.is_empty());
         if self.json {
@@ -242,9 +258,10 @@ impl OutputArguments {
             }
             return format!("{fields}\n");
         }
-        let position = position.map_or_else(String::new, |it| format!("{}  ", escaped(it)));
+        let position =
+            position.map_or_else(String::new, |position| format!("{}  ", escaped(position)));
         let key = shown(change.key.as_bytes(), ValueTruncation::Full);
-        // Quorums store an emptied collection instead of a tombstone.
+        // Quorum replication stores an emptied collection instead of a tombstone. It decodes to no value, and so counts as deleted.
         match self.values(&change.value).first() {
             Some(value) => format!("{position}{key} = {value}\n"),
             None => format!("{position}{key} was deleted\n"),
@@ -258,24 +275,25 @@ impl OutputArguments {
         } else {
             ValueTruncation::Cut
         };
-        let one = |value: &Bytes| shown(value, length);
-        let all = |items: Vec<String>| items.join(", ");
-        let held = datatype::read(values, Timestamp(0)).into_iter();
-        held.map(|held| match held.value {
-            datatype::Value::String(value) => one(&value),
-            datatype::Value::Set(members) => {
-                format!("{{{}}}", all(members.iter().map(one).collect()))
-            }
-            datatype::Value::List(elements) => {
-                format!("[{}]", all(elements.iter().map(one).collect()))
-            }
-            datatype::Value::Map(fields) => {
-                let field =
-                    |(name, value): &(Bytes, Bytes)| format!("{}: {}", one(name), one(value));
-                format!("{{{}}}", all(fields.iter().map(field).collect()))
-            }
-        })
-        .collect()
+        let show = |value: &Bytes| shown(value, length);
+        let join = |items: Vec<String>| items.join(", ");
+        let typed = datatype::read(values, Timestamp(0)).into_iter();
+        typed
+            .map(|typed| match typed.value {
+                datatype::Value::String(value) => show(&value),
+                datatype::Value::Set(members) => {
+                    format!("{{{}}}", join(members.iter().map(show).collect()))
+                }
+                datatype::Value::List(elements) => {
+                    format!("[{}]", join(elements.iter().map(show).collect()))
+                }
+                datatype::Value::Map(fields) => {
+                    let field =
+                        |(name, value): &(Bytes, Bytes)| format!("{}: {}", show(name), show(value));
+                    format!("{{{}}}", join(fields.iter().map(field).collect()))
+                }
+            })
+            .collect()
     }
 }
 
@@ -283,6 +301,6 @@ fn value_json(value: &Bytes) -> Value {
     json!({ "value": encode(value), "text": std::str::from_utf8(value).ok() })
 }
 
-fn failure(refusal: Refusal) -> anyhow::Error {
+fn refusal_error(refusal: Refusal) -> anyhow::Error {
     anyhow!("{}: {}", refusal.code.name(), refusal.message)
 }

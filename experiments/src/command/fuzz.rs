@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use tidemark_core::span::Span;
 use tidemark_fuzz::search::{fuzz_levels, hide_panics};
 use tidemark_fuzz::{Corpus, FailingSeed, FuzzOptions, SearchScope, fuzz};
+use tidemark_harness::backend::Progress;
 use tidemark_plan::backends::SIM;
 use tidemark_plan::{UnresolvedPlan, load};
 use tidemark_results::exit;
@@ -37,7 +38,7 @@ pub(super) struct Arguments {
     #[arg(long)]
     seeds: Option<u64>,
     /// The first seed; by default, the search continues where the last one ended.
-    #[arg(long, value_parser = clap::value_parser!(u64).range(..=LAST))]
+    #[arg(long, value_parser = clap::value_parser!(u64).range(..=MAX_SEED))]
     from: Option<u64>,
     /// Try only this part of the seeds, like 2/8; repeat the command to resume it. `tidemark merge` joins the parts. The first seed of
     /// all parts is 1 by default.
@@ -75,10 +76,11 @@ pub(super) struct Arguments {
 }
 
 impl Arguments {
+    /// The options of the search. With `--time` and without `--seeds`, the number of seeds is unlimited.
     pub(super) fn request(&self) -> FuzzOptions {
         let seeds = match self.time {
             Some(_) => u64::MAX,
-            None => SEEDS,
+            None => DEFAULT_SEEDS,
         };
         FuzzOptions {
             plan: self.plan.clone(),
@@ -100,13 +102,14 @@ impl Arguments {
         }
     }
 
-    /// The plan, if real servers of another store are to be searched.
+    /// The plan to search on real servers of another store; `None` if the search runs in the simulator.
     fn other_store(&self) -> anyhow::Result<Option<SearchedPlan>> {
-        let is_asked = !self.faults.is_empty() || !self.set.is_empty() || self.backend.is_some();
+        let has_server_options =
+            !self.faults.is_empty() || !self.set.is_empty() || self.backend.is_some();
         let plan = self
             .plan
             .as_ref()
-            .filter(|plan| is_asked || load(plan, SIM.0, &[]).is_err());
+            .filter(|plan| has_server_options || load(plan, SIM.0, &[]).is_err());
         let Some(plan) = plan else {
             return Ok(None);
         };
@@ -123,76 +126,88 @@ impl Arguments {
     }
 }
 
-/// Fails if a promise is broken. A shard does not, or its scheduler would run it again; the merge does.
+/// Runs the search, and fails if a promise is broken. A shard does not fail for that, because its scheduler would run it again; `tidemark
+/// merge` fails instead.
 pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let progress = stopped_by_ctrlc()?;
     if let Some(plan) = arguments.other_store()? {
-        let known = Vec::from_iter(FAMILIES.iter().map(|it| it.name));
-        if let Some(kind) = arguments
-            .faults
-            .iter()
-            .find(|it| !known.contains(&it.as_str()))
-        {
-            return Err(anyhow!(
-                "servers take no fault {kind:?}; choose among: {}",
-                known.join(", ")
-            ))
-            .class(ErrorClass::Usage);
-        }
-        let mut request = arguments.request();
-        if arguments.seeds.is_none() && arguments.time.is_none() {
-            request.seeds = REAL_SEEDS;
-        }
-        let verdict = search(plan, &arguments.faults, &request, &progress)?;
-        print(&verdict.text())?;
-        return match progress.is_stopped() {
-            true => Ok(ErrorClass::Interrupted.into()),
-            false => exit::of(&verdict).map(|()| ExitCode::SUCCESS),
-        };
+        return search_real_servers(plan, arguments, &progress);
     }
     if let Some(plan) = &arguments.plan
         && let Some(goals) = UnresolvedPlan::read(plan, &[])?.aside().get("goal")
-        && goals.as_array().is_some_and(|it| !it.is_empty())
+        && goals.as_array().is_some_and(|goals| !goals.is_empty())
     {
         eprintln!(
             "tidemark: the search judges promises, and leaves out the plan's goals; `run` judges those"
         );
     }
     hide_panics();
-    let (shards, corpus, found) = match arguments.shard {
+    let (shards, corpus, failing_seeds) = match arguments.shard {
         Some(shard) => {
-            let (shards, corpus, found) = hunt_shard(&arguments.request(), shard, &progress)?;
-            (Some(shards), corpus, found)
+            let (shards, corpus, failing_seeds) =
+                hunt_shard(&arguments.request(), shard, &progress)?;
+            (Some(shards), corpus, failing_seeds)
         }
         None => {
             let hunt = if arguments.levels { fuzz_levels } else { fuzz };
-            let (corpus, found) = hunt(&arguments.request(), &progress)?;
-            (None, corpus, found)
+            let (corpus, failing_seeds) = hunt(&arguments.request(), &progress)?;
+            (None, corpus, failing_seeds)
         }
     };
-    let texts: String = found.iter().map(FailingSeed::text).collect();
+    let texts: String = failing_seeds.iter().map(FailingSeed::text).collect();
     print(&(corpus.text(style()) + &escaped(&texts)))?;
     if progress.is_stopped() {
         return Ok(ErrorClass::Interrupted.into());
     }
     let Some(shards) = shards else {
-        return conclude(&corpus, found.len());
+        return conclude(&corpus, failing_seeds.len());
     };
-    let (program, folder) = (program(), quoted(&shards.path().to_string_lossy()));
+    let program = program();
+    let folder = quoted(&shards.path().to_string_lossy());
     print(&format!(
         "\nonce all shards are complete, run: {program} merge {folder}\n"
     ))?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// Prints how the search ended, and fails unless some promise was judged and none was broken.
-pub(super) fn conclude(corpus: &Corpus, found: usize) -> anyhow::Result<ExitCode> {
-    let verdict = corpus.verdict(found as u64);
-    print(&(verdict.lines(|it| it.decides).join("\n") + "\n"))?;
+/// Searches for faults that break the promises of another store, on its real servers.
+fn search_real_servers(
+    plan: SearchedPlan,
+    arguments: &Arguments,
+    progress: &Progress,
+) -> anyhow::Result<ExitCode> {
+    let known = Vec::from_iter(FAMILIES.iter().map(|family| family.name));
+    if let Some(kind) = arguments
+        .faults
+        .iter()
+        .find(|kind| !known.contains(&kind.as_str()))
+    {
+        return Err(anyhow!(
+            "servers take no fault {kind:?}; choose among: {}",
+            known.join(", ")
+        ))
+        .class(ErrorClass::Usage);
+    }
+    let mut request = arguments.request();
+    if arguments.seeds.is_none() && arguments.time.is_none() {
+        request.seeds = DEFAULT_REAL_SEEDS;
+    }
+    let verdict = search(plan, &arguments.faults, &request, progress)?;
+    print(&verdict.text())?;
+    if progress.is_stopped() {
+        return Ok(ErrorClass::Interrupted.into());
+    }
     exit::of(&verdict).map(|()| ExitCode::SUCCESS)
 }
 
-const SEEDS: u64 = 1_000;
-const REAL_SEEDS: u64 = 10;
-/// Plans are written as TOML, whose numbers are signed.
-const LAST: u64 = i64::MAX as u64;
+/// Prints how the search ended, and fails unless some promise was judged and none was broken.
+pub(super) fn conclude(corpus: &Corpus, failing_seeds: usize) -> anyhow::Result<ExitCode> {
+    let verdict = corpus.verdict(failing_seeds as u64);
+    print(&(verdict.lines(|entry| entry.decides).join("\n") + "\n"))?;
+    exit::of(&verdict).map(|()| ExitCode::SUCCESS)
+}
+
+const DEFAULT_SEEDS: u64 = 1_000;
+const DEFAULT_REAL_SEEDS: u64 = 10;
+/// The highest seed. Plans are written as TOML, whose integers are signed.
+const MAX_SEED: u64 = i64::MAX as u64;

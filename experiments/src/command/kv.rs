@@ -147,7 +147,7 @@ pub(super) fn get(arguments: GetArguments) -> anyhow::Result<ExitCode> {
 pub(super) fn put(arguments: PutArguments) -> anyhow::Result<ExitCode> {
     let value = match (&arguments.file, arguments.value) {
         (Some(file), _) if file.as_os_str() == "-" => read_stdin()?.into(),
-        (Some(file), _) => read_at_most(file, LONGEST_VALUE)
+        (Some(file), _) => read_at_most(file, MAX_VALUE_BYTES)
             .with_context(|| file.display().to_string())
             .class(ErrorClass::File)?
             .into(),
@@ -206,65 +206,68 @@ impl WriteQuorumArguments {
     }
 }
 
+/// Sends one request, prints its answer, and returns the exit code for its outcome.
 fn ask(
     kind: OperationKind,
     key: String,
     call: RequestKind,
-    asking: &RequestArguments,
+    arguments: &RequestArguments,
 ) -> anyhow::Result<ExitCode> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
     let is_blind = matches!(&call, RequestKind::Put { context, .. } if context.is_empty());
-    let line = runtime
-        .block_on(asking.place.dial())
+    let connection = runtime
+        .block_on(arguments.place.dial())
         .class(ErrorClass::Cluster)?;
-    let timeout = asking.timeout.map(|timeout| timeout.0);
-    let session = asking
+    let timeout = arguments.timeout.map(|timeout| timeout.0);
+    let session = arguments
         .session
         .as_deref()
         .map(SessionFile::open)
         .transpose()
         .class(ErrorClass::File)?;
     let mut options = RequestOptions::default();
-    options.level = asking.level;
+    options.level = arguments.level;
     options.session = session.as_ref().map(SessionFile::token).unwrap_or_default();
-    let asked = runtime.block_on(line.ask(kind, key, call, timeout, options));
-    if let Some((session, answer)) = session.zip(asked.reply.answer()) {
+    let operation = runtime.block_on(connection.ask(kind, key, call, timeout, options));
+    if let Some((session, answer)) = session.zip(operation.reply.answer()) {
         session.keep(&answer.session).class(ErrorClass::File)?;
     }
-    let length = if asking.full {
+    let length = if arguments.full {
         ValueTruncation::Full
     } else {
         ValueTruncation::Cut
     };
-    let code = match asked.outcome() {
+    let code = match operation.outcome() {
         Some(Outcome::Ok) => ExitCode::SUCCESS,
         Some(Outcome::Failed) => ErrorClass::Cluster.into(),
         Some(Outcome::Unknown) => ErrorClass::Unknown.into(),
         None => ErrorClass::NotFound.into(),
     };
-    if asking.json {
-        print(&format!("{:#}\n", asked.json()))?;
-    } else if asked.context().is_some() {
-        print(&asked.text(length))?;
-        if kind == OperationKind::Put && asked.versions() > 1 {
-            let reason = match is_blind {
-                true => "blind write",
-                false => "outdated context",
+    if arguments.json {
+        print(&format!("{:#}\n", operation.json()))?;
+    } else if operation.context().is_some() {
+        print(&operation.text(length))?;
+        if kind == OperationKind::Put && operation.versions() > 1 {
+            let reason = if is_blind {
+                "blind write"
+            } else {
+                "outdated context"
             };
             print(&format!(
                 "{reason}: {} now has {} siblings; pass the context above with --context to replace them\n",
-                asked.key,
-                asked.versions()
+                operation.key,
+                operation.versions()
             ))?;
         }
     } else {
-        eprint!("tidemark: {}", escaped(&asked.text(length)));
+        eprint!("tidemark: {}", escaped(&operation.text(length)));
     }
     Ok(code)
 }
 
+/// Parses the value of `--context`, reading standard input if it is `-`; `None` if the option was not given.
 fn context(argument: Option<&str>) -> anyhow::Result<Option<Bytes>> {
     let text = match argument {
         Some("-") => {
@@ -283,8 +286,8 @@ fn context(argument: Option<&str>) -> anyhow::Result<Option<Bytes>> {
 }
 
 fn read_stdin() -> anyhow::Result<Vec<u8>> {
-    let bytes = take_at_most(std::io::stdin(), LONGEST_VALUE);
+    let bytes = take_at_most(std::io::stdin(), MAX_VALUE_BYTES);
     bytes.context("standard input").class(ErrorClass::File)
 }
 
-const LONGEST_VALUE: u64 = 512 << 20;
+const MAX_VALUE_BYTES: u64 = 512 << 20;

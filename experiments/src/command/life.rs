@@ -1,4 +1,4 @@
-//! Chooses the life of a node that is started by hand.
+//! Chooses the life (incarnation number) of a node that is started by hand.
 //!
 //! Operation ids, actors, request numbers and heartbeats all derive from the life, so a node must never have the same life twice.
 //! Counting starts is not enough: a missing, empty or restored data folder cannot tell how often the node ran before. The life is
@@ -21,10 +21,11 @@ struct IncarnationFile {
     life: u32,
 }
 
-/// Returns the life of a node that starts now, which is `given` if there is one. Otherwise it takes up to a second.
+/// Returns the life of a node that starts now, and records it in the `data` folder. The life is `given` if there is one. Otherwise it comes
+/// from the clock, which takes up to a second.
 pub(super) fn begin(given: Option<u32>, data: Option<&Path>) -> anyhow::Result<u32> {
     let file = data.map(|data| data.join(FILE));
-    let last = file.as_deref().map_or(Ok(0), recorded)?;
+    let last = file.as_deref().map_or(Ok(0), read_recorded_life)?;
     let life = match given {
         Some(life) => life,
         None => next(last, claim_second()).context(
@@ -36,8 +37,10 @@ pub(super) fn begin(given: Option<u32>, data: Option<&Path>) -> anyhow::Result<u
             "warning: --life is {life}, but the data folder was already used in life {last}, so the node may acknowledge writes and drop \
              them; leave out --life"
         );
-    } else if let Some((data, Err(error))) = data.map(|data| (data, record(data, life))) {
-        // A node with a full disk still serves reads.
+    } else if let Some(data) = data
+        && let Err(error) = record(data, life)
+    {
+        // Only warn, because a node with a full disk can still serve reads.
         eprintln!(
             "warning: {} cannot be written: {error:#}; do not set the clock back before the next start",
             data.join(FILE).display()
@@ -46,7 +49,7 @@ pub(super) fn begin(given: Option<u32>, data: Option<&Path>) -> anyhow::Result<u
     Ok(life)
 }
 
-/// Returns the current Unix time in seconds, once that second is over. No later start can have the same one.
+/// Returns the current Unix time in seconds, after waiting until that second is over, so that no later start can get the same one.
 #[expect(
     clippy::disallowed_methods,
     reason = "the life is taken from the wall clock"
@@ -57,20 +60,23 @@ fn claim_second() -> u64 {
     now.as_secs()
 }
 
-/// The life that begins at a Unix time, if the one before was `last`. `None` if the time is not between 2020 and 2088.
+/// The life of a node that starts at the Unix time `second`; it is always greater than `last`. `None` if the time is not between 2020 and
+/// 2088.
 fn next(last: u32, second: u64) -> Option<u32> {
     let timed = u64::from(Actor::TIMED);
     let second = second.checked_sub(YEAR_2020)?;
-    // An actor keeps 24 bits. The marker among them sets the life apart from counted ones, which older folders hold without a record.
+    // Insert the marker bit `Actor::TIMED` among the 24 bits that an actor keeps. It sets this life apart from counted ones, which older
+    // data folders may have used without recording them.
     let life = u32::try_from(second / timed * 2 * timed + timed + second % timed).ok()?;
-    match life > last {
-        true => Some(life),
-        false => Some(last.checked_add(STEP)? | Actor::TIMED),
+    if life > last {
+        Some(life)
+    } else {
+        Some(last.checked_add(LIFE_STEP)? | Actor::TIMED)
     }
 }
 
-/// The life in a record; 0 if there is no record.
-fn recorded(file: &Path) -> anyhow::Result<u32> {
+/// Reads the life from `life.toml`; 0 if the file does not exist.
+fn read_recorded_life(file: &Path) -> anyhow::Result<u32> {
     if !file.exists() {
         return Ok(0);
     }
@@ -86,7 +92,7 @@ fn recorded(file: &Path) -> anyhow::Result<u32> {
     Ok(record.life)
 }
 
-/// Replaces the record atomically, and syncs it.
+/// Writes the life to `life.toml` atomically, and syncs the file and its folder.
 fn record(data: &Path, life: u32) -> anyhow::Result<()> {
     let format = FORMAT;
     fs::create_dir_all(data)?;
@@ -104,7 +110,7 @@ const FORMAT: u32 = 1;
 const YEAR_2020: u64 = 1_577_836_800;
 /// How far the life advances if the clock is behind the record. It skips 2^32 operation ids, and is odd because hand-over numbers its
 /// pages by the lowest 8 bits of the life.
-const STEP: u32 = 257;
+const LIFE_STEP: u32 = 257;
 
 #[cfg(test)]
 mod tests {
@@ -135,7 +141,7 @@ mod tests {
     fn the_life_rises_if_the_clock_does_not() {
         let first = next(0, NOW).unwrap();
         for second in [NOW, NOW - 3_600] {
-            assert_eq!(next(first, second), Some(first + STEP));
+            assert_eq!(next(first, second), Some(first + LIFE_STEP));
         }
         assert_eq!(next(0, 0), None);
         assert_eq!(next(u32::MAX, NOW), None);
@@ -150,10 +156,10 @@ mod tests {
             assert_eq!(begin(Some(life), Some(data.path())).unwrap(), life);
         }
         assert_eq!(fs::read_to_string(&file).unwrap(), "format = 1\nlife = 7\n");
-        assert_eq!(recorded(&file).unwrap(), 7);
+        assert_eq!(read_recorded_life(&file).unwrap(), 7);
         for wrong in ["", "format = 2\nlife = 7\n"] {
             fs::write(&file, wrong).unwrap();
-            assert!(recorded(&file).is_err(), "{wrong}");
+            assert!(read_recorded_life(&file).is_err(), "{wrong}");
         }
     }
 }

@@ -80,43 +80,23 @@ pub(super) struct Arguments {
     json: bool,
 }
 
+/// Checks the arguments, and runs the measurement once, repeatedly, or as a dry run.
 pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
-    // Parsed here, because errors of the command line would repeat the password.
-    let mut servers = Vec::new();
-    for (number, server) in (1..).zip(&arguments.servers) {
-        let all = match arguments.client {
-            Some(_) => Address::through_program(server).map(|one| vec![one]),
-            None => Address::all(server),
-        };
-        let all = all.map_err(|error| anyhow!("server {number}: {error}"));
-        let all = all.class(ErrorClass::Usage)?.into_iter();
-        servers.extend(all.map(|address| address.limited(arguments.connections)));
-    }
-    // A pooler may have one address for the primary and its replicas, with a name for each.
-    let mut places = BTreeSet::new();
-    let place = |it: &Address| {
-        (
-            it.to_string(),
-            it.login.user.clone(),
-            it.login.options.clone(),
-        )
-    };
-    // The addresses of an application for writing and for reading may list the same hosts.
-    let mut listed = BTreeSet::new();
-    servers.retain(|server| !server.is_listed() || listed.insert(place(server)));
-    if let Some(twice) = servers.iter().find(|server| !places.insert(place(server))) {
-        let twice = anyhow!("{twice} is listed twice; list the primary first, then its replicas");
-        return Err(twice).class(ErrorClass::Usage);
-    }
+    let mut servers = parse_servers(&arguments)?;
     Address::secure(&mut servers, &arguments.encryption)?;
     let mut options = MeasureOptions::default();
-    (options.schema, options.table, options.wait) =
-        (arguments.schema, arguments.table, arguments.wait);
-    (options.read_only, options.force) = (arguments.read_only, arguments.force);
-    (options.budget_mb, options.keep) = (arguments.budget, arguments.keep);
-    let goals: Vec<_>;
-    (options.lag_goals, goals) =
-        (arguments.goals.into_iter()).partition(|it| LagGoal::is_meant(it));
+    options.schema = arguments.schema;
+    options.table = arguments.table;
+    options.wait = arguments.wait;
+    options.read_only = arguments.read_only;
+    options.force = arguments.force;
+    options.budget_mb = arguments.budget;
+    options.keep = arguments.keep;
+    let (lag_goals, goals): (Vec<_>, Vec<_>) = arguments
+        .goals
+        .into_iter()
+        .partition(|goal| LagGoal::is_meant(goal));
+    options.lag_goals = lag_goals;
     let goals = goals
         .iter()
         .map(|goal| goal.parse().map_err(|why| anyhow!("--goal: {why}")));
@@ -126,11 +106,11 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     super::run::warn_of(&goals);
     if let Some(client) = &arguments.client {
         let words = shlex::split(client).filter(|words| !words.is_empty());
-        let wrong =
+        let invalid_command =
             || anyhow!("--client is {client:?}, but must be a command with matching quotes");
-        options.client = Some(words.ok_or_else(wrong).class(ErrorClass::Usage)?);
+        options.client = Some(words.ok_or_else(invalid_command).class(ErrorClass::Usage)?);
     }
-    let measuring = Measurement {
+    let measurement = Measurement {
         servers,
         encryption: arguments.encryption,
         length: arguments.length,
@@ -139,23 +119,59 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         goals,
         metrics: arguments.metrics,
     };
-    let (out, how) = (&arguments.out, OutputFormat::json(arguments.json));
+    let out = &arguments.out;
+    let format = OutputFormat::json(arguments.json);
+    if arguments.dry_run {
+        return measurement
+            .dry_run(&options, format)
+            .map(|()| ExitCode::SUCCESS);
+    }
     let ended = match arguments.every {
-        _ if arguments.dry_run => {
-            return measuring.dry_run(&options, how).map(|()| ExitCode::SUCCESS);
-        }
-        None => measuring.run(&options, out, how)?,
+        None => measurement.run(&options, out, format)?,
         Some(every) => {
             let progress = Arc::new(Progress::default());
             let stop = Arc::clone(&progress);
             ctrlc(move || stop.stop())?;
-            measuring.repeat(&options, every, &progress, out, how)?
+            measurement.repeat(&options, every, &progress, out, format)?
         }
     };
     Ok(match ended {
         Milestone::Interrupted => ErrorClass::Interrupted.into(),
         _ => ExitCode::SUCCESS,
     })
+}
+
+/// Parses the servers' addresses, and fails if one is given twice. This is not left to clap, whose errors would repeat a password.
+fn parse_servers(arguments: &Arguments) -> anyhow::Result<Vec<Address>> {
+    let mut servers = Vec::new();
+    for (number, server) in (1..).zip(&arguments.servers) {
+        let addresses = match arguments.client {
+            Some(_) => Address::through_program(server).map(|address| vec![address]),
+            None => Address::all(server),
+        };
+        let addresses = addresses.map_err(|error| anyhow!("server {number}: {error}"));
+        for address in addresses.class(ErrorClass::Usage)? {
+            servers.push(address.limited(arguments.connections));
+        }
+    }
+
+    // A pooler may have one address for the primary and its replicas, with a name for each.
+    let identity = |address: &Address| {
+        (
+            address.to_string(),
+            address.login.user.clone(),
+            address.login.options.clone(),
+        )
+    };
+    // The addresses of an application for writing and for reading may list the same hosts.
+    let mut listed = BTreeSet::new();
+    servers.retain(|server| !server.is_listed() || listed.insert(identity(server)));
+    let mut seen = BTreeSet::new();
+    if let Some(twice) = servers.iter().find(|server| !seen.insert(identity(server))) {
+        let error = anyhow!("{twice} is listed twice; list the primary first, then its replicas");
+        return Err(error).class(ErrorClass::Usage);
+    }
+    Ok(servers)
 }
 
 const HELP: &str =

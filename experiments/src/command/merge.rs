@@ -28,28 +28,29 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
-    let all = arguments
+    let folders = arguments
         .folders
         .iter()
         .map(|path| ShardsFolder::open(path));
-    let all = all
+    let folders = folders
         .collect::<anyhow::Result<Vec<_>>>()
         .class(ErrorClass::File)?;
-    merge(&all, &arguments.out, OutputFormat::json(arguments.json))
+    merge(&folders, &arguments.out, OutputFormat::json(arguments.json))
 }
 
 /// Joins shards, and exits with the same code as an unsharded run.
 pub(super) fn merge(
-    all: &[ShardsFolder],
+    folders: &[ShardsFolder],
     out: &Path,
-    how: OutputFormat,
+    format: OutputFormat,
 ) -> anyhow::Result<ExitCode> {
-    check(all).class(ErrorClass::File)?;
-    if let ShardedWork::Sweep(record) = &all[0].record.work {
-        run::merge(all, record, out, how)?;
+    check(folders).class(ErrorClass::File)?;
+    if let ShardedWork::Sweep(record) = &folders[0].record.work {
+        run::merge(folders, record, out, format)?;
         return Ok(ExitCode::SUCCESS);
     }
-    let (corpus, found) = tidemark_runner::fuzz_shards::merge(all, out).class(ErrorClass::File)?;
+    let (corpus, failing_plans) =
+        tidemark_runner::fuzz_shards::merge(folders, out).class(ErrorClass::File)?;
     let replay = |plan: &PathBuf| {
         format!(
             "\nreplay  {} run {}\n",
@@ -57,14 +58,16 @@ pub(super) fn merge(
             quoted(&plan.to_string_lossy())
         )
     };
-    print(&(corpus.text(style()) + &found.iter().map(replay).collect::<String>()))?;
-    super::fuzz::conclude(&corpus, found.len())
+    print(&(corpus.text(style()) + &failing_plans.iter().map(replay).collect::<String>()))?;
+    super::fuzz::conclude(&corpus, failing_plans.len())
 }
 
-/// Fails unless the folders belong to the same work, and together hold all of it.
-fn check(all: &[ShardsFolder]) -> anyhow::Result<()> {
-    let (first, mut complete, mut count) = (&all[0], Vec::new(), 1);
-    for shards in all {
+/// Fails unless the folders belong to the same sweep or search, and together hold all of its shards.
+fn check(folders: &[ShardsFolder]) -> anyhow::Result<()> {
+    let first = &folders[0];
+    let mut complete = Vec::new();
+    let mut shard_count = 1;
+    for shards in folders {
         ensure!(
             shards.record.fingerprint == first.record.fingerprint,
             "{} and {} do not belong together: their plans, seeds or versions of tidemark differ",
@@ -72,14 +75,15 @@ fn check(all: &[ShardsFolder]) -> anyhow::Result<()> {
             shards.path().display()
         );
         complete.extend(shards.complete()?.into_ranges());
-        count = shards
+        shard_count = shards
             .splits()?
             .iter()
             .map(|shard| shard.count)
-            .fold(count, u32::max);
+            .fold(shard_count, u32::max);
     }
-    let (complete, total): (CompletedSet, _) = (complete.into_iter().collect(), first.record.total);
-    let missing = Shard::all(count).filter(|shard| !complete.covers(&shard.part(total)));
+    let complete: CompletedSet = complete.into_iter().collect();
+    let total = first.record.total;
+    let missing = Shard::all(shard_count).filter(|shard| !complete.covers(&shard.part(total)));
     let missing: Vec<_> = missing.map(|shard| shard.to_string()).collect();
     ensure!(
         missing.is_empty(),

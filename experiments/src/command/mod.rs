@@ -133,12 +133,14 @@ enum Command {
     Observer(process::ObserverArguments),
 }
 
-/// Logs to standard error what `TIDEMARK_LOG` asks for, like `debug` or `tidemark_server=trace,warn`; by default only errors.
-fn log() {
+/// Sets up logging to standard error as `TIDEMARK_LOG` asks, like `debug` or `tidemark_server=trace,warn`. By default, only errors are
+/// logged.
+fn init_logging() {
     let asked = std::env::var("TIDEMARK_LOG").unwrap_or_default();
-    let current = (FORMER_LOG_TARGETS.iter()).fold(asked.clone(), |text, (former, current)| {
-        text.replace(former, current)
-    });
+    let mut current = asked.clone();
+    for (former_target, current_target) in FORMER_LOG_TARGETS {
+        current = current.replace(former_target, current_target);
+    }
     let errors = Targets::new().with_default(LevelFilter::ERROR);
     let filter = match current.parse::<Targets>() {
         _ if asked.is_empty() => errors,
@@ -150,7 +152,7 @@ fn log() {
             errors
         }
     };
-    // Below this level, one comparison skips a message. HTTP/2 has dozens for every frame.
+    // With a maximum level, a single comparison skips every finer message. That matters because HTTP/2 logs dozens for each frame.
     let levels = filter.iter().map(|(_, level)| level);
     let finest = levels.chain(filter.default_level()).max();
     tracing_subscriber::fmt()
@@ -161,7 +163,7 @@ fn log() {
         .init();
 }
 
-/// The modules that logged in earlier releases, and their crates today.
+/// Each log target of earlier releases, with the target that `TIDEMARK_LOG` maps it to. Longer names come first.
 const FORMER_LOG_TARGETS: [(&str, &str); 5] = [
     ("tidemark_node::server::door", "tidemark_server::api"),
     ("tidemark_node::server", "tidemark_server"),
@@ -172,26 +174,30 @@ const FORMER_LOG_TARGETS: [(&str, &str); 5] = [
 
 /// Runs the command that the command line names, and prints errors to standard error.
 pub fn main() -> ExitCode {
-    log();
+    init_logging();
     let mut words = std::env::args_os().skip(1);
     let role = words.next().unwrap_or_default();
+    // A run starts its processes as `tidemark ROLE --supervised [ADDRESS]`, which is no part of the public command line.
     if words.next().is_some_and(|word| word == "--supervised") {
         let listen = words.next();
         let listen = listen.as_ref().map(|address| address.to_string_lossy());
         if role == owner::ROLE {
-            return end(owner::keep(&listen.unwrap_or_default()).map(|()| ExitCode::SUCCESS));
+            return exit_code(owner::keep(&listen.unwrap_or_default()).map(|()| ExitCode::SUCCESS));
         }
         if role == launcher::ROLE {
-            return end(launcher::launch(&listen.unwrap_or_default()).map(|()| ExitCode::SUCCESS));
+            return exit_code(
+                launcher::launch(&listen.unwrap_or_default()).map(|()| ExitCode::SUCCESS),
+            );
         }
-        return end(process::supervised(listen.as_deref()));
+        return exit_code(process::supervised(listen.as_deref()));
     }
     let matches = overview::grouped(Arguments::command()).try_get_matches();
-    let arguments = match matches.and_then(|mut it| Arguments::from_arg_matches_mut(&mut it)) {
-        Ok(arguments) => arguments,
-        Err(error) => return exit::misused(&error),
-    };
-    end(match arguments.command {
+    let arguments =
+        match matches.and_then(|mut matches| Arguments::from_arg_matches_mut(&mut matches)) {
+            Ok(arguments) => arguments,
+            Err(error) => return exit::misused(&error),
+        };
+    exit_code(match arguments.command {
         Command::Run(arguments) => run::execute(arguments),
         Command::Measure(arguments) => measure::execute(arguments),
         Command::Test(arguments) => test::execute(arguments),
@@ -235,11 +241,12 @@ pub fn main() -> ExitCode {
 /// Checks a command line without running it.
 ///
 /// # Errors
-/// It would be refused.
+/// Returns clap's error if the command line is invalid.
 pub fn check_usage(words: &[String]) -> Result<(), clap::Error> {
     Arguments::try_parse_from(words).map(drop)
 }
 
-fn end(result: anyhow::Result<ExitCode>) -> ExitCode {
+/// The exit code of a command's result. Prints the error, if there is one.
+fn exit_code(result: anyhow::Result<ExitCode>) -> ExitCode {
     result.unwrap_or_else(|error| exit::fail(&error))
 }

@@ -31,7 +31,7 @@ pub(super) struct Arguments {
     workload: Option<&'static WorkloadEntry>,
 }
 
-/// Writes a small node into the current folder.
+/// Writes a starter node or strategy into the current folder, and prints how to test it.
 pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     if let Some(seam) = &arguments.strategy {
         return strategy::write(seam, &arguments.language, arguments.source.as_deref())
@@ -50,6 +50,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         name,
         starter.transpose()?.as_deref().unwrap_or(example.text),
     )?;
+    // A script only needs to be executable. Any other program must be built first.
     let (build, node) = match example.interpreter {
         Some(_) => {
             let mut permissions = file.metadata()?.permissions();
@@ -62,7 +63,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             "node",
         ),
     };
-    let (what, options) = match arguments.workload {
+    let (description, options) = match arguments.workload {
         Some(WorkloadEntry { name, .. }) => {
             let level = if name.starts_with("txn") {
                 "--consistency-models read-committed "
@@ -77,13 +78,13 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         None => ("a small replicated store".to_owned(), String::new()),
     };
     print(&format!(
-        "{name} is {what}. Test it, change it, and test it again:\n{build}  {} test {options}./{node}\n",
+        "{name} is {description}. Test it, change it, and test it again:\n{build}  {} test {options}./{node}\n",
         program()
     ))?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// Writes a file that does not exist yet.
+/// Creates a file with this text. Fails if the file exists.
 pub(super) fn create(name: &str, text: &str) -> anyhow::Result<File> {
     let mut file = File::create_new(name)
         .map_err(|error| match error.kind() {
@@ -95,6 +96,7 @@ pub(super) fn create(name: &str, text: &str) -> anyhow::Result<File> {
     Ok(file)
 }
 
+/// Accepts the languages of the starter nodes, and Rust.
 fn languages() -> clap::builder::PossibleValuesParser {
     let languages = EXAMPLES.iter().map(|example| example.language);
     languages.chain(["rust"]).collect::<Vec<_>>().into()

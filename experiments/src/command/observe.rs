@@ -34,46 +34,46 @@ pub(super) struct Arguments {
 pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let run = arguments.run.clone();
     let run = run.unwrap_or_else(|| newest(Path::new("results")));
-    let how = OutputFormat::json(arguments.json);
+    let format = OutputFormat::json(arguments.json);
     let Arguments {
         goals,
         report,
         verbose,
         ..
     } = arguments;
-    let length = if *verbose || !report.is_empty() {
+    let verbosity = if *verbose || !report.is_empty() {
         Verbosity::Whole
     } else {
         Verbosity::Screen
     };
-    match up(&run) {
+    match results_folder_if_running(&run) {
         _ if !goals.is_empty() || !report.is_empty() => {
             super::run::warn_of(goals);
-            judge(&run, goals, report, (how, length))?;
+            judge(&run, goals, report, (format, verbosity))?;
         }
-        Some(out) => so_far(&run, &out, how)?,
-        None => observe(&run, (how, length))?,
+        Some(out) => print_figures_so_far(&run, &out, format)?,
+        None => observe(&run, (format, verbosity))?,
     }
     Ok(ExitCode::SUCCESS)
 }
 
-/// The results folder of the cluster that is running with its history in `run`, if there is one.
-fn up(run: &Path) -> Option<PathBuf> {
+/// If `run` is the folder of a cluster that is still running, returns the results folder that holds the cluster's record.
+fn results_folder_if_running(run: &Path) -> Option<PathBuf> {
     let run = run.canonicalize().ok()?;
-    let is_its = |up: ClusterRecord| up.folder.file_name() == run.file_name();
-    let mut above = run.ancestors().skip(1);
-    let out = above.find(|out| ClusterRecord::read(out).is_ok_and(is_its))?;
+    let is_this_run = |record: ClusterRecord| record.folder.file_name() == run.file_name();
+    let mut ancestors = run.ancestors().skip(1);
+    let out = ancestors.find(|out| ClusterRecord::read(out).is_ok_and(is_this_run))?;
     Some(out.to_owned())
 }
 
 /// Prints the figures so far of a running cluster. Writes nothing, since the cluster writes its folder when it ends.
-fn so_far(run: &Path, out: &Path, how: OutputFormat) -> anyhow::Result<()> {
+fn print_figures_so_far(run: &Path, out: &Path, format: OutputFormat) -> anyhow::Result<()> {
     let (folder, record) = RunFolder::open(run).class(ErrorClass::File)?;
     let mut figures = folder.observe(&record).class(ErrorClass::File)?.figures;
-    if how == OutputFormat::Json {
+    if format == OutputFormat::Json {
         return print(&(serde_json::to_string_pretty(&figures)? + "\n"));
     }
-    // The summary would say that the run broke off.
+    // Without an end, the summary would say that the run broke off.
     figures.run.ended = Some(Milestone::Ended);
     let verdict = tidemark_report::claims::of_figures(&figures);
     let text = summary::text(

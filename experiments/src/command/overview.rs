@@ -8,7 +8,8 @@ use tidemark_support::bundle;
 /// Makes the help say where to start, and list the commands in groups. Manual pages and completions are not affected.
 pub(super) fn grouped(tidemark: Command) -> Command {
     let styles = tidemark.get_styles();
-    let (header, literal) = (styles.get_header(), styles.get_literal());
+    let header = styles.get_header();
+    let literal = styles.get_literal();
     let section = |heading: &str, rows: &[(&str, String)], width: usize| {
         let mut text = format!("{header}{heading}:{header:#}\n");
         for (name, about) in rows {
@@ -46,10 +47,12 @@ pub(super) fn version() -> &'static str {
     &VERSION
 }
 
+/// The length of the longest name.
 fn widest<'a>(names: impl IntoIterator<Item = &'a str>) -> usize {
     names.into_iter().map(str::len).max().unwrap_or(0)
 }
 
+/// The rows of the help's section "Start here".
 const START: [(&str, &str); 3] = [
     (
         "tidemark run dynamo",
@@ -62,7 +65,8 @@ const START: [(&str, &str); 3] = [
     ),
 ];
 
-/// Every heading begins with `Commands`, by which the manual and scripts find the commands.
+/// The headings of the help, each with its commands. Every heading must begin with `Commands`: the manual and scripts find the commands by
+/// that word.
 const GROUPS: [(&str, &[&str]); 6] = [
     (
         "Commands for experiments",
@@ -109,6 +113,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Commands for help", &["help", "man", "completions"]),
 ];
 
+/// The description of clap's own `help` command.
 const HELP: &str = "Print this message, or the help of a command";
 
 #[cfg(test)]

@@ -69,94 +69,109 @@ pub(super) struct PlanArguments {
 }
 
 impl PlanArguments {
-    /// The plan as it is written, and the back-end that would run it.
+    /// Reads the plan with its `--set` changes, without resolving it. Also returns the back-end that would run it.
     pub(super) fn draft(&self) -> anyhow::Result<(UnresolvedPlan, String)> {
         let draft = UnresolvedPlan::read(&self.plan, &self.sets)?;
         if let Some(backend) = &self.backend {
             return Ok((draft, backend.clone()));
         }
-        let carriers = draft.carriers()?;
-        let mut carried = carriers.iter().filter(|carrier| !carrier.predicts());
-        let default = if carriers.is_empty() {
+        let choices = draft.carriers()?;
+        let mut runnable = choices.iter().filter(|choice| !choice.predicts());
+        let default = if choices.is_empty() {
             DEFAULT_BACKEND
         } else {
             PLANNED_FOR
         };
-        let backend = carried.next().map_or(default, |carrier| carrier.name);
+        let backend = runnable.next().map_or(default, |choice| choice.name);
         Ok((draft, backend.to_owned()))
     }
 }
 
 pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     match &arguments.command {
-        Command::Check(which) => {
-            let (draft, backend) = which.draft()?;
-            let sweep = draft.sweep(&backend)?;
-            let plans: Vec<_> = sweep.cells.iter().map(|cell| &cell.plan).collect();
-            let mut text = format!("ok: {}", outline(&sweep.name, &plans));
-            for note in unhonoured(&sweep.plan.workload) {
-                text += &format!("ignored settings in the workload file: {note}\n");
-            }
-            for (file, column) in draft.latencies() {
-                text += &escaped(&format!("{file}: {}", column.describe()));
-                text.push('\n');
-                warn_of(&file, &column);
-            }
-            if sweep.varies() {
-                let axis = |axis: &Axis| format!("{}: {}\n", axis.name, axis.cases.join(" | "));
-                text.extend(sweep.axes.iter().map(axis));
-                let mut seeds = seeds(&sweep.seeds);
-                if let Some(precision) = &sweep.precision {
-                    seeds += &format!(
-                        ", and up to {} for the precision; the estimate is for the first round",
-                        precision.max_seeds
-                    );
-                }
-                text += &format!(
-                    "{}, each with {seeds}\n",
-                    counted(plans.len() as u64, "cells")
-                );
-            }
-            let notes = plans
-                .iter()
-                .flat_map(|it| advice::notes(it).into_iter().chain(advice::bulk_load(it)));
-            for note in std::collections::BTreeSet::from_iter(notes) {
-                text += &escaped(&note);
-                text.push('\n');
-            }
-            text += &cost(&sweep);
-            // Not every plan can be simulated.
-            if which.backend.is_none()
-                && backend != PLANNED_FOR
-                && let Ok(simulated) = draft.sweep(PLANNED_FOR)
-            {
-                text += &cost(&simulated);
-            }
-            // The plan must be right for its other back-ends too.
-            for carrier in draft.carriers()? {
-                if !carrier.predicts() && which.backend.is_none() {
-                    draft.cells(carrier.name, |cell| carrier.is_for(Some(cell)))?;
-                }
-            }
-            print(&text)?;
-        }
-        Command::Show(which) => {
-            let (draft, backend) = which.draft()?;
-            let plan = draft.plan(&backend)?;
-            let mut aside = draft.aside();
-            // The plan is shown as this back-end gets it; for others it may differ.
-            if let Some(carried) = aside.get_mut("backend") {
-                *carried = backend.into();
-            }
-            print(&explained(&plan, &aside)?)?;
-        }
+        Command::Check(plan) => check(plan)?,
+        Command::Show(plan) => show(plan)?,
         Command::Schema => print(&(serde_json::to_string_pretty(&schema::file())? + "\n"))?,
         Command::New { name: None } => print(&starter("mine")?)?,
-        Command::New { name: Some(path) } => begin(path)?,
+        Command::New { name: Some(path) } => write_starter(path)?,
     }
     Ok(ExitCode::SUCCESS)
 }
 
+/// Checks a plan for each of its back-ends, and prints what it would run and what that would cost.
+fn check(arguments: &PlanArguments) -> anyhow::Result<()> {
+    let (draft, backend) = arguments.draft()?;
+    let sweep = draft.sweep(&backend)?;
+    let plans: Vec<_> = sweep.cells.iter().map(|cell| &cell.plan).collect();
+    let mut text = format!("ok: {}", outline(&sweep.name, &plans));
+    for note in unhonoured(&sweep.plan.workload) {
+        text += &format!("ignored settings in the workload file: {note}\n");
+    }
+    for (file, column) in draft.latencies() {
+        text += &escaped(&format!("{file}: {}", column.describe()));
+        text.push('\n');
+        warn_of(&file, &column);
+    }
+    if sweep.varies() {
+        text += &variations(&sweep);
+    }
+    let notes = plans.iter().flat_map(|plan| {
+        advice::notes(plan)
+            .into_iter()
+            .chain(advice::bulk_load(plan))
+    });
+    for note in std::collections::BTreeSet::from_iter(notes) {
+        text += &escaped(&note);
+        text.push('\n');
+    }
+
+    text += &cost(&sweep);
+    // Also give the cost in the simulator, but ignore an error: not every plan can be simulated.
+    if arguments.backend.is_none()
+        && backend != PLANNED_FOR
+        && let Ok(simulated) = draft.sweep(PLANNED_FOR)
+    {
+        text += &cost(&simulated);
+    }
+    // The plan must be valid for its other back-ends too.
+    for choice in draft.carriers()? {
+        if !choice.predicts() && arguments.backend.is_none() {
+            draft.cells(choice.name, |cell| choice.is_for(Some(cell)))?;
+        }
+    }
+    print(&text)
+}
+
+/// A line for each axis of a sweep, and one for its numbers of cells and seeds.
+fn variations(sweep: &Sweep) -> String {
+    let axis_line = |axis: &Axis| format!("{}: {}\n", axis.name, axis.cases.join(" | "));
+    let axes: String = sweep.axes.iter().map(axis_line).collect();
+    let mut seeds = seeds(&sweep.seeds);
+    if let Some(precision) = &sweep.precision {
+        seeds += &format!(
+            ", and up to {} for the precision; the estimate is for the first round",
+            precision.max_seeds
+        );
+    }
+    axes + &format!(
+        "{}, each with {seeds}\n",
+        counted(sweep.cells.len() as u64, "cells")
+    )
+}
+
+/// Prints a plan with all its defaults, and the meaning of each key.
+fn show(arguments: &PlanArguments) -> anyhow::Result<()> {
+    let (draft, backend) = arguments.draft()?;
+    let plan = draft.plan(&backend)?;
+    let mut aside = draft.aside();
+    // The plan is shown as this back-end gets it; for others it may differ.
+    if let Some(named_backends) = aside.get_mut("backend") {
+        *named_backends = backend.into();
+    }
+    print(&explained(&plan, &aside)?)
+}
+
+/// A line that estimates what a sweep takes to run on this machine.
 fn cost(sweep: &Sweep) -> String {
     let plans: Vec<_> = sweep.cells.iter().map(|cell| &cell.plan).collect();
     let jobs = fitting_jobs(
@@ -167,7 +182,8 @@ fn cost(sweep: &Sweep) -> String {
     describe(&plans, &sweep.backend, sweep.seeds.len(), jobs) + "\n"
 }
 
-fn begin(path: &Path) -> anyhow::Result<()> {
+/// Writes the template of a new plan to a file, which must not exist yet.
+fn write_starter(path: &Path) -> anyhow::Result<()> {
     let path = match path.extension() {
         Some(_) => path.to_owned(),
         None => path.with_extension("toml"),
@@ -192,6 +208,7 @@ const SCHEMA_HELP: &str =
 
 Create that file with: tidemark plan schema > tidemark.schema.json";
 
+/// Accepts the names of the back-ends.
 pub(crate) fn backends() -> clap::builder::PossibleValuesParser {
     let names = tidemark_runner::backends::ENTRIES
         .iter()

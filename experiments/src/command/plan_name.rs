@@ -4,6 +4,7 @@ use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use std::ffi::OsStr;
 use tidemark_plan::builtin;
 
+/// A parser for clap that accepts any text, but offers the built-in plans for completion.
 #[derive(Clone)]
 pub(super) struct PlanName;
 

@@ -81,6 +81,7 @@ struct SweepPlotArguments {
     data: Option<PathBuf>,
 }
 
+/// Draws one plot of a run or a sweep, and writes it to a file.
 pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let Arguments {
         result,
@@ -89,29 +90,29 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         sweep,
     } = arguments;
     let mut options = sweep.options();
-    let is_plain = options == PlotOptions::default() && sweep.data.is_none();
+    let has_no_plot_options = options == PlotOptions::default() && sweep.data.is_none();
     options.y.clone_from(y);
-    let refused = |PlotError { key, reason }| anyhow!("--{} {reason}", key.replace('_', "-"));
+    let option_error = |PlotError { key, reason }| anyhow!("--{} {reason}", key.replace('_', "-"));
     let plot = match SweepFolder::open(result) {
         Some((folder, record)) => folder
             .plot(&record, options)
             .class(ErrorClass::File)?
-            .map_err(refused),
+            .map_err(option_error),
         None => {
             let (folder, record) = RunFolder::open(result).class(ErrorClass::File)?;
             let over_time = folder
                 .plot(&record, options)
                 .class(ErrorClass::File)?
-                .map_err(refused);
-            match is_plain {
-                true => {
-                    let plots = folder
-                        .figures()
-                        .and_then(|it| folder.all_plots(&record, &it));
-                    chosen(plots.class(ErrorClass::File)?, y)
-                        .or_else(|error| over_time.map_err(|_| error))
-                }
-                false => over_time,
+                .map_err(option_error);
+            // Without further options, prefer a plot of the run's report, and fall back to the figures over time.
+            if has_no_plot_options {
+                let plots = folder
+                    .figures()
+                    .and_then(|figures| folder.all_plots(&record, &figures));
+                find_plot(plots.class(ErrorClass::File)?, y)
+                    .or_else(|error| over_time.map_err(|_| error))
+            } else {
+                over_time
             }
         }
     };
@@ -152,15 +153,18 @@ impl SweepPlotArguments {
     }
 }
 
-fn chosen(plots: Vec<Plot>, names: &[String]) -> anyhow::Result<Plot> {
+/// The plot that `names` names, or the first plot if `names` is empty.
+fn find_plot(plots: Vec<Plot>, names: &[String]) -> anyhow::Result<Plot> {
     let listed: Vec<_> = plots.iter().map(|plot| plot.name.clone()).collect();
-    let is_it = |plot: &Plot| names.is_empty() || *names == [plot.name.as_str()];
-    plots.into_iter().find(is_it).ok_or_else(|| {
-        let (asked, listed) = (names.join(","), listed.join(", "));
+    let is_wanted = |plot: &Plot| names.is_empty() || *names == [plot.name.as_str()];
+    plots.into_iter().find(is_wanted).ok_or_else(|| {
+        let asked = names.join(",");
+        let listed = listed.join(", ");
         anyhow!("--metric is {asked:?}, but the run has these plots: {listed}")
     })
 }
 
+/// Writes a plot in the format that the file's extension names.
 pub(super) fn write(plot: &Plot, path: &Path) -> anyhow::Result<()> {
     let bytes = match path.extension().and_then(|end| end.to_str()) {
         Some("pdf") => plot.pdf(),

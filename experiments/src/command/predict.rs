@@ -24,7 +24,7 @@ pub(super) struct Arguments {
     #[arg(long, required = true, visible_alias = "fit")]
     latency: Vec<String>,
     /// N: replicas of a key.
-    #[arg(short, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=MOST_REPLICAS))]
+    #[arg(short, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=MAX_REPLICAS))]
     n: u16,
     /// R: responses that a read waits for. Without -r and -w, all R and W are compared.
     #[arg(short)]
@@ -86,8 +86,9 @@ enum CoordinatorArgument {
     Replica,
 }
 
+/// Runs the model, and prints one prediction, the table of all R and W, or the cheapest choice that meets the goals.
 pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
-    let quorum = quorum(arguments).class(ErrorClass::Usage)?;
+    let quorum = check_arguments(arguments).class(ErrorClass::Usage)?;
     let LatencyFit {
         mut legs,
         known,
@@ -114,106 +115,138 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         },
         down: usize::from(arguments.down),
     };
-    let (n, up) = (usize::from(arguments.n), arguments.up());
-    let (rs, ws) = quorum.map_or((1..=n, 1..=n), |(r, w)| (r..=r, w..=w));
-    let answered = |asked: &RangeInclusive<usize>| *asked.start()..=up.min(*asked.end());
-    let possible = (answered(&rs), answered(&ws));
-    let has_trials = !possible.0.is_empty() && !possible.1.is_empty();
-    let trials =
-        has_trials.then(|| Trials::new(&model, n, possible, arguments.trials, arguments.seed));
-    let mut predictions = trials.iter().flat_map(Trials::cells);
-    let quorums = rs.flat_map(|r| ws.clone().map(move |w| Quorums { n, r, w }));
-    let mut cells = quorums.map(|quorums| QuorumPrediction {
-        quorums,
-        prediction: (quorums.r.max(quorums.w) <= up)
-            .then(|| predictions.next())
-            .flatten(),
+    let n = usize::from(arguments.n);
+    let up = arguments.up();
+    let (read_quorums, write_quorums) = quorum.map_or((1..=n, 1..=n), |(r, w)| (r..=r, w..=w));
+    // Only quorums that the replicas which are up can meet are simulated.
+    let reachable = |asked: &RangeInclusive<usize>| *asked.start()..=up.min(*asked.end());
+    let reachable_r = reachable(&read_quorums);
+    let reachable_w = reachable(&write_quorums);
+    let has_trials = !reachable_r.is_empty() && !reachable_w.is_empty();
+    let trials = has_trials.then(|| {
+        Trials::new(
+            &model,
+            n,
+            (reachable_r, reachable_w),
+            arguments.trials,
+            arguments.seed,
+        )
     });
-    let told = PredictionView {
+    let mut predictions = trials.iter().flat_map(Trials::cells);
+    let quorums =
+        read_quorums.flat_map(|r| write_quorums.clone().map(move |w| Quorums { n, r, w }));
+    let mut cells = quorums.map(|quorums| {
+        let is_reachable = quorums.r.max(quorums.w) <= up;
+        let prediction = if is_reachable {
+            predictions.next()
+        } else {
+            None
+        };
+        QuorumPrediction {
+            quorums,
+            prediction,
+        }
+    });
+    let view = PredictionView {
         arguments,
         known,
         files,
     };
-    let mut code = ExitCode::SUCCESS;
-    print(&if arguments.cheapest {
-        let goals = arguments.goals();
-        let choices = cells.map(|cell| {
-            let choice = cell.prediction.map(|cell| QuorumChoice::new(&cell, &goals));
-            (cell.quorums, choice)
+    if arguments.cheapest {
+        return print_cheapest(&view, cells, trials.as_ref());
+    }
+    if quorum.is_some() {
+        let cell = cells.next().expect("one R and one W were asked for");
+        return print_one(&view, &cell);
+    }
+    if arguments.json {
+        print(&pretty_json(&cells.map(|cell| view.json(&cell)).collect())?)?;
+    } else {
+        print(&view.table(cells))?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Prints the cheapest R and W that meet the goals. If none do, prints the closest, and returns the exit code of a missed goal.
+fn print_cheapest(
+    view: &PredictionView<'_>,
+    cells: impl Iterator<Item = QuorumPrediction>,
+    trials: Option<&Trials>,
+) -> anyhow::Result<ExitCode> {
+    let goals = view.arguments.goals();
+    let choices = cells.map(|cell| {
+        let choice = cell
+            .prediction
+            .map(|prediction| QuorumChoice::new(&prediction, &goals));
+        (cell.quorums, choice)
+    });
+    let choices: Vec<_> = choices.collect();
+    let best = cheapest(choices.iter().filter_map(|(_, choice)| choice.as_ref()));
+    let best = best.expect("a replica is up");
+    if view.arguments.json {
+        let quorums = best.quorums;
+        let prediction = trials.map(|trials| trials.cell(quorums.r, quorums.w));
+        let cell = view.json(&QuorumPrediction {
+            quorums,
+            prediction,
         });
-        let choices: Vec<_> = choices.collect();
-        let found = cheapest(choices.iter().filter_map(|(_, choice)| choice.as_ref()));
-        let found = found.expect("a replica is up");
-        if !found.meets_all() {
+        let (met, closest) = if best.meets_all() {
+            (cell, Value::Null)
+        } else {
+            (Value::Null, cell)
+        };
+        print(&pretty_json(
+            &json!({ "cheapest": met, "closest": closest }),
+        )?)?;
+    } else {
+        print(&view.cheapest(&goals, &choices, best))?;
+    }
+    Ok(if best.meets_all() {
+        ExitCode::SUCCESS
+    } else {
+        ErrorClass::Missed.into()
+    })
+}
+
+/// Prints the prediction for one R and W, and whether it meets the goals, if there are any.
+fn print_one(view: &PredictionView<'_>, cell: &QuorumPrediction) -> anyhow::Result<ExitCode> {
+    let goals = view.arguments.goals();
+    let mut code = ExitCode::SUCCESS;
+    if !goals.is_empty() {
+        let meets_goals = |prediction| QuorumChoice::new(prediction, &goals).meets_all();
+        if cell.prediction.as_ref().is_some_and(meets_goals) {
+            eprintln!("tidemark: this R and W meet all goals");
+        } else {
+            eprintln!("tidemark: this R and W miss a goal; --cheapest shows which do not");
             code = ErrorClass::Missed.into();
         }
-        if arguments.json {
-            let quorums = found.quorums;
-            let prediction = trials.as_ref();
-            let prediction = prediction.map(|trials| trials.cell(quorums.r, quorums.w));
-            let cell = told.json(&QuorumPrediction {
-                quorums,
-                prediction,
-            });
-            let (met, closest) = if found.meets_all() {
-                (cell, Value::Null)
-            } else {
-                (Value::Null, cell)
-            };
-            written(&json!({ "cheapest": met, "closest": closest }))?
-        } else {
-            told.cheapest(&goals, &choices, found)
-        }
-    } else if quorum.is_some() {
-        let cell = cells.next().expect("one R and one W were asked for");
-        let goals = arguments.goals();
-        if !goals.is_empty() {
-            let is_met = cell
-                .prediction
-                .as_ref()
-                .is_some_and(|it| QuorumChoice::new(it, &goals).meets_all());
-            eprintln!(
-                "tidemark: this R and W {}",
-                if is_met {
-                    "meet all goals"
-                } else {
-                    "miss a goal; --cheapest shows which do not"
-                }
-            );
-            code = if is_met {
-                code
-            } else {
-                ErrorClass::Missed.into()
-            };
-        }
-        if arguments.json {
-            written(&told.json(&cell))?
-        } else {
-            told.cell(&cell)
-        }
-    } else if arguments.json {
-        written(&cells.map(|cell| told.json(&cell)).collect())?
+    }
+    if view.arguments.json {
+        print(&pretty_json(&view.json(cell))?)?;
     } else {
-        told.table(cells)
-    })?;
+        print(&view.cell(cell))?;
+    }
     Ok(code)
 }
 
+/// The prediction for one choice of N, R and W.
 struct QuorumPrediction {
     quorums: Quorums,
     /// `None` if R or W needs more replicas than are up.
     prediction: Option<Prediction>,
 }
 
+/// Formats predictions as text or JSON.
 struct PredictionView<'a> {
     arguments: &'a Arguments,
+    /// The highest percentile of the given latencies. Times beyond it are extrapolated.
     known: Option<HighestPercentile>,
-    /// What was read from files.
+    /// Lines that describe the latencies that were read from files.
     files: String,
 }
 
 /// Checks the arguments; returns R and W if they are given.
-fn quorum(arguments: &Arguments) -> anyhow::Result<Option<(usize, usize)>> {
+fn check_arguments(arguments: &Arguments) -> anyhow::Result<Option<(usize, usize)>> {
     let n = usize::from(arguments.n);
     for (name, quorum) in [("-r", arguments.r), ("-w", arguments.w)] {
         let quorum = quorum.unwrap_or(1);
@@ -229,10 +262,10 @@ fn quorum(arguments: &Arguments) -> anyhow::Result<Option<(usize, usize)>> {
         (None, Some(_)) => anyhow::bail!("-w needs -r; give both, or neither for the whole table"),
     };
     let rows = if quorum.is_some() { 1 } else { n };
-    let most = MOST_TIMES / (3 * rows + 4);
+    let max_trials = MAX_STORED_TIMES / (3 * rows + 4);
     ensure!(
-        (1..=most).contains(&arguments.trials),
-        "--trials is {}; choose 1 to {most}, the most that fits in memory",
+        (1..=max_trials).contains(&arguments.trials),
+        "--trials is {}; choose 1 to {max_trials}, the most that fits in memory",
         arguments.trials
     );
     let ordered = arguments.ordered.unwrap_or_default();
@@ -261,12 +294,13 @@ fn quorum(arguments: &Arguments) -> anyhow::Result<Option<(usize, usize)>> {
 
 impl Arguments {
     fn goals(&self) -> Vec<Goal> {
-        let fresh = self.fresh_at.iter().map(|goal| goal.0);
-        let read = self.read_latency.iter().map(|within| within.of_reads());
-        let write = self.write_latency.iter().map(|within| within.of_writes());
+        let fresh = self.fresh_at.iter().map(|FreshnessGoal(goal)| *goal);
+        let read = self.read_latency.iter().map(|goal| goal.of_reads());
+        let write = self.write_latency.iter().map(|goal| goal.of_writes());
         fresh.chain(read).chain(write).collect()
     }
 
+    /// The number of replicas that are up.
     fn up(&self) -> usize {
         usize::from(self.n - self.down)
     }
@@ -279,6 +313,7 @@ impl Arguments {
         }
     }
 
+    /// What the model assumes about failures, in words.
     fn assumptions(&self) -> String {
         match self.down {
             0 => "all nodes up and connected".to_owned(),
@@ -328,10 +363,11 @@ impl PredictionView<'_> {
         value
     }
 
+    /// The fields of a prediction in JSON.
     fn figures(&self, prediction: &Prediction) -> Map<String, Value> {
-        let levels = |levels: &[f64], at: &dyn Fn(f64) -> f64| {
-            let level = |level: &f64| (level.to_string(), json!(at(*level)));
-            Value::Object(levels.iter().map(level).collect())
+        let levels = |levels: &[f64], value_at: &dyn Fn(f64) -> f64| {
+            let entry = |level: &f64| (level.to_string(), json!(value_at(*level)));
+            Value::Object(levels.iter().map(entry).collect())
         };
         let quorums = self.arguments.among_up(prediction.quorums);
         let k: Map<_, _> = (1..=self.arguments.k)
@@ -361,11 +397,12 @@ impl PredictionView<'_> {
     }
 }
 
-fn written(value: &Value) -> anyhow::Result<String> {
+fn pretty_json(value: &Value) -> anyhow::Result<String> {
     Ok(serde_json::to_string_pretty(value)? + "\n")
 }
 
+/// The probabilities for which t-visibility is reported.
 const VISIBLE: [f64; 5] = [0.5, 0.9, 0.99, 0.999, 0.9999];
-const MOST_REPLICAS: i64 = 100;
+const MAX_REPLICAS: i64 = 100;
 /// The most simulated times that are kept at once, 4 bytes each.
-const MOST_TIMES: usize = 1 << 29;
+const MAX_STORED_TIMES: usize = 1 << 29;

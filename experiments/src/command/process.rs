@@ -1,6 +1,6 @@
 //! `tidemark node`, `netfuzz` and `observer`: the processes of a cluster that is deployed by hand, and the fault proxy as a tool.
 //!
-//! They belong to no run, so they count time from the machine's start, which all of them can read.
+//! These processes belong to no run, so they count time from the machine's start, which all of them can read.
 
 mod node;
 
@@ -60,9 +60,9 @@ struct PlanProcess<T>(Option<T>);
 
 impl<T: FromArgMatches> FromArgMatches for PlanProcess<T> {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let is_own = matches.subcommand_name().is_none();
-        let own = is_own.then(|| T::from_arg_matches(matches));
-        own.transpose().map(Self)
+        let has_no_subcommand = matches.subcommand_name().is_none();
+        let options = has_no_subcommand.then(|| T::from_arg_matches(matches));
+        options.transpose().map(Self)
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -123,24 +123,28 @@ pub(super) struct ObserverArguments {
     resume: Option<PathBuf>,
 }
 
-/// Runs a process of a run: its parent may choose the address, and sends its orders on standard input.
+/// Runs a process that a run has started. Its parent may choose the address, and sends its orders on standard input.
 pub(super) fn supervised(listen: Option<&str>) -> anyhow::Result<ExitCode> {
     child::run(loopback(listen.unwrap_or("127.0.0.1:0"))?)?;
     Ok(ExitCode::SUCCESS)
 }
 
+/// Runs one node, or with `node new` writes a starter.
 pub(super) fn node(node: NodeArguments) -> anyhow::Result<ExitCode> {
     if let Some(NodeCommand::New(arguments)) = &node.of_yours {
         return new::execute(arguments);
     }
-    node::run(node.own.0.context("say which node to run")?)
+    let PlanProcess(options) = node.own;
+    node::run(options.context("say which node to run")?)
 }
 
+/// Runs the fault proxy for a plan, or one of its subcommands for any service.
 pub(super) fn netfuzz(netfuzz: NetfuzzArguments) -> anyhow::Result<ExitCode> {
     if let Some(command) = netfuzz.tool {
-        return tool::execute(command).map_or_else(failed, |()| Ok(ExitCode::SUCCESS));
+        return tool::execute(command).map_or_else(tool_failure, |()| Ok(ExitCode::SUCCESS));
     }
-    let netfuzz = netfuzz.own.0.context("say which plan's network to apply")?;
+    let PlanProcess(options) = netfuzz.own;
+    let netfuzz = options.context("say which plan's network to apply")?;
     let (_, plan) = netfuzz.deployed.load()?;
     // A restarted proxy numbers its events from 0 again, so it needs a new name.
     let source = format!("netfuzz~{}", std::process::id());
@@ -156,7 +160,8 @@ pub(super) fn netfuzz(netfuzz: NetfuzzArguments) -> anyhow::Result<ExitCode> {
     };
     serve(async {
         let (listener, address) = bind(netfuzz.deployed.listen).await?;
-        let (ready, shutdown) = (|| Ok(()), interrupted()?);
+        let ready = || Ok(());
+        let shutdown = interrupted()?;
         let opened = async {
             let text = open(&plan, address, &netfuzz.links).await?;
             print(&text)?;
@@ -169,7 +174,8 @@ pub(super) fn netfuzz(netfuzz: NetfuzzArguments) -> anyhow::Result<ExitCode> {
     })
 }
 
-fn failed(failure: Failure) -> anyhow::Result<ExitCode> {
+/// Gives a failure of the proxy's tool its error class, and thereby its exit code.
+fn tool_failure(failure: Failure) -> anyhow::Result<ExitCode> {
     let class = match failure {
         Failure::Rules(_) => ErrorClass::Plan,
         Failure::Io { .. } => ErrorClass::File,
@@ -178,11 +184,12 @@ fn failed(failure: Failure) -> anyhow::Result<ExitCode> {
     Err(failure).class(class)
 }
 
+/// Runs the observer until it is interrupted, writing a new history or continuing an old one.
 pub(super) fn observer(observer: ObserverArguments) -> anyhow::Result<ExitCode> {
     serve(async {
         let (listener, address) = bind(observer.deployed.listen).await?;
         let folder = observer.folder()?;
-        let (ledger, begun) = DurableHistory::open(&folder)?;
+        let (history, existing) = DurableHistory::open(&folder)?;
         let clock = Clock::since(EPOCH_NS);
         // A restarted observer numbers its events from 0 again, so it needs a new name.
         let reporter = Reporter::connect(address, &format!("{RUNNER}{}", std::process::id()));
@@ -191,11 +198,12 @@ pub(super) fn observer(observer: ObserverArguments) -> anyhow::Result<ExitCode> 
             milestone,
         };
         let has_begun = |(source, next): (&String, &u64)| source.starts_with(RUNNER) && *next > 0;
-        if !begun.settled.iter().any(has_begun) {
+        // A history that is resumed already has its start.
+        if !existing.settled.iter().any(has_begun) {
             reporter.report(milestone(Milestone::Started));
         }
         if observer.resume.is_some() {
-            reporter.report(Event::Gap(Box::new(down(begun.reached, clock)?)));
+            reporter.report(Event::Gap(Box::new(downtime_gap(existing.reached, clock)?)));
         }
         let path = folder.path().display();
         let ready = || {
@@ -208,9 +216,9 @@ pub(super) fn observer(observer: ObserverArguments) -> anyhow::Result<ExitCode> 
         let shutdown = async {
             interrupted.await;
             reporter.report(milestone(Milestone::Ended));
-            lost = reporter.close(REPORTED_WITHIN).await;
+            lost = reporter.close(REPORT_TIMEOUT).await;
         };
-        child::observer(listener, &folder, (ledger, begun), ready, shutdown).await?;
+        child::observer(listener, &folder, (history, existing), ready, shutdown).await?;
         ensure!(
             lost == 0,
             "{lost} events of the observer itself were not written: the history in {path} is incomplete"
@@ -223,7 +231,8 @@ pub(super) fn observer(observer: ObserverArguments) -> anyhow::Result<ExitCode> 
     })
 }
 
-fn down(from: Duration, clock: Clock) -> anyhow::Result<EventGap> {
+/// The gap in the history from `from` until now, during which the observer was down.
+fn downtime_gap(from: Duration, clock: Clock) -> anyhow::Result<EventGap> {
     let until = clock.elapsed();
     ensure!(
         from <= until,
@@ -238,6 +247,7 @@ fn down(from: Duration, clock: Clock) -> anyhow::Result<EventGap> {
 }
 
 impl ObserverArguments {
+    /// Creates the run's folder or, with `--resume`, opens it and checks that it can be continued.
     fn folder(&self) -> anyhow::Result<RunFolder> {
         let DeploymentArguments { plan, sets, .. } = &self.deployed;
         let mut replay = format!("{} observer --plan {}", program(), quoted(plan));
@@ -246,8 +256,9 @@ impl ObserverArguments {
         }
         let (name, plan) = self.deployed.load()?;
         let Some(path) = &self.resume else {
-            let created = RunFolder::create(&self.out, &name, "real", &plan, Vec::new(), replay);
-            return Ok(created?.0);
+            let (folder, _) =
+                RunFolder::create(&self.out, &name, "real", &plan, Vec::new(), replay)?;
+            return Ok(folder);
         };
         let (folder, record) = RunFolder::open(path)?;
         let path = path.display();
@@ -265,12 +276,14 @@ impl ObserverArguments {
 }
 
 impl DeploymentArguments {
+    /// Loads the plan with its `time_scale` applied, and returns it with its name.
     fn load(&self) -> anyhow::Result<(String, Plan)> {
         let (name, plan) = load(&self.plan, "real", &self.sets)?;
         Ok((name, plan.scaled()))
     }
 }
 
+/// Runs a server to its end on a new runtime, without waiting for its background tasks.
 fn serve(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<ExitCode> {
     let runtime = child::runtime()?;
     let result = runtime.block_on(work);
@@ -278,6 +291,7 @@ fn serve(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<ExitC
     result.map(|()| ExitCode::SUCCESS)
 }
 
+/// Listens at an address, and returns the listener with its actual address.
 async fn bind(address: SocketAddr) -> anyhow::Result<(TcpListener, SocketAddr)> {
     let listener = TcpListener::bind(address)
         .await
@@ -299,6 +313,7 @@ fn interrupted() -> anyhow::Result<impl Future<Output = ()>> {
     })
 }
 
+/// How a process reports its events; `None` if there is no observer.
 fn reporting(observer: Option<SocketAddr>, source: String, plan: &Plan) -> Option<ReportingConfig> {
     observer.map(|observer| ReportingConfig {
         observer,
@@ -347,10 +362,12 @@ async fn open(plan: &Plan, control: SocketAddr, links: &[Link]) -> anyhow::Resul
     Ok(text)
 }
 
+/// Parses an address, which must be on loopback.
 pub(super) fn loopback(text: &str) -> anyhow::Result<SocketAddr> {
     Ok(text.parse::<LoopbackAddress>()?.0)
 }
 
+/// Parses a node with its address, like `n2=127.0.0.1:7002`.
 fn peer(text: &str) -> anyhow::Result<(NodeId, SocketAddr)> {
     let (name, address) = text
         .split_once('=')
@@ -358,6 +375,7 @@ fn peer(text: &str) -> anyhow::Result<(NodeId, SocketAddr)> {
     Ok((name.trim().parse()?, loopback(address.trim())?))
 }
 
+/// Parses a link, like `n1 -> n2 = 127.0.0.1:7002`, optionally followed by `at PORT`.
 fn link(text: &str) -> anyhow::Result<Link> {
     let example = "write it like n1 -> n2 = 127.0.0.1:7002";
     let (from, rest) = text.split_once("->").context(example)?;
@@ -366,7 +384,8 @@ fn link(text: &str) -> anyhow::Result<Link> {
         .trim()
         .parse()
         .context("its port is not a number up to 65535")?;
-    let (from, (to, upstream)) = (from.trim().parse::<NodeId>()?, peer(rest)?);
+    let from = from.trim().parse::<NodeId>()?;
+    let (to, upstream) = peer(rest)?;
     Ok(Link {
         from: from.to_string(),
         to: to.to_string(),
@@ -378,7 +397,8 @@ fn link(text: &str) -> anyhow::Result<Link> {
     })
 }
 
+/// The epoch of processes that are started by hand: the machine's start.
 const EPOCH_NS: u64 = 0;
 /// The prefix of the name under which an observer reports; its process id follows.
 const RUNNER: &str = "runner~";
-const REPORTED_WITHIN: Duration = Duration::from_secs(5);
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -35,8 +35,8 @@ pub(super) fn execute(command: &Command) -> anyhow::Result<ExitCode> {
     let text = match command {
         Command::List { out } => list(&ResultFolder::all(out).class(ErrorClass::File)?),
         Command::Prune { keep, dry_run, out } => {
-            let all = ResultFolder::all(out).class(ErrorClass::File)?;
-            let old = all.iter().skip(*keep);
+            let results = ResultFolder::all(out).class(ErrorClass::File)?;
+            let old = results.iter().skip(*keep);
             let old: Vec<_> = old.filter(|stored| stored.history_bytes > 0).collect();
             if !dry_run {
                 for stored in &old {
@@ -50,13 +50,15 @@ pub(super) fn execute(command: &Command) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn list(all: &[ResultFolder]) -> String {
+/// A line for each result, with its size.
+fn list(results: &[ResultFolder]) -> String {
     let mut text = String::new();
-    for stored in all {
-        let (bytes, path) = (size(stored.bytes), stored.path.display());
+    for stored in results {
+        let bytes = size(stored.bytes);
+        let path = stored.path.display();
         writeln!(text, "{bytes:>9}  {path}").expect("memory takes every write");
     }
-    if all.is_empty() {
+    if results.is_empty() {
         let program = program();
         writeln!(
             text,
@@ -67,14 +69,16 @@ fn list(all: &[ResultFolder]) -> String {
     text
 }
 
+/// A line for each history that was or would be deleted, and the space that this frees.
 fn pruned(old: &[&ResultFolder], is_dry: bool) -> String {
     let freed = size(old.iter().map(|stored| stored.history_bytes).sum());
     let mut text = String::new();
     for stored in old {
-        let (bytes, path) = (size(stored.history_bytes), stored.path.display());
+        let bytes = size(stored.history_bytes);
+        let path = stored.path.display();
         writeln!(text, "{bytes:>9}  {path}").expect("memory takes every write");
     }
-    let did = if is_dry { "would free" } else { "freed" };
-    writeln!(text, "{did} {freed}").expect("memory takes every write");
+    let verb = if is_dry { "would free" } else { "freed" };
+    writeln!(text, "{verb} {freed}").expect("memory takes every write");
     text
 }

@@ -74,6 +74,7 @@ struct RingArguments {
 }
 
 impl RingArguments {
+    /// Loads the plan, and returns its name, the plan, and a sample of its keys.
     fn load(&self) -> anyhow::Result<(String, Plan, KeySample)> {
         let (draft, backend) = self.which.draft()?;
         let plan = draft.plan(&backend)?;
@@ -101,15 +102,16 @@ pub(super) fn holders_of(key: &str, out: &Path) -> anyhow::Result<()> {
     print(&format!("the replicas of {key} are {}\n", listed(&holders)))
 }
 
+/// Prints how the plan's partitioner distributes keys, and writes a plot if asked to.
 fn show(arguments: &ShowArguments) -> anyhow::Result<()> {
     let ShowArguments { asked, leave, plot } = arguments;
     let (name, plan, sample) = asked.load()?;
-    let most = plan.cluster.nodes - 1;
-    let leave = leave.unwrap_or(most.min(1));
-    if leave > most {
+    let max_leave = plan.cluster.nodes - 1;
+    let leave = leave.unwrap_or(max_leave.min(1));
+    if leave > max_leave {
         let nodes = plan.cluster.nodes;
-        return wrong(format!(
-            "--leave is {leave}, but {name} has {nodes} nodes; choose 0 to {most}"
+        return usage_error(format!(
+            "--leave is {leave}, but {name} has {nodes} nodes; choose 0 to {max_leave}"
         ));
     }
     let figures = measure(&name, &plan, &sample, (asked.join, leave)).class(ErrorClass::Plan)?;
@@ -124,21 +126,22 @@ fn show(arguments: &ShowArguments) -> anyhow::Result<()> {
     })
 }
 
+/// Two tables: each node's shares, and the keys that each membership change moves.
 fn text(figures: &RingFigures, plan: &Plan) -> anyhow::Result<String> {
-    let mut text = head(figures) + &figures.kind;
+    let mut text = heading(figures) + &figures.kind;
     for (option, value) in &plan.partitioner.options {
         write!(text, ", {option} = {value}")?;
     }
     text += "\n\n";
-    let row = |name: String, shares: &OwnershipShares, word: fn(f64) -> String| {
-        let [first, copies, load] = [shares.first, shares.copies, shares.load].map(word);
+    let row = |name: String, shares: &OwnershipShares, format_value: fn(f64) -> String| {
+        let [first, copies, load] = [shares.first, shares.copies, shares.load].map(format_value);
         [name, first, copies, load]
     };
     let nodes = figures.nodes.iter();
     let nodes = nodes.map(|node| row(node.node.to_string(), &node.shares, percent));
-    let most = row("max/mean".to_owned(), &figures.max_over_mean, ratio);
+    let imbalance = row("max/mean".to_owned(), &figures.max_over_mean, ratio);
     let heads = ["node", "first replica", "all replicas", "requests"];
-    text += &table(heads, nodes.chain([most])).text();
+    text += &table(heads, nodes.chain([imbalance])).text();
     let changes = figures.changes.iter().map(|movement| {
         let KeyMovement {
             change,
@@ -167,7 +170,8 @@ fn compare(asked: &RingArguments) -> anyhow::Result<()> {
     let measured = |kind: &str| {
         let mut plan = plan.clone();
         if plan.partitioner.kind != kind {
-            let (kind, options) = (kind.to_owned(), Options::new());
+            let kind = kind.to_owned();
+            let options = Options::new();
             plan.partitioner = StrategyChoice { kind, options };
         }
         measure(&name, &plan, &sample, (asked.join, 0))
@@ -187,12 +191,13 @@ fn compare(asked: &RingArguments) -> anyhow::Result<()> {
     })
 }
 
+/// A table with a row for each partitioner, followed by the errors of those that cannot run with this plan.
 fn comparison(rows: &[(&str, Result<RingFigures, ConfigError>)]) -> anyhow::Result<String> {
-    let Some(any) = rows.iter().find_map(|(_, measured)| measured.as_ref().ok()) else {
+    let Some(first_measured) = rows.iter().find_map(|(_, measured)| measured.as_ref().ok()) else {
         bail!("no partitioner can place the keys");
     };
     let mut heads = ["", "max/mean", "requests"].map(str::to_owned).to_vec();
-    for change in &any.changes {
+    for change in &first_measured.changes {
         let moved = format!("{}: moved", change.change);
         heads.extend([moved, "ideal".to_owned(), "moved/ideal".to_owned()]);
     }
@@ -209,18 +214,25 @@ fn comparison(rows: &[(&str, Result<RingFigures, ConfigError>)]) -> anyhow::Resu
                 return None;
             }
         };
-        let most = &figures.max_over_mean;
-        let mut cells = vec![(*kind).to_owned(), ratio(most.first), ratio(most.load)];
+        let imbalance = &figures.max_over_mean;
+        let mut cells = vec![
+            (*kind).to_owned(),
+            ratio(imbalance.first),
+            ratio(imbalance.load),
+        ];
         for KeyMovement { moved, ideal, .. } in &figures.changes {
             cells.extend([percent(*moved), percent(*ideal), ratio(moved / ideal)]);
         }
         Some(cells)
     });
-    let laid = table(heads, rows).text();
-    Ok(format!("{}\n{laid}{refused}", head(any)))
+    let table_text = table(heads, rows).text();
+    Ok(format!(
+        "{}\n{table_text}{refused}",
+        heading(first_measured)
+    ))
 }
 
-fn head(figures: &RingFigures) -> String {
+fn heading(figures: &RingFigures) -> String {
     let RingFigures {
         plan,
         seed,
@@ -236,7 +248,7 @@ fn head(figures: &RingFigures) -> String {
     )
 }
 
-fn wrong(reason: String) -> anyhow::Result<()> {
+fn usage_error(reason: String) -> anyhow::Result<()> {
     Err(anyhow::Error::msg(reason)).class(ErrorClass::Usage)
 }
 

@@ -83,6 +83,7 @@ pub(super) struct Arguments {
 }
 
 impl Arguments {
+    /// Checks the arguments, and converts them to the options of a run.
     pub(super) fn request(mut self) -> anyhow::Result<RunOptions> {
         self.spell_out()
             .map_err(anyhow::Error::msg)
@@ -116,7 +117,7 @@ impl Arguments {
         })
     }
 
-    /// Turns the short options into `--set`.
+    /// Rewrites options such as `--vary` and `--goal` as the `--set` changes that they stand for.
     fn spell_out(&mut self) -> Result<(), String> {
         let Self {
             axes,
@@ -144,34 +145,35 @@ impl Arguments {
 }
 
 pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
-    let single = match arguments.no_history {
-        true => HistoryRetention::Removed,
-        false => HistoryRetention::Kept,
+    let single_run_history = if arguments.no_history {
+        HistoryRetention::Removed
+    } else {
+        HistoryRetention::Kept
     };
-    let length = if arguments.verbose {
+    let verbosity = if arguments.verbose {
         Verbosity::Whole
     } else {
         Verbosity::Screen
     };
     if arguments.resume {
-        return resume(&arguments.request()?, (single, length)).map(code);
+        return resume(&arguments.request()?, (single_run_history, verbosity)).map(code);
     }
     run(
         &arguments.request()?,
-        (single, length),
+        (single_run_history, verbosity),
         tidemark_live::steered::run,
     )
     .map(code)
 }
 
-/// Warns of goals that may not mean what they seem to.
+/// Prints a warning for each goal that may not mean what it seems to.
 pub(super) fn warn_of(goals: &[Goal]) {
     for warning in goals.iter().filter_map(Goal::warning) {
         eprintln!("tidemark: {}", escaped(&warning));
     }
 }
 
-/// An interrupted run ends with exit code 130, as in shells.
+/// The exit code for the way a run ended. An interrupted run gives 130, as in shells.
 pub(super) fn code(ended: Milestone) -> ExitCode {
     match ended {
         Milestone::Interrupted => ErrorClass::Interrupted.into(),
@@ -180,6 +182,7 @@ pub(super) fn code(ended: Milestone) -> ExitCode {
     }
 }
 
+/// Accepts the names of the back-ends, and `predict`.
 fn sources() -> clap::builder::PossibleValuesParser {
     let names = backends::ENTRIES.iter().map(|entry| entry.name);
     std::iter::once(PREDICT)

@@ -1,4 +1,4 @@
-//! The file in which commands by hand keep the token of a session, in base64.
+//! The file of `--session`, in which `get`, `put` and other commands keep a session's token, in base64.
 
 use anyhow::{Context as _, ensure};
 use base64::Engine as _;
@@ -8,18 +8,19 @@ use std::fs;
 use std::path::Path;
 use tidemark_support::limited::read_at_most;
 
+/// A session file, and the token that it held when it was opened.
 pub(super) struct SessionFile<'a> {
     file: &'a Path,
     token: Bytes,
 }
 
 impl<'a> SessionFile<'a> {
-    /// Reads the file, which need not exist. It may have several tokens, one on each line: the session then joins them.
+    /// Reads the file, which need not exist. If it has several tokens, one on each line, they are joined into one session.
     pub(super) fn open(file: &'a Path) -> anyhow::Result<Self> {
         let name = || file.display().to_string();
         let mut token = Vec::new();
         if file.exists() {
-            let bytes = read_at_most(file, LONGEST).with_context(name)?;
+            let bytes = read_at_most(file, MAX_FILE_BYTES).with_context(name)?;
             let text = String::from_utf8_lossy(&bytes);
             for line in text.trim_start_matches('\u{feff}').split_whitespace() {
                 let read = STANDARD.decode_vec(line.trim_matches('"'), &mut token);
@@ -47,7 +48,7 @@ impl<'a> SessionFile<'a> {
         self.token.clone()
     }
 
-    /// Keeps the token of a reply.
+    /// Writes the token of a reply to the file. Only warns if the reply has no token.
     pub(super) fn keep(self, token: &[u8]) -> anyhow::Result<()> {
         if token.is_empty() {
             eprintln!(
@@ -65,4 +66,4 @@ impl<'a> SessionFile<'a> {
     }
 }
 
-const LONGEST: u64 = 4 << 20;
+const MAX_FILE_BYTES: u64 = 4 << 20;

@@ -119,32 +119,35 @@ enum ShellCommand {
     Quit,
 }
 
+/// The state of an interactive session.
 struct Shell {
     runtime: Runtime,
-    place: NodeSelector,
-    line: NodeConnection,
-    seen: BTreeMap<String, Bytes>,
+    selector: NodeSelector,
+    connection: NodeConnection,
+    /// The context of the last answer for each key.
+    contexts: BTreeMap<String, Bytes>,
     /// The last operation of the session, if its name is known.
     last: Option<OperationId>,
 }
 
+/// Whether the session goes on after a line.
 enum NextAction {
-    GoOn,
-    Leave,
+    Continue,
+    Quit,
 }
 
 impl Shell {
-    fn open(place: NodeSelector) -> anyhow::Result<Self> {
+    fn open(selector: NodeSelector) -> anyhow::Result<Self> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
             .build()?;
-        let line = runtime.block_on(place.dial())?;
+        let connection = runtime.block_on(selector.dial())?;
         Ok(Self {
             runtime,
-            place,
-            line,
-            seen: BTreeMap::new(),
+            selector,
+            connection,
+            contexts: BTreeMap::new(),
             last: None,
         })
     }
@@ -153,38 +156,39 @@ impl Shell {
     fn run(mut self) -> anyhow::Result<()> {
         let mut editor = DefaultEditor::new()?;
         loop {
-            let line = match editor.readline(&format!("{}> ", self.line.name())) {
+            let line = match editor.readline(&format!("{}> ", self.connection.name())) {
                 Ok(line) => line,
                 Err(ReadlineError::Eof) => return Ok(()),
                 Err(ReadlineError::Interrupted) => continue,
                 Err(error) => return Err(error.into()),
             };
-            // A line that the history does not take is no reason to stop.
+            // Failing to add a line to the history is no reason to stop.
             let _ = editor.add_history_entry(&line);
-            // What is pasted can have several lines.
+            // Pasted text can have several lines.
             for line in line.lines() {
                 match self.execute(line) {
-                    Ok(NextAction::GoOn) => {}
-                    Ok(NextAction::Leave) => return Ok(()),
+                    Ok(NextAction::Continue) => {}
+                    Ok(NextAction::Quit) => return Ok(()),
                     Err(error) => print(&format!("{error:#}\n"))?,
                 }
             }
         }
     }
 
+    /// Parses and carries out one line.
     fn execute(&mut self, line: &str) -> anyhow::Result<NextAction> {
-        // Answers name commands as the command line takes them.
+        // Answers suggest commands with the program's name in front, so accept those too.
         let line = line.trim_start();
         let line = line.strip_prefix(&*(program() + " ")).unwrap_or(line);
         let words = shlex::split(line).ok_or_else(|| anyhow::anyhow!("a quote is not closed"))?;
         if words.is_empty() {
-            return Ok(NextAction::GoOn);
+            return Ok(NextAction::Continue);
         }
         let word = match CommandLine::try_parse_from(words) {
             Ok(words) => words.word,
             Err(error) => {
                 print(&error.render().to_string())?;
-                return Ok(NextAction::GoOn);
+                return Ok(NextAction::Continue);
             }
         };
         match word {
@@ -200,10 +204,14 @@ impl Shell {
                 value,
                 blind,
                 w,
-            } => self.ask(OperationKind::Put, key, |seen| RequestKind::Put {
+            } => self.ask(OperationKind::Put, key, |context| RequestKind::Put {
                 value: Bytes::from(value),
-                context: seen.filter(|_| blind.is_none()).unwrap_or_default(),
-                needs: writes(w),
+                context: if blind.is_some() {
+                    Bytes::new()
+                } else {
+                    context.unwrap_or_default()
+                },
+                needs: write_options(w),
                 checksum: None,
                 siblings: ReturnSiblings::Omitted,
             })?,
@@ -211,103 +219,114 @@ impl Shell {
                 self.ask(OperationKind::Delete, key, |context| RequestKind::Delete {
                     context,
                     read_quorum: None,
-                    needs: writes(w),
+                    needs: write_options(w),
                 })?
             }
             ShellCommand::Update(command) => {
                 let (key, update) = command.into_update();
-                let ((kind, _), needs) = (update.recorded_as(OperationId::NONE), writes(None));
+                let (kind, _) = update.recorded_as(OperationId::NONE);
+                let needs = write_options(None);
                 self.ask(kind, key, |_| RequestKind::Update { update, needs })?;
             }
-            ShellCommand::Scan(scan) => self.runtime.block_on(scan.run(&self.line))?,
-            ShellCommand::Watch(watch) => self.runtime.block_on(watch.run(&self.line))?,
+            ShellCommand::Scan(scan) => self.runtime.block_on(scan.run(&self.connection))?,
+            ShellCommand::Watch(watch) => self.runtime.block_on(watch.run(&self.connection))?,
             ShellCommand::Subscribe(subscribe) => {
-                self.runtime.block_on(subscribe.run(&self.line))?
+                self.runtime.block_on(subscribe.run(&self.connection))?
             }
-            ShellCommand::Use { node } => self.turn_to(&node)?,
+            ShellCommand::Use { node } => self.switch_node(&node)?,
             ShellCommand::Why { operation } => {
-                why::explain(&newest(&self.place.out), operation.or(self.last))?;
+                why::explain(&newest(&self.selector.out), operation.or(self.last))?;
             }
-            ShellCommand::Ring { key } => ring::holders_of(&key, &self.place.out)?,
-            ShellCommand::Context { key } => match self.seen.get(&key) {
+            ShellCommand::Ring { key } => ring::holders_of(&key, &self.selector.out)?,
+            ShellCommand::Context { key } => match self.contexts.get(&key) {
                 Some(context) => print(&format!("{}\n", encode(context)))?,
                 None => print(&format!(
                     "{key} was not read in this session, so a put would be blind\n"
                 ))?,
             },
-            ShellCommand::Forget { key } => drop(self.seen.remove(&key)),
+            ShellCommand::Forget { key } => {
+                self.contexts.remove(&key);
+            }
             ShellCommand::Fault { .. } => self.fault(line)?,
             ShellCommand::Heal => self.command(cluster::Command::Heal)?,
             ShellCommand::Status => {
                 self.command(|of| cluster::Command::Status(StatusArguments::of(of)))?
             }
-            ShellCommand::Quit => return Ok(NextAction::Leave),
+            ShellCommand::Quit => return Ok(NextAction::Quit),
         }
-        Ok(NextAction::GoOn)
+        Ok(NextAction::Continue)
     }
 
+    /// Sends a request, prints the answer, and remembers its context. `call` builds the request from the key's last context.
     fn ask(
         &mut self,
         kind: OperationKind,
         key: String,
         call: impl FnOnce(Option<Bytes>) -> RequestKind,
     ) -> anyhow::Result<()> {
-        let seen = self.seen.get(&key).cloned();
-        let asked = self
-            .line
-            .ask(kind, key, call(seen), None, RequestOptions::default());
-        let asked = self.runtime.block_on(asked);
-        self.last = asked.operation();
-        print(&asked.text(ValueTruncation::Cut))?;
-        if asked.versions() > 1 {
-            print(&format!("put {} <value> supersedes them all\n", asked.key))?;
+        let context = self.contexts.get(&key).cloned();
+        let operation =
+            self.connection
+                .ask(kind, key, call(context), None, RequestOptions::default());
+        let operation = self.runtime.block_on(operation);
+        self.last = operation.operation();
+        print(&operation.text(ValueTruncation::Cut))?;
+        if operation.versions() > 1 {
+            print(&format!(
+                "put {} <value> supersedes them all\n",
+                operation.key
+            ))?;
         }
-        if let Some(context) = asked.context().cloned() {
-            self.seen.insert(asked.key, context);
+        if let Some(context) = operation.context().cloned() {
+            self.contexts.insert(operation.key, context);
         }
         Ok(())
     }
 
-    /// Takes the rule with its quotes. Only quotes around the whole rule, which the command line needs, are removed.
+    /// Adds the fault on this line. The rule is taken from the raw line, because splitting it into words would drop its quotes. Only quotes
+    /// around the whole rule are removed.
     fn fault(&self, line: &str) -> anyhow::Result<()> {
         let rule = line.trim().strip_prefix("fault").unwrap_or(line).trim();
         let bare = rule
             .strip_prefix('\'')
             .and_then(|rule| rule.strip_suffix('\''));
         let rule = bare.unwrap_or(rule).to_owned();
-        let (length, name) = (None, None);
         self.command(|of| {
             cluster::Command::Fault(FaultArguments {
                 rule: vec![rule],
-                length,
-                name,
+                length: None,
+                name: None,
                 of,
             })
         })
     }
 
+    /// Runs a `cluster` command on the session's cluster.
     fn command(
         &self,
         command: impl FnOnce(ClusterFolder) -> cluster::Command,
     ) -> anyhow::Result<()> {
-        let out = self.place.out.clone();
+        let out = self.selector.out.clone();
         cluster::execute(command(ClusterFolder { out })).map(drop)
     }
 
-    fn turn_to(&mut self, node: &str) -> anyhow::Result<()> {
-        let mut place = self.place.clone();
+    /// Connects to another node, given by its name or its address.
+    fn switch_node(&mut self, node: &str) -> anyhow::Result<()> {
+        let mut selector = self.selector.clone();
         if node.contains(':') {
-            (place.node, place.address) = (None, Some(node.to_owned()));
+            selector.node = None;
+            selector.address = Some(node.to_owned());
         } else {
-            (place.node, place.address) = (Some(node.parse()?), None);
+            selector.node = Some(node.parse()?);
+            selector.address = None;
         }
-        self.line = self.runtime.block_on(place.dial())?;
-        self.place = place;
+        self.connection = self.runtime.block_on(selector.dial())?;
+        self.selector = selector;
         Ok(())
     }
 }
 
-fn writes(quorum: Option<u32>) -> WriteQuorumOptions {
+fn write_options(quorum: Option<u32>) -> WriteQuorumOptions {
     WriteQuorumOptions {
         quorum,
         ..WriteQuorumOptions::default()

@@ -40,9 +40,10 @@ pub(super) struct Arguments {
     out: PathBuf,
 }
 
-/// A refuted claim is a result, not a failure.
+/// Runs the showdown. A refuted claim is one of its results, and does not make the command fail.
 pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
-    let is_among = |names: &[String], name| names.is_empty() || names.iter().any(|it| it == name);
+    let is_among =
+        |names: &[String], name| names.is_empty() || names.iter().any(|chosen| chosen == name);
     let systems = SYSTEMS.iter();
     let systems = systems.filter(|system| is_among(&arguments.systems, system.name));
     let faults = FAULTS.iter();

@@ -57,16 +57,18 @@ enum Command {
     Fuzz(Box<super::fuzz::Arguments>),
 }
 
-/// Work that is ready to be split.
+/// A sweep or a search that is ready to be split into shards.
 struct ShardedJob {
     shards: ShardsFolder,
+    /// The arguments with which each shard runs `tidemark`.
     words: Vec<String>,
-    /// The estimated time on one core.
+    /// The estimated time of all the work on one core.
     seconds: f64,
     out: PathBuf,
-    say: OutputFormat,
+    format: OutputFormat,
 }
 
+/// Submits the shards to the scheduler, waits for them, and merges their results. With `--print`, only prints the job.
 pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let work = match arguments.work {
         Command::Run(run) => sweep(run.request()?)?,
@@ -85,7 +87,7 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         ))
         .class(ErrorClass::Usage);
     }
-    let engine: &dyn JobScheduler = match arguments.to {
+    let scheduler: &dyn JobScheduler = match arguments.to {
         Scheduler::Slurm => &Slurm {
             options,
             out: work.out.clone(),
@@ -96,7 +98,8 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
             claim: arguments.claim,
         },
     };
-    let (total, cpus) = (work.shards.record.total, arguments.cpus);
+    let total = work.shards.record.total;
+    let cpus = arguments.cpus;
     // A second submission keeps the first one's split.
     let earlier = work.shards.splits().class(ErrorClass::File)?;
     let earlier = earlier.iter().map(|shard| shard.count).max();
@@ -109,49 +112,52 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     };
     job.shards.allows(job.count).class(ErrorClass::Usage)?;
     if arguments.print {
-        print(&engine.text(&job)?)?;
+        print(&scheduler.text(&job)?)?;
         if let (Scheduler::Slurm, Some(hint)) = (arguments.to, Slurm::hint(&job)) {
             eprintln!("{hint}");
         }
         return Ok(ExitCode::SUCCESS);
     }
-    match job.see_through(engine, &*stopped_by_ctrlc()?)? {
-        true => merge(&[job.shards], &work.out, work.say),
-        false => Ok(ErrorClass::Interrupted.into()),
+    if job.see_through(scheduler, &*stopped_by_ctrlc()?)? {
+        merge(&[job.shards], &work.out, work.format)
+    } else {
+        Ok(ErrorClass::Interrupted.into())
     }
 }
 
+/// Prepares the folder and the command line for the shards of a sweep.
 fn sweep(request: run::RunOptions) -> anyhow::Result<ShardedJob> {
     if request.shard.is_some() {
-        return Err(anyhow!(OWN_SHARDS)).class(ErrorClass::Usage);
+        return Err(anyhow!(SHARD_OPTION_ERROR)).class(ErrorClass::Usage);
     }
     if request.live {
         return Err(anyhow!("a sweep cannot be watched; remove --live")).class(ErrorClass::Usage);
     }
     let (sweep, whole, record) = run::sharded(&request)?;
     let shards = ShardsFolder::join(&request.out, record).class(ErrorClass::File)?;
-    let words = match is_built_in(&request.plan) {
-        true => whole.manifest.replay[program().len() + 1..].to_owned(),
-        false => {
-            check_copy(&request, &shards)?;
-            "run".to_owned()
-        }
+    // A built-in plan can be named as it is: use the replay command without the program's name.
+    let command = if is_built_in(&request.plan) {
+        whole.manifest.replay[program().len() + 1..].to_owned()
+    } else {
+        check_copy(&request, &shards)?;
+        "run".to_owned()
     };
     let plan = (!is_built_in(&request.plan)).then(|| PLAN.to_owned());
     let keep = (request.history == HistoryRetention::Kept).then(|| "--keep".to_owned());
     let cells = sweep.cells.iter();
     Ok(ShardedJob {
         shards,
-        words: std::iter::once(words).chain(plan).chain(keep).collect(),
+        words: std::iter::once(command).chain(plan).chain(keep).collect(),
         seconds: cells
             .map(|cell| duration(&[&cell.plan], &cell.backend, sweep.seeds.len(), 1))
             .sum(),
         out: request.out,
-        say: request.say,
+        format: request.say,
     })
 }
 
-/// Shards read their folder's copy of a plan file, so that you can edit yours while they wait. Fails if the copy runs something else.
+/// Fails unless the copy of the plan in the shards' folder runs the same sweep as `request`. Shards read that copy, so that the user can
+/// edit the original while they wait.
 fn check_copy(request: &run::RunOptions, shards: &ShardsFolder) -> anyhow::Result<()> {
     let copy = run::RunOptions {
         plan: shards.path().to_string_lossy().into_owned(),
@@ -171,9 +177,10 @@ fn check_copy(request: &run::RunOptions, shards: &ShardsFolder) -> anyhow::Resul
     Err(error).class(ErrorClass::Usage)
 }
 
+/// Prepares the folder and the command line for the shards of a search.
 fn search(arguments: &super::fuzz::Arguments) -> anyhow::Result<ShardedJob> {
     if arguments.shard.is_some() {
-        return Err(anyhow!(OWN_SHARDS)).class(ErrorClass::Usage);
+        return Err(anyhow!(SHARD_OPTION_ERROR)).class(ErrorClass::Usage);
     }
     let request = arguments.request();
     if arguments.levels || request.stops_at_first || request.scope != Default::default() {
@@ -195,23 +202,22 @@ fn search(arguments: &super::fuzz::Arguments) -> anyhow::Result<ShardedJob> {
     if let ShardedWork::Search { from } = shards.record.work {
         words.push(format!("--from={from}"));
     }
-    words.extend(request.logs.then(|| "--logs".to_owned()));
-    words.extend(
-        request
-            .plan
-            .iter()
-            .flat_map(|_| ["--plan", PLAN].map(str::to_owned)),
-    );
+    if request.logs {
+        words.push("--logs".to_owned());
+    }
+    if request.plan.is_some() {
+        words.extend(["--plan", PLAN].map(str::to_owned));
+    }
     Ok(ShardedJob {
         shards,
         words,
-        seconds: request.seeds as f64 * SEED_SECONDS,
+        seconds: request.seeds as f64 * SECONDS_PER_SEED,
         out: request.out,
-        say: OutputFormat::Text,
+        format: OutputFormat::Text,
     })
 }
 
-const OWN_SHARDS: &str =
+const SHARD_OPTION_ERROR: &str =
     "submit runs all shards; remove --shard, and choose their number with --shards";
-/// About how long a core needs for a random plan.
-const SEED_SECONDS: f64 = 0.03;
+/// Roughly how long one core needs to run one random plan.
+const SECONDS_PER_SEED: f64 = 0.03;

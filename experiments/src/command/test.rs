@@ -22,7 +22,7 @@ use tidemark_support::terminal::escaped;
 use tidemark_verdict::Verdict;
 
 #[derive(clap::Args)]
-#[command(after_help = after(), args_override_self = true)]
+#[command(after_help = after_help(), args_override_self = true)]
 #[command(group = clap::ArgGroup::new("exercise").args(["workload", "bins"]).multiple(true))]
 pub(super) struct Arguments {
     /// The program to run as a node, such as ./node.py, with its arguments. Or a strategy or data type: the name that it is registered under, or a protocol's Python file.
@@ -73,31 +73,34 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let progress = Arc::new(Progress::default());
     let stop = Arc::clone(&progress);
     ctrlc(move || stop.stop())?;
-    let verdict = match arguments.workload.is_some() || !arguments.bins.is_empty() {
-        true => run_workload(arguments, &progress),
-        false => test_promises(arguments, &progress),
+    let verdict = if arguments.workload.is_some() || !arguments.bins.is_empty() {
+        run_workload(arguments, &progress)
+    } else {
+        test_promises(arguments, &progress)
     };
     exit::of(&verdict?).map(|()| ExitCode::SUCCESS)
 }
 
+/// Tests the promises of a program or a strategy under several conditions.
 fn test_promises(arguments: Arguments, progress: &Arc<Progress>) -> anyhow::Result<Verdict> {
-    let reach = TestOptions {
+    let options = TestOptions {
         seeds: arguments.seeds,
         has_crashes: !arguments.no_crashes,
         jobs: arguments.jobs,
         init_timeout: arguments.init_timeout,
         is_json: arguments.json,
     };
-    let trial = PromiseTest {
+    let test = PromiseTest {
         command: [arguments.command, arguments.arguments].concat(),
         promises: arguments.promises,
         seed: arguments.seed,
         backend: arguments.backend,
         out: arguments.out,
     };
-    trial.run(&reach, progress)
+    test.run(&options, progress)
 }
 
+/// Runs a workload of Maelstrom on each of the programs.
 fn run_workload(arguments: Arguments, progress: &Progress) -> anyhow::Result<Verdict> {
     let Arguments {
         command,
@@ -106,7 +109,7 @@ fn run_workload(arguments: Arguments, progress: &Progress) -> anyhow::Result<Ver
         exercise,
         ..
     } = arguments;
-    // Word processors and web pages turn the dashes of an option into other ones.
+    // Word processors and web pages turn the `--` of an option into a long dash.
     for word in command.iter().filter(|word| word.starts_with(['–', '—'])) {
         eprintln!(
             "{} begins with a long dash, so it is no option; the program gets it as an argument.",
@@ -137,16 +140,18 @@ fn run_workload(arguments: Arguments, progress: &Progress) -> anyhow::Result<Ver
         progress,
         has_heading: false,
         shows_logs: exercise.log_stderr,
-        replay: &|bin, seed| replay(Some(bin).filter(|_| !bins.is_empty()), seed),
+        replay: &|bin, seed| replay((!bins.is_empty()).then_some(bin), seed),
     };
     let seeds = seed..=seed.saturating_add(arguments.seeds - 1);
     drive(&mut suite, &commands, &seeds, arguments.json)
 }
 
-/// This command line, for one program and one seed.
+/// The command line of this process, rewritten to run only one program with one seed.
 fn replay(bin: Option<&str>, seed: u64) -> String {
     let mut line = format!("{} test --seed {seed}", program());
-    line.extend(bin.map(|bin| format!(" --bin {}", quoted(bin))));
+    if let Some(bin) = bin {
+        line += &format!(" --bin {}", quoted(bin));
+    }
     let mut words = std::env::args_os()
         .skip(2)
         .map(|word| word.to_string_lossy().into_owned());
@@ -154,28 +159,39 @@ fn replay(bin: Option<&str>, seed: u64) -> String {
     while let Some(word) = words.next() {
         has_options &= word != "--";
         let (option, value) = word.split_once('=').unzip();
-        if !has_options
-            || !["--bin", "--seed", "--seeds", "--test-count"].contains(&option.unwrap_or(&word))
-        {
+        let is_replaced = has_options
+            && ["--bin", "--seed", "--seeds", "--test-count"].contains(&option.unwrap_or(&word));
+        if !is_replaced {
             line += &format!(" {}", quoted(&word));
         } else if value.is_none() {
+            // The option's value is the next word, so skip that too.
             words.next();
         }
     }
     line
 }
 
+/// Parses the name of a promise.
 fn promise(name: &str) -> Result<String, String> {
     Promise::named(name).map(|promise| promise.name.to_owned())
 }
 
-fn after() -> String {
+/// The end of the help: the lists of promises, workloads and figures.
+fn after_help() -> String {
     let line = |name: &str, about: &str| format!("\n  {name:16}  {about}");
     format!(
         "Promises:{}\n\nA program claims promises in its answer to \"init\": {{\"type\": \"init_ok\", \"promises\": [\"converges\"]}}. If it claims none, it is tested for linearizability.\n\nWorkloads:{}\n\nFigures of a workload, for goals:{}{}",
-        String::from_iter(PROMISES.iter().map(|it| line(it.name, it.about))),
-        String::from_iter(ENTRIES.iter().map(|it| line(it.name, it.about))),
-        String::from_iter(FIGURES.iter().map(|it| line(it.name, it.about))),
+        String::from_iter(
+            PROMISES
+                .iter()
+                .map(|promise| line(promise.name, promise.about))
+        ),
+        String::from_iter(
+            ENTRIES
+                .iter()
+                .map(|workload| line(workload.name, workload.about))
+        ),
+        String::from_iter(FIGURES.iter().map(|figure| line(figure.name, figure.about))),
         line("fresh at 500ms", "reads that had a write of this age")
     )
 }

@@ -144,13 +144,19 @@ impl Command {
             Self::Persist(KeyArgument { key }) => (key, Update::Persist),
             Self::Register(KeyAndValue { key, value }) => (key, Update::Register(value.into())),
             Self::Incr { key, amount } => (key, Update::Increment(amount)),
-            Self::SetAdd(it) => (it.key, Update::Set(SetUpdate::Add(bytes(it.items)))),
-            Self::SetRemove(it) => (it.key, Update::Set(SetUpdate::Remove(bytes(it.items)))),
+            Self::SetAdd(KeyAndItems { key, items }) => {
+                (key, Update::Set(SetUpdate::Add(bytes(items))))
+            }
+            Self::SetRemove(KeyAndItems { key, items }) => {
+                (key, Update::Set(SetUpdate::Remove(bytes(items))))
+            }
             Self::MapPut { key, field, value } => {
                 let fields = vec![(field.into(), value.into())];
                 (key, Update::Map(MapUpdate::Put(fields)))
             }
-            Self::MapRemove(it) => (it.key, Update::Map(MapUpdate::Remove(bytes(it.items)))),
+            Self::MapRemove(KeyAndItems { key, items }) => {
+                (key, Update::Map(MapUpdate::Remove(bytes(items))))
+            }
             Self::MapIncr { key, field, amount } => {
                 (key, Update::Map(MapUpdate::Increment(field.into(), amount)))
             }

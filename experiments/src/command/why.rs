@@ -38,10 +38,16 @@ pub(super) struct Arguments {
 
 pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let Arguments { run, operation, of } = arguments;
-    // A single word names an operation or a run.
-    let word = run.as_ref().filter(|_| operation.is_none());
-    let named = word.and_then(|word| read(word.to_str()?).ok());
-    let run = run.clone().filter(|_| named.is_none());
+    // A single argument names an operation if it parses as one, and otherwise a run.
+    let named_operation = match (run, operation) {
+        (Some(word), None) => word.to_str().and_then(|word| read(word).ok()),
+        _ => None,
+    };
+    let run = if named_operation.is_some() {
+        None
+    } else {
+        run.clone()
+    };
     if let Some(run) = run.as_ref().filter(|run| !run.exists()) {
         let run = run.display();
         let neither =
@@ -49,56 +55,59 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         return Err(neither).class(ErrorClass::File);
     }
     let run = run.unwrap_or_else(|| newest(&of.out));
-    explain(&run, operation.or(named))?;
+    explain(&run, operation.or(named_operation))?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// Explains an operation of a run, by default the [most interesting](chosen) one.
+/// Prints the explanation of an operation of a run. Without an operation, prints the run's counterexample if it has one, and otherwise
+/// explains [`default_operation`].
 pub(super) fn explain(run: &Path, operation: Option<OperationId>) -> anyhow::Result<()> {
-    let first = SweepFolder::open(run).and_then(|(sweep, record)| sweep.first_removed(&record));
+    let first_run = SweepFolder::open(run).and_then(|(sweep, record)| sweep.first_removed(&record));
     let (folder, record) =
-        RunFolder::open(first.as_deref().unwrap_or(run)).class(ErrorClass::File)?;
+        RunFolder::open(first_run.as_deref().unwrap_or(run)).class(ErrorClass::File)?;
     if operation.is_none()
-        && let Some(found) = folder.counterexample().class(ErrorClass::File)?
+        && let Some(counterexample) = folder.counterexample().class(ErrorClass::File)?
     {
-        return print(&escaped(&found.text()));
+        return print(&escaped(&counterexample.text()));
     }
     let plan = &record.plan;
+    // Unless the history has every message, simulate the run again to get them.
     let replay = match (folder.has_history(), plan.events) {
         (true, DetailLevel::All) => None,
-        // If the replay differs, the history still tells what it can.
+        // If the replay differs from the run, fall back on what the history has.
         (true, _) => Replay::of(&folder, &record).unwrap_or_default(),
         (false, _) => Replay::of(&folder, &record).class(ErrorClass::File)?,
     };
-    let kept = replay.as_ref().map_or(plan.events, |_| DetailLevel::All);
+    let detail = replay.as_ref().map_or(plan.events, |_| DetailLevel::All);
     let events = || {
         replay
             .as_ref()
             .map_or_else(|| folder.events(&record), Replay::events)
     };
-    let so_far = events().class(ErrorClass::File)?;
-    if let Some(first) = &first {
-        let (run, first) = (run.display(), first.display());
-        eprintln!("{run} is a sweep; this is about its first run, {first}");
+    let events_so_far = events().class(ErrorClass::File)?;
+    if let Some(first_run) = &first_run {
+        let run = run.display();
+        let first_run = first_run.display();
+        eprintln!("{run} is a sweep; this is about its first run, {first_run}");
     }
     if plan.system.kind != OWN {
         let name = escaped(&program_of(plan));
         eprintln!("{name} reports no messages, so only a likely cause can be given");
-    } else if kept != DetailLevel::All {
-        let kept = serde_json::to_string(&kept)?;
-        eprintln!("this run has events = {kept}, but only \"all\" records every message");
+    } else if detail != DetailLevel::All {
+        let detail = serde_json::to_string(&detail)?;
+        eprintln!("this run has events = {detail}, but only \"all\" records every message");
     }
-    if let Some(wait) = unreported(&folder, operation, so_far)? {
+    if let Some(wait) = time_until_reported(&folder, operation, events_so_far)? {
         std::thread::sleep(wait);
     }
     let operation = match operation {
         Some(operation) => operation,
-        None => chosen(events().class(ErrorClass::File)?, plan)
+        None => default_operation(events().class(ErrorClass::File)?, plan)
             .class(ErrorClass::File)?
             .with_context(|| format!("no operation of {} has returned", run.display()))
             .class(ErrorClass::NotFound)?,
     };
-    let told = story_with_causes(
+    let story = story_with_causes(
         operation,
         plan.view(),
         plan.time_scale,
@@ -106,15 +115,16 @@ pub(super) fn explain(run: &Path, operation: Option<OperationId>) -> anyhow::Res
         events,
     )
     .class(ErrorClass::File)?;
-    let none = || {
-        let (operation, run) = (short(operation), run.display());
+    let not_found = || {
+        let operation = short(operation);
+        let run = run.display();
         format!("{run} has no completed operation {operation}")
     };
-    let (mut told, causes) = told.with_context(none).class(ErrorClass::NotFound)?;
+    let (mut story, causes) = story.with_context(not_found).class(ErrorClass::NotFound)?;
     if plan.replication.is_protocol() && causes.contains(&Cause::Unmatched) {
-        told += "\nNo message that carried the write there was lost or late: the protocol had not sent it yet, or held it back.\n";
+        story += "\nNo message that carried the write there was lost or late: the protocol had not sent it yet, or held it back.\n";
     }
-    print(&shortened(&told))
+    print(&shortened(&story))
 }
 
 /// The command that started each node of another store, or the store's name if the plan does not give one.
@@ -129,8 +139,9 @@ fn program_of(plan: &Plan) -> String {
     }
 }
 
-/// How long to wait until a running cluster has reported all about an operation, or about the last one.
-fn unreported(
+/// How long to wait until a running cluster has reported all events of `operation`, or of its latest operation if that is `None`. Returns
+/// `None` if there is no need to wait.
+fn time_until_reported(
     folder: &RunFolder,
     operation: Option<OperationId>,
     mut events: impl Iterator<Item = anyhow::Result<Event>>,
@@ -140,37 +151,46 @@ fn unreported(
     let mut records = out
         .ancestors()
         .filter_map(|out| ClusterRecord::read(out).ok());
-    let Some(up) = records.find(|up| up.folder.canonicalize().is_ok_and(|up| up == out)) else {
+    let is_this_run =
+        |record: &ClusterRecord| record.folder.canonicalize().is_ok_and(|path| path == out);
+    let Some(record) = records.find(is_this_run) else {
         return Ok(None);
     };
     let returned = events.find_map(|event| match event {
-        Ok(Event::Returned(it)) if Some(it.id) == operation => Some(it.returned),
+        Ok(Event::Returned(finished)) if Some(finished.id) == operation => Some(finished.returned),
         _ => None,
     });
     let ago = returned.map_or(Duration::ZERO, |returned| {
-        Clock::since(up.epoch_ns).elapsed().saturating_sub(returned)
+        Clock::since(record.epoch_ns)
+            .elapsed()
+            .saturating_sub(returned)
     });
-    Ok(REPORTED_WITHIN.checked_sub(ago))
+    Ok(MAX_REPORT_DELAY.checked_sub(ago))
 }
 
-/// The last operation if it was made by hand, or else the last stale read if there is one.
-fn chosen(
+/// The operation to explain if the user names none: the last one in a cluster used by hand, or else the last stale read, or else the last
+/// operation.
+fn default_operation(
     mut events: impl Iterator<Item = anyhow::Result<Event>>,
     plan: &Plan,
 ) -> anyhow::Result<Option<OperationId>> {
     let mut judge = StalenessJudge::new(plan.view());
-    let (mut last, mut stale) = (None, None);
+    let mut last = None;
+    let mut stale = None;
     let mut ahead = Lookahead::default();
     while let Some(event) = ahead.try_next(&mut judge, &mut events)? {
         judge.observe(&event);
         if let Event::Returned(operation) = event {
             last = Some(operation.id);
-            stale = last.filter(|_| !judge.missed().is_empty()).or(stale);
+            if !judge.missed().is_empty() {
+                stale = last;
+            }
         }
     }
-    // Only a cluster that is kept up has no warm-up.
-    let by_hand = last.filter(|_| plan.warmup.0.is_zero());
-    Ok(by_hand.or(stale).or(last))
+    // Only a cluster of `cluster up` has no warm-up.
+    let is_by_hand = plan.warmup.0.is_zero();
+    Ok(if is_by_hand { last } else { stale.or(last) })
 }
 
-const REPORTED_WITHIN: Duration = Duration::from_secs(2);
+/// How long the events of an operation may take to reach a running cluster's history.
+const MAX_REPORT_DELAY: Duration = Duration::from_secs(2);

@@ -1,4 +1,4 @@
-//! The commands that change the members: where they find the cluster, what they ask consent for, and what they say about a blocked change.
+//! Support for the commands that change the membership: finding the cluster, asking for consent to risks, and explaining a blocked change.
 
 use super::ClusterFolder;
 use crate::command::process::loopback;
@@ -37,7 +37,7 @@ pub(in crate::command) struct OverrideArguments {
 }
 
 impl OverrideArguments {
-    /// Sends an order. If it goes on without a member and has no consent, this fails with the risks instead.
+    /// Sends a membership order. If it excludes members and `--yes` is missing, sends nothing and fails with a list of the risks.
     pub(super) fn order(&self, action: OrderAction) -> anyhow::Result<()> {
         let order = MembershipOrder::new(action, self.without.iter().copied());
         if !order.without.is_empty() && !self.yes {
@@ -48,7 +48,7 @@ impl OverrideArguments {
 }
 
 impl ClusterLocation {
-    /// Sends an order, and prints how far the change is.
+    /// Sends a membership order, and prints the progress of the change.
     pub(super) fn send(&self, order: MembershipOrder) -> anyhow::Result<()> {
         let sent = match self.address {
             Some(address) => {
@@ -58,8 +58,8 @@ impl ClusterLocation {
                 control::order(&self.of.out, &order).map(|reply| reply.roll.unwrap_or_default())
             }
         };
-        let roll = match sent {
-            Ok(roll) => roll,
+        let membership = match sent {
+            Ok(membership) => membership,
             Err(refusal) => {
                 let explained = match self.advice(&order) {
                     Some(advice) => anyhow!("{refusal:#}\n  {advice}"),
@@ -68,46 +68,50 @@ impl ClusterLocation {
                 return Err(explained).class(ErrorClass::Cluster);
             }
         };
-        if order.action == OrderAction::Cancel && roll.change.is_empty() {
+        if order.action == OrderAction::Cancel && membership.change.is_empty() {
             print("the change is cancelled\n")?;
         }
-        print(&format!("{}\n", self.progress(&roll)))
+        print(&format!("{}\n", self.progress(&membership)))
     }
 
-    /// Says how far the change is. If it is blocked, further lines give the ways out.
-    pub(super) fn progress(&self, roll: &RollReply) -> String {
-        let version = format!("membership version {}", roll.number);
-        if roll.change.is_empty() {
+    /// Describes the progress of the membership change. If it is blocked, further lines say what the user can do.
+    pub(super) fn progress(&self, membership: &RollReply) -> String {
+        let version = format!("membership version {}", membership.number);
+        if membership.change.is_empty() {
             return format!("{version}: no change is under way");
         }
-        let step = if is_cancelling(roll) {
+        let step = if is_cancelling(membership) {
             "being cancelled"
         } else {
-            &roll.step
+            &membership.step
         };
-        let mut text = format!("{version}: {} is {step}", roll.change);
-        if !roll.without.is_empty() {
-            text += &format!(", without {}", roll.without.join(", "));
+        let mut text = format!("{version}: {} is {step}", membership.change);
+        if !membership.without.is_empty() {
+            text += &format!(", without {}", membership.without.join(", "));
         }
-        if !roll.blocked_by.is_empty() {
-            let blockers = roll.blocked_by.join(", ");
-            text += &format!("; it is blocked by {blockers}\n{}", self.ways_out(roll));
-        } else if !roll.awaited.is_empty() {
-            text += &format!("; it waits for {}", roll.awaited.join(", "));
+        if !membership.blocked_by.is_empty() {
+            let blockers = membership.blocked_by.join(", ");
+            text += &format!(
+                "; it is blocked by {blockers}\n{}",
+                self.ways_out(membership)
+            );
+        } else if !membership.awaited.is_empty() {
+            text += &format!("; it waits for {}", membership.awaited.join(", "));
         }
         text
     }
 
-    fn ways_out(&self, roll: &RollReply) -> String {
-        let blockers = roll.blocked_by.join(", ");
+    /// Indented lines that say how to cancel a blocked change, or how to let it go on.
+    fn ways_out(&self, membership: &RollReply) -> String {
+        let blockers = membership.blocked_by.join(", ");
         let mut lines = vec![format!(
             "it goes on as soon as it can reach {blockers} again; otherwise:"
         )];
-        if !is_cancelling(roll) {
+        if !is_cancelling(membership) {
             lines.push(format!("to take it back: {}", self.command("cancel")));
         }
-        let mut undecided = roll.blocked_by.clone();
-        undecided.retain(|node| !roll.without.contains(node));
+        let mut undecided = membership.blocked_by.clone();
+        undecided.retain(|node| !membership.without.contains(node));
         if undecided.is_empty() {
             lines.push(format!(
                 "then replace or remove {blockers} first, because some keys have no other node to go to"
@@ -120,19 +124,19 @@ impl ClusterLocation {
         indented.join("\n")
     }
 
-    /// What may help after an order was refused: the ways out of a blocked change, or to go on without silent members.
+    /// Advice after an order was refused: how to resolve a blocked change, or how to go on without members that do not answer.
     fn advice(&self, order: &MembershipOrder) -> Option<String> {
         let answers = self.answers().ok()?;
-        let roll = overview(&answers)?;
-        if !roll.change.is_empty() {
-            return (!roll.blocked_by.is_empty()).then(|| self.progress(&roll));
+        let membership = overview(&answers)?;
+        if !membership.change.is_empty() {
+            return (!membership.blocked_by.is_empty()).then(|| self.progress(&membership));
         }
-        // A member that is known to be down keeps no change from beginning.
+        // A member that is known to be down does not keep a change from beginning.
         let is_obstacle = |name: &&str| {
             let is_silent = |node| !answers.contains_key(&node) && !order.excludes(node);
-            name.parse().is_ok_and(is_silent) && !roll.down.iter().any(|down| down == name)
+            name.parse().is_ok_and(is_silent) && !membership.down.iter().any(|down| down == name)
         };
-        let silent: Vec<_> = roll
+        let silent: Vec<_> = membership
             .members
             .iter()
             .map(String::as_str)
@@ -145,6 +149,7 @@ impl ClusterLocation {
         })
     }
 
+    /// The membership status of every node that answers.
     fn answers(&self) -> anyhow::Result<Answers> {
         if let Some(address) = self.address {
             let cluster = StandaloneCluster::find(address).class(ErrorClass::Cluster)?;
@@ -165,11 +170,12 @@ impl ClusterLocation {
     }
 }
 
-fn is_cancelling(roll: &RollReply) -> bool {
-    roll.cancelled.contains(&roll.change)
+/// True if the change in progress has been cancelled, and is being undone.
+fn is_cancelling(membership: &RollReply) -> bool {
+    membership.cancelled.contains(&membership.change)
 }
 
-/// What an order risks by going on without some members.
+/// The message that lists the risks of going on without the members that `order` excludes.
 fn risks(order: &MembershipOrder, answers: &Answers) -> String {
     let names: Vec<_> = order.without.iter().map(NodeId::to_string).collect();
     let names = names.join(", ");

@@ -8,7 +8,7 @@ use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::program::program;
 use tidemark_support::terminal::print;
 
-/// The name of a seam, with the code and the plan of its starter.
+/// For each seam: its name, and the code and the plan of its starter.
 pub(super) const SEAMS: [(&str, &str, &str); 5] = [
     starter!("protocol"),
     starter!("repair"),
@@ -17,14 +17,14 @@ pub(super) const SEAMS: [(&str, &str, &str); 5] = [
     starter!("crdt"),
 ];
 
-/// Writes the files into the current folder, or none if one of them exists.
+/// Writes the starter files for a seam into the current folder. Writes nothing if one of them exists.
 pub(super) fn write(seam: &str, language: &str, source: Option<&str>) -> anyhow::Result<()> {
     let (files, advice) = match language {
         "rust" => (
-            in_rust(seam, source).class(ErrorClass::Usage)?,
+            rust_files(seam, source).class(ErrorClass::Usage)?,
             advice_for_rust(seam),
         ),
-        "python" if seam == "protocol" && source.is_none() => (in_python(), advice_for_python()),
+        "python" if seam == "protocol" && source.is_none() => (python_files(), advice_for_python()),
         "python" if seam == "protocol" => {
             return Err(anyhow!("--source is for a crate; Python needs none"))
                 .class(ErrorClass::Usage);
@@ -57,21 +57,23 @@ pub(super) fn write(seam: &str, language: &str, source: Option<&str>) -> anyhow:
     print(&advice)
 }
 
+/// The path and the content of each file to write.
 type Files = Vec<(&'static str, String)>;
 
-fn in_rust(seam: &str, source: Option<&str>) -> anyhow::Result<Files> {
+/// The files of a crate with a starter strategy. `source` is the git URL or path from which the crate gets Tidemark.
+fn rust_files(seam: &str, source: Option<&str>) -> anyhow::Result<Files> {
     let (_, code, plan) = SEAMS
         .iter()
         .find(|(name, ..)| *name == seam)
         .context("there is no such seam")?;
-    let own = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let build_folder = Path::new(env!("CARGO_MANIFEST_DIR"));
     let (dependency, checkout) = match source {
         Some(url) if url.contains("://") => (
             format!("git = {}", toml::Value::from(url)),
             url.strip_prefix("file://").map(Into::into),
         ),
         _ => {
-            let package = package_in(source.map_or(own, Path::new)).with_context(|| match source {
+            let package = package_in(source.map_or(build_folder, Path::new)).with_context(|| match source {
                 Some(path) => format!("--source is {path:?}, but that is no checkout of Tidemark, and no URL like https://…, ssh://… or file://…"),
                 None => "the crate needs Tidemark's source code; name a checkout or a git URL with --source".to_owned(),
             })?;
@@ -93,14 +95,14 @@ fn in_rust(seam: &str, source: Option<&str>) -> anyhow::Result<Files> {
         ("src/idea.rs", (*code).to_owned()),
         ("plan.toml", (*plan).to_owned()),
     ];
-    // With it, Cargo takes the versions of libraries that Tidemark is tested with.
-    let lock =
-        checkout.and_then(|it: std::path::PathBuf| fs::read_to_string(it.join("Cargo.lock")).ok());
+    // With Tidemark's lock file, Cargo chooses the versions of libraries that Tidemark is tested with.
+    let lock = checkout
+        .and_then(|folder: std::path::PathBuf| fs::read_to_string(folder.join("Cargo.lock")).ok());
     files.extend(lock.map(|text| ("Cargo.lock", text)));
     Ok(files)
 }
 
-/// The folder of the package `tidemark`, given that folder or the checkout.
+/// Finds the folder of the package `tidemark`. `path` is either that folder or the root of a checkout.
 fn package_in(path: &Path) -> anyhow::Result<std::path::PathBuf> {
     let path = fs::canonicalize(path)?;
     let package = if path.join("experiments").is_dir() {
@@ -115,7 +117,7 @@ fn package_in(path: &Path) -> anyhow::Result<std::path::PathBuf> {
     Ok(package)
 }
 
-fn in_python() -> Files {
+fn python_files() -> Files {
     vec![
         (
             "idea.py",
@@ -147,6 +149,7 @@ fn advice_for_python() -> String {
     )
 }
 
+/// An entry of [`SEAMS`], read from the folder `starters/`.
 macro_rules! starter {
     ($seam:literal) => {
         (

@@ -4,11 +4,11 @@ use std::str::FromStr;
 use tidemark_core::span::Span;
 use tidemark_predict::Goal;
 
-/// `10ms=99.9%`: this share of reads is fresh at this age of a write.
+/// A goal like `10ms=99.9%`: at least 99.9% of reads are fresh 10 ms after a write.
 #[derive(Clone, Copy)]
 pub(super) struct FreshnessGoal(pub(super) Goal);
 
-/// `p99.9=20ms`: this share of requests takes at most this time.
+/// A goal like `p99.9=20ms`: 99.9% of requests take at most 20 ms.
 #[derive(Clone, Copy)]
 pub(super) struct LatencyGoal {
     p: f64,
@@ -19,9 +19,10 @@ impl FromStr for FreshnessGoal {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let form = || format!("{text:?} is not a freshness goal; write one like 10ms=99.9%");
-        let (age, share) = text.split_once('=').ok_or_else(form)?;
-        let (age_ms, least) = (milliseconds(age)?, share_of(share).ok_or_else(form)?);
+        let malformed = || format!("{text:?} is not a freshness goal; write one like 10ms=99.9%");
+        let (age, share) = text.split_once('=').ok_or_else(malformed)?;
+        let age_ms = milliseconds(age)?;
+        let least = share_of(share).ok_or_else(malformed)?;
         Ok(Self(Goal::Fresh { age_ms, least }))
     }
 }
@@ -30,10 +31,11 @@ impl FromStr for LatencyGoal {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let form = || format!("{text:?} is not a latency goal; write one like p99.9=20ms");
-        let (percentile, most) = text.split_once('=').ok_or_else(form)?;
+        let malformed = || format!("{text:?} is not a latency goal; write one like p99.9=20ms");
+        let (percentile, most) = text.split_once('=').ok_or_else(malformed)?;
         let p = percentile.strip_prefix('p').and_then(share_of);
-        let (p, most_ms) = (p.ok_or_else(form)?, milliseconds(most)?);
+        let p = p.ok_or_else(malformed)?;
+        let most_ms = milliseconds(most)?;
         Ok(Self { p, most_ms })
     }
 }
@@ -50,7 +52,7 @@ impl LatencyGoal {
     }
 }
 
-/// Parses a percentage as a share above 0 and up to 1. Without the sign, a number up to 1 is a share.
+/// Parses a percentage into a share above 0 and up to 1. Without a percent sign, a number up to 1 is taken to be a share already.
 fn share_of(text: &str) -> Option<f64> {
     let number: f64 = text.strip_suffix('%').unwrap_or(text).trim().parse().ok()?;
     let is_share = number <= 1.0 && !text.contains('%');

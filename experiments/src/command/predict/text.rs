@@ -8,6 +8,7 @@ use tidemark_results::fit::HighestPercentile;
 use tidemark_stats::words::{count, level, milliseconds, number, percent, rate};
 
 impl PredictionView<'_> {
+    /// A table with a row for each R and W.
     pub(super) fn table(&self, cells: impl Iterator<Item = QuorumPrediction>) -> String {
         let heads = [
             "R  W",
@@ -21,15 +22,16 @@ impl PredictionView<'_> {
         let rows = cells.map(|cell| {
             let figures = match &cell.prediction {
                 None => vec![self.failure(&cell)],
-                Some(prediction) => self.figures_of(prediction).into(),
+                Some(prediction) => self.table_figures(prediction).into(),
             };
-            std::iter::once(pair(cell.quorums)).chain(figures)
+            std::iter::once(quorums_label(cell.quorums)).chain(figures)
         });
         let text = self.head("") + &table(heads, rows).text();
-        self.explained(text)
+        self.with_footnotes(text)
     }
 
-    fn figures_of(&self, prediction: &Prediction) -> [String; 6] {
+    /// The six figures of a row of the table.
+    fn table_figures(&self, prediction: &Prediction) -> [String; 6] {
         let latency = |times: &SortedTimes, known| {
             let [p50, p999] = [0.5, 0.999].map(|p| times.quantile(p));
             format!("{} / {}", number(p50), self.time(p999, known))
@@ -44,6 +46,7 @@ impl PredictionView<'_> {
         ]
     }
 
+    /// The detailed prediction for one R and W.
     pub(super) fn cell(&self, cell: &QuorumPrediction) -> String {
         let Quorums { r, w, .. } = cell.quorums;
         let mut text = self.head(&format!(", R = {r}, W = {w}"));
@@ -82,17 +85,17 @@ impl PredictionView<'_> {
             )],
         );
         text += MEANINGS;
-        self.explained(text)
+        self.with_footnotes(text)
     }
 
-    /// Which R and W meet the goals, and the cheapest among them.
+    /// A table of which R and W meet each goal, after a sentence about `best`, the cheapest or closest choice.
     pub(super) fn cheapest(
         &self,
         goals: &[Goal],
         choices: &[(Quorums, Option<QuorumChoice>)],
-        found: &QuorumChoice,
+        best: &QuorumChoice,
     ) -> String {
-        let Quorums { r, w, .. } = found.quorums;
+        let Quorums { r, w, .. } = best.quorums;
         let mut text = self.head("");
         let n = self.arguments.n;
         let condition = match self.arguments.down {
@@ -100,7 +103,7 @@ impl PredictionView<'_> {
             1 => "While one replica stays down".to_owned(),
             down => format!("While {down} replicas stay down"),
         };
-        text += &if found.meets_all() {
+        text += &if best.meets_all() {
             format!(
                 "{condition}, R = {r}, W = {w} is the cheapest for N = {n} that meets all goals.\n"
             )
@@ -117,12 +120,8 @@ impl PredictionView<'_> {
         }
         text.push('\n');
         let rows = choices.iter().map(|(quorums, choice)| {
-            let mark = if *quorums == found.quorums {
-                "> "
-            } else {
-                "  "
-            };
-            let name = format!("{mark}{}", pair(*quorums));
+            let mark = if *quorums == best.quorums { "> " } else { "  " };
+            let name = format!("{mark}{}", quorums_label(*quorums));
             let Some(choice) = choice else {
                 let cell = QuorumPrediction {
                     quorums: *quorums,
@@ -133,21 +132,24 @@ impl PredictionView<'_> {
             let reached = goals.iter().zip(&choice.reached).zip(&choice.missed);
             let cells = reached.map(|((goal, reached), missed)| {
                 let reached = match goal {
-                    Goal::Fresh { age_ms, .. } => percent(*reached) + self.star(*age_ms, W),
+                    Goal::Fresh { age_ms, .. } => {
+                        percent(*reached) + self.extrapolation_mark(*age_ms, W)
+                    }
                     Goal::Read { .. } => self.time(*reached, READ),
                     Goal::Write { .. } => self.time(*reached, WRITE),
                 };
-                let is_met = if *missed > 1.0 { "no " } else { "yes" };
-                format!("{reached}  {is_met}")
+                let verdict = if *missed > 1.0 { "no " } else { "yes" };
+                format!("{reached}  {verdict}")
             });
             std::iter::once(name).chain(cells).collect()
         });
-        let heads = std::iter::once("  R  W".to_owned()).chain(goals.iter().map(said));
+        let heads = std::iter::once("  R  W".to_owned()).chain(goals.iter().map(goal_heading));
         text += &table(heads, rows).text();
         text += "\ncheapest: the lowest R + W; ties go to the lowest sum of read and write p99.9\n";
-        self.explained(text)
+        self.with_footnotes(text)
     }
 
+    /// The heading: latencies, N, the model's options and its assumptions. `quorums` is inserted after N.
     fn head(&self, quorums: &str) -> String {
         let coordinator = match self.arguments.coordinator {
             CoordinatorArgument::Gateway => "gateways coordinate",
@@ -168,6 +170,7 @@ impl PredictionView<'_> {
         )
     }
 
+    /// Says which requests fail because too few replicas are up.
     fn failure(&self, cell: &QuorumPrediction) -> String {
         let up = self.arguments.up();
         let failing = cell.failing(up).unwrap_or_default();
@@ -177,22 +180,27 @@ impl PredictionView<'_> {
         )
     }
 
+    /// The share of fresh reads at this age of a write, with its interval.
     fn fresh(&self, prediction: &Prediction, age_ms: f64) -> String {
-        rate(&prediction.visible.rate_up_to(age_ms)) + self.star(age_ms, W)
+        rate(&prediction.visible.rate_up_to(age_ms)) + self.extrapolation_mark(age_ms, W)
     }
 
+    /// Formats a time, marked if it is extrapolated.
     fn time(&self, ms: f64, known: fn(&HighestPercentile) -> f64) -> String {
-        milliseconds(ms) + self.star(ms, known)
+        milliseconds(ms) + self.extrapolation_mark(ms, known)
     }
 
-    /// Marks a time that rests on latencies beyond the highest given percentile.
-    fn star(&self, ms: f64, known: fn(&HighestPercentile) -> f64) -> &'static str {
-        let is_beyond = self.known.is_some_and(|all| ms > known(&all));
+    /// A star if `ms` lies beyond the highest given percentile, of which `known` picks the relevant latency.
+    fn extrapolation_mark(&self, ms: f64, known: fn(&HighestPercentile) -> f64) -> &'static str {
+        let is_beyond = self.known.is_some_and(|highest| ms > known(&highest));
         if is_beyond { "*" } else { "" }
     }
 
-    fn explained(&self, mut text: String) -> String {
-        if let Some(known) = self.known.filter(|_| text.contains('*')) {
+    /// Appends the notes on extrapolation and on replicas that are down, where they apply.
+    fn with_footnotes(&self, mut text: String) -> String {
+        if let Some(known) = self.known
+            && text.contains('*')
+        {
             text += &format!("* extrapolated beyond p{}\n", known.percent);
         }
         if self.arguments.down > 0 && !text.contains(RETURNING) {
@@ -202,11 +210,12 @@ impl PredictionView<'_> {
     }
 }
 
-fn pair(Quorums { r, w, .. }: Quorums) -> String {
+fn quorums_label(Quorums { r, w, .. }: Quorums) -> String {
     format!("{r}{w:>3}")
 }
 
-fn said(goal: &Goal) -> String {
+/// A goal as the heading of a column, like `reads p99 ≤ 20 ms`.
+fn goal_heading(goal: &Goal) -> String {
     let latency = |what, p: f64, most_ms| {
         format!("{what} p{} ≤ {}", number(p * 100.0), milliseconds(most_ms))
     };
@@ -219,6 +228,7 @@ fn said(goal: &Goal) -> String {
     }
 }
 
+// These pick the latency beyond which a time is extrapolated: for reads, for writes, and for visibility (W in WARS).
 const READ: fn(&HighestPercentile) -> f64 = |known| known.read_ms;
 const WRITE: fn(&HighestPercentile) -> f64 = |known| known.write_ms;
 const W: fn(&HighestPercentile) -> f64 = |known| known.w_ms;

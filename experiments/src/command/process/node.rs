@@ -49,11 +49,12 @@ pub(super) struct PlanNodeArguments {
     rest: Option<SocketAddr>,
 }
 
+/// Runs one node until it is interrupted.
 pub(super) fn run(node: PlanNodeArguments) -> anyhow::Result<ExitCode> {
     let (_, plan) = node.deployed.load()?;
     let id = node.id;
     let peers = match node.join {
-        Some(it) if it.port() == 0 => {
+        Some(address) if address.port() == 0 => {
             bail!("--join has port 0; give the port that a node listens on")
         }
         Some(_) if id.role() == Role::Node => BTreeMap::new(),
@@ -103,15 +104,16 @@ pub(super) fn run(node: PlanNodeArguments) -> anyhow::Result<ExitCode> {
         let mut fronts = Vec::new();
         for (protocol, given) in [(Protocol::Redis, node.redis), (Protocol::Rest, node.rest)] {
             let is_chosen = plan.front.protocols.contains(&protocol);
-            let any = SocketAddr::new(address.ip(), 0);
-            if let Some(wanted) = given.or(is_chosen.then_some(any)) {
+            let any_port = SocketAddr::new(address.ip(), 0);
+            if let Some(wanted) = given.or(is_chosen.then_some(any_port)) {
                 let (front, address) = bind(wanted).await?;
                 writeln!(text, "{id} serves {} on {address}", protocol.name())?;
                 fronts.push((protocol, front));
             }
         }
         let ready = || print(&text);
-        let (conditions, shared) = (SharedConditions::default(), Some(Arc::clone(&discovery)));
+        let conditions = SharedConditions::default();
+        let shared = Some(Arc::clone(&discovery));
         let served = child::node(
             listener,
             fronts,
@@ -130,10 +132,10 @@ pub(super) fn run(node: PlanNodeArguments) -> anyhow::Result<ExitCode> {
     })
 }
 
-/// Makes a node a member, and says so. Returns only if it cannot say so.
+/// Has the node join the cluster, and prints the result. Afterwards it never returns, unless printing fails.
 async fn join(discovery: &Discovery, id: NodeId) -> anyhow::Result<()> {
-    let waits = |reason: &str| eprintln!("{id} waits to join: {reason}");
-    print(&match discovery.join(waits).await {
+    let on_wait = |reason: &str| eprintln!("{id} waits to join: {reason}");
+    print(&match discovery.join(on_wait).await {
         Some(members) => format!("{id} is a member; the members are {}\n", members.join(", ")),
         None => format!(
             "{id} is not a member, because its join was cancelled; restart it to try again\n"
@@ -142,7 +144,7 @@ async fn join(discovery: &Discovery, id: NodeId) -> anyhow::Result<()> {
     std::future::pending().await
 }
 
-/// Checks that each other member of the plan has one address, and returns these.
+/// Checks that `peers` has exactly one address for each other member of the plan, and returns the addresses by node.
 fn links(
     plan: &Plan,
     id: NodeId,

@@ -18,7 +18,7 @@ use tidemark_stats::words::count;
 #[group(requires = "exercise")]
 pub(super) struct WorkloadArguments {
     /// The number of nodes, which are named from n0; 5 by default.
-    #[arg(long, value_name = "NUMBER", value_parser = up_to(MOST_NODES))]
+    #[arg(long, value_name = "NUMBER", value_parser = up_to(MAX_NODES))]
     node_count: Option<usize>,
     /// The names of the nodes, with commas between them, unless --node-count is given.
     #[arg(long, short, alias = "node", value_name = "NAMES", value_delimiter = ',', value_parser = name)]
@@ -27,13 +27,13 @@ pub(super) struct WorkloadArguments {
     #[arg(long, default_value = "60", value_name = "SECONDS", value_parser = seconds)]
     time_limit: Duration,
     /// Operations per second, of all clients together.
-    #[arg(long, default_value = "5", value_parser = |text: &str| number(text, MOST_OPERATIONS))]
+    #[arg(long, default_value = "5", value_parser = |text: &str| number(text, MAX_OPERATIONS))]
     rate: f64,
     /// The number of clients; 2n means two for each node.
     #[arg(long, default_value = "1n", value_name = "NUMBER", value_parser = concurrency)]
     concurrency: (usize, bool),
     /// The mean delay of messages between nodes and services.
-    #[arg(long, default_value = "0", value_name = "MILLISECONDS", value_parser = |text: &str| number(text, LONGEST_S * 1e3))]
+    #[arg(long, default_value = "0", value_name = "MILLISECONDS", value_parser = |text: &str| number(text, MAX_SECONDS * 1e3))]
     latency: f64,
     /// How that delay is distributed: constant, uniform or exponential.
     #[arg(long, default_value = "constant", value_name = "NAME", value_parser = one_of(DISTRIBUTIONS))]
@@ -55,7 +55,7 @@ pub(super) struct WorkloadArguments {
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = Isolation::named)]
     consistency_models: Vec<Isolation>,
     /// The number of keys that kafka and transactions use at a time.
-    #[arg(long, default_value_t = 10, value_name = "NUMBER", value_parser = up_to(MOST_CLIENTS))]
+    #[arg(long, default_value_t = 10, value_name = "NUMBER", value_parser = up_to(MAX_CLIENTS))]
     key_count: usize,
     /// The most reads and writes in a transaction.
     #[arg(long, default_value_t = 4, value_name = "NUMBER", value_parser = up_to(1_000))]
@@ -84,20 +84,21 @@ pub(super) struct WorkloadArguments {
 }
 
 impl WorkloadArguments {
-    /// `None` if the command line leaves it open.
+    /// Whether to measure the time to converge; `None` if neither `--probes` nor `--no-probes` is given.
     pub(super) fn probes(&self) -> Option<bool> {
         (self.probes || self.no_probes).then_some(self.probes)
     }
 
-    /// What to add when nodes do not pass.
+    /// The advice to print when a test does not pass; empty if the user chose the nodes.
     pub(super) fn hint(&self) -> &'static str {
         if self.node_count.is_none() && self.nodes.is_empty() {
-            DEFAULT_NAMES
+            DEFAULT_NAMES_HINT
         } else {
             ""
         }
     }
 
+    /// Checks the arguments against their limits, and converts them to the settings of a test.
     pub(super) fn settings(&self, seed: u64, init_timeout: Duration) -> anyhow::Result<Settings> {
         let nodes = match (self.node_count, &self.nodes[..]) {
             (None, named @ [_, ..]) => named.to_vec(),
@@ -106,23 +107,28 @@ impl WorkloadArguments {
                 .collect(),
         };
         ensure!(
-            nodes.len() as u64 <= MOST_NODES,
-            "there are {} nodes, but the limit is {MOST_NODES}",
+            nodes.len() as u64 <= MAX_NODES,
+            "there are {} nodes, but the limit is {MAX_NODES}",
             nodes.len()
         );
         let mut seen = BTreeSet::new();
         if let Some(name) = nodes.iter().find(|name| !seen.insert(*name)) {
             bail!("two nodes have the name {name:?}");
         }
-        let concurrency = self.concurrency.0 * if self.concurrency.1 { nodes.len() } else { 1 };
+        let (clients, is_per_node) = self.concurrency;
+        let concurrency = if is_per_node {
+            clients * nodes.len()
+        } else {
+            clients
+        };
         ensure!(
-            concurrency as u64 <= MOST_CLIENTS,
-            "--concurrency asks for {concurrency} clients, but the limit is {MOST_CLIENTS}"
+            concurrency as u64 <= MAX_CLIENTS,
+            "--concurrency asks for {concurrency} clients, but the limit is {MAX_CLIENTS}"
         );
         ensure!(
-            self.rate * self.time_limit.as_secs_f64() <= MOST_OPERATIONS,
+            self.rate * self.time_limit.as_secs_f64() <= MAX_OPERATIONS,
             "--rate and --time-limit ask for more than {} operations, which is the limit",
-            count(MOST_OPERATIONS as u64)
+            count(MAX_OPERATIONS as u64)
         );
         ensure!(
             self.nemesis_interval >= Duration::from_millis(100),
@@ -154,49 +160,55 @@ impl WorkloadArguments {
     }
 }
 
+/// Parses a number of seconds, without a unit.
 pub(super) fn seconds(text: &str) -> Result<Duration, String> {
-    number(text, LONGEST_S).map(Duration::from_secs_f64)
+    number(text, MAX_SECONDS).map(Duration::from_secs_f64)
 }
 
-fn number(text: &str, most: f64) -> Result<f64, String> {
-    let number = text.parse().ok().filter(|it| (0.0..=most).contains(it));
-    number.ok_or_else(|| format!("write a number from 0 to {most}, without a unit"))
+/// Parses a number from 0 to `max`.
+fn number(text: &str, max: f64) -> Result<f64, String> {
+    let number = text
+        .parse()
+        .ok()
+        .filter(|number| (0.0..=max).contains(number));
+    number.ok_or_else(|| format!("write a number from 0 to {max}, without a unit"))
 }
 
-fn up_to(most: u64) -> RangedU64ValueParser<usize> {
-    RangedU64ValueParser::new().range(1..=most)
+/// Accepts a whole number from 1 to `max`.
+fn up_to(max: u64) -> RangedU64ValueParser<usize> {
+    RangedU64ValueParser::new().range(1..=max)
 }
 
-/// A number, and whether it is for each node.
+/// Parses `--concurrency`. Returns the number of clients, and true if that number is per node, as in `2n`.
 fn concurrency(text: &str) -> Result<(usize, bool), String> {
-    let each = text.strip_suffix('n');
-    let number = each
+    let per_node = text.strip_suffix('n');
+    let number = per_node
         .unwrap_or(text)
         .parse()
         .ok()
-        .filter(|it| (1..=MOST_CLIENTS as usize).contains(it));
+        .filter(|number| (1..=MAX_CLIENTS as usize).contains(number));
     let number = number.ok_or_else(|| {
-        format!("write a number from 1 to {MOST_CLIENTS}, or one for each node, like 2n")
+        format!("write a number from 1 to {MAX_CLIENTS}, or one for each node, like 2n")
     })?;
-    Ok((number, each.is_some()))
+    Ok((number, per_node.is_some()))
 }
 
+/// Parses the name of a node.
 fn name(text: &str) -> Result<String, String> {
     let name = text.trim();
     let is_plain = name
         .chars()
-        .all(|it| it.is_ascii_alphanumeric() || "-_.".contains(it));
-    match name {
-        _ if is_client(name) || name == SIMULATOR || SERVICES.contains(&name) => {
-            Err("that is the name of a client or a service".to_owned())
-        }
-        _ if !is_plain || !(1..=64).contains(&name.len()) => {
-            Err("a name has 1 to 64 letters, digits, dashes, underscores and dots".to_owned())
-        }
-        _ => Ok(name.to_owned()),
+        .all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter));
+    if is_client(name) || name == SIMULATOR || SERVICES.contains(&name) {
+        return Err("that is the name of a client or a service".to_owned());
     }
+    if !is_plain || !(1..=64).contains(&name.len()) {
+        return Err("a name has 1 to 64 letters, digits, dashes, underscores and dots".to_owned());
+    }
+    Ok(name.to_owned())
 }
 
+/// A parser that accepts the names in `choices`, and returns the value beside the name.
 fn one_of<T: Copy + Sync>(
     choices: &'static [(&str, T)],
 ) -> impl Fn(&str) -> Result<T, String> + Clone {
@@ -204,7 +216,7 @@ fn one_of<T: Copy + Sync>(
         let chosen = choices.iter().find(|(name, _)| *name == text.trim());
         let names = || Vec::from_iter(choices.iter().map(|(name, _)| *name)).join(", ");
         chosen
-            .map(|(_, it)| *it)
+            .map(|(_, value)| *value)
             .ok_or_else(|| format!("that is not offered; choose from: {}", names()))
     }
 }
@@ -223,8 +235,8 @@ const TOPOLOGIES: &[(&str, Topology)] = &[
     ("tree4", Topology::Tree(4)),
     ("total", Topology::Total),
 ];
-const DEFAULT_NAMES: &str = "The nodes are named n0 to n4. Without --node-count, Maelstrom names them n1 to n5; for those names, add --nodes n1,n2,n3,n4,n5.\n";
-const MOST_NODES: u64 = 200;
-const MOST_CLIENTS: u64 = 10_000;
-const MOST_OPERATIONS: f64 = 1e7;
-const LONGEST_S: f64 = 86_400.0;
+const DEFAULT_NAMES_HINT: &str = "The nodes are named n0 to n4. Without --node-count, Maelstrom names them n1 to n5; for those names, add --nodes n1,n2,n3,n4,n5.\n";
+const MAX_NODES: u64 = 200;
+const MAX_CLIENTS: u64 = 10_000;
+const MAX_OPERATIONS: f64 = 1e7;
+const MAX_SECONDS: f64 = 86_400.0;
