@@ -35,7 +35,7 @@ impl DataType for Idea {
     /// Replies with the number of members.
     fn apply(&mut self, command: Command, author: Author) -> Result<Vec<Bytes>, String> {
         let (Command::Add(member) | Command::Remove(member)) = &command;
-        self.additions.retain(|it| it.member != *member);
+        self.additions.retain(|addition| addition.member != *member);
         if let Command::Add(member) = command {
             let number = self.seen.entry(author.actor).or_default();
             *number += 1;
@@ -57,8 +57,10 @@ impl Crdt for Idea {
     fn merge(&mut self, mut other: Self) {
         // A state that has seen an addition but lacks it has removed it.
         self.additions
-            .retain(|it| other.additions.contains(it) || !it.is_in(&other.seen));
-        other.additions.retain(|it| !it.is_in(&self.seen));
+            .retain(|addition| other.additions.contains(addition) || !addition.is_in(&other.seen));
+        other
+            .additions
+            .retain(|addition| !addition.is_in(&self.seen));
         self.additions.extend(other.additions);
         for (actor, number) in other.seen {
             let seen = self.seen.entry(actor).or_default();
@@ -69,12 +71,16 @@ impl Crdt for Idea {
 
 impl Idea {
     fn members(&self) -> BTreeSet<Bytes> {
-        let members = self.additions.iter().map(|it| it.member.clone().into());
+        let members = self
+            .additions
+            .iter()
+            .map(|addition| addition.member.clone().into());
         members.collect()
     }
 }
 
 impl Addition {
+    /// True if the version vector `seen` covers this addition.
     fn is_in(&self, seen: &BTreeMap<u64, u64>) -> bool {
         seen.get(&self.actor) >= Some(&self.number)
     }

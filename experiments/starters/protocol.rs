@@ -33,8 +33,13 @@ impl Default for Options {
 impl StrategyOptions for Options {
     fn check(&self) -> Result<(), String> {
         let Self { n, r, w } = *self;
-        match [("r", r), ("w", w)].into_iter().find(|(_, it)| *it > n) {
-            Some((name, it)) => Err(format!("{name} is {it}, but n is {n}; choose 1 to {n}")),
+        match [("r", r), ("w", w)]
+            .into_iter()
+            .find(|(_, quorum)| *quorum > n)
+        {
+            Some((name, quorum)) => {
+                Err(format!("{name} is {quorum}, but n is {n}; choose 1 to {n}"))
+            }
             None => Ok(()),
         }
     }
@@ -55,11 +60,13 @@ pub(crate) struct Idea {
     pending: BTreeMap<OperationId, PendingRequest>,
 }
 
+/// A client's request that waits for its quorum.
 struct PendingRequest {
     request: Request<Idea>,
     since: Duration,
-    /// The network may duplicate messages, so a count would not do.
+    /// The replicas that have answered. The network may duplicate messages, so a count would not do.
     answered: Vec<NodeId>,
+    /// The version to write, or the latest version that the read has found so far.
     latest: Option<Version<u64>>,
 }
 
@@ -68,7 +75,7 @@ type Node<'a> = ProtocolNode<'a, Idea>;
 impl Protocol for Idea {
     type Options = Options;
     type Message = Message;
-    /// A timestamp.
+    /// A version's clock is a timestamp.
     type Clock = u64;
     type Token = ();
 
@@ -135,12 +142,13 @@ impl Protocol for Idea {
 
     fn on_timer(&mut self, node: &mut Node<'_>, _: u64) {
         self.pending
-            .retain(|_, it| it.since + FORGET_AFTER > node.now());
+            .retain(|_, pending| pending.since + FORGET_AFTER > node.now());
         node.set_timer(FORGET_AFTER, 0);
     }
 }
 
 impl Idea {
+    /// Counts a replica's answer, and replies to the client once the quorum is reached.
     fn on_answer(
         &mut self,
         node: &mut Node<'_>,
@@ -151,7 +159,7 @@ impl Idea {
         let Some(pending) = self
             .pending
             .get_mut(&id)
-            .filter(|it| !it.answered.contains(&from))
+            .filter(|pending| !pending.answered.contains(&from))
         else {
             return;
         };
@@ -171,9 +179,10 @@ impl Idea {
     }
 }
 
+/// The sort key of a version: its timestamp, with ties broken by the write's id. No version sorts first.
 fn order(version: Option<&Version<u64>>) -> Option<(u64, OperationId)> {
-    version.map(|it| (it.clock, it.write))
+    version.map(|version| (version.clock, version.write))
 }
 
-/// No client waits this long.
+/// When a request without a quorum is dropped. No client waits this long.
 const FORGET_AFTER: Duration = Duration::from_secs(60);

@@ -37,9 +37,9 @@ pub(crate) enum Message {
 /// What a node keeps in memory.
 pub(crate) struct Idea {
     period: Duration,
-    /// At the last push.
+    /// The members at the time of the last push.
     members: Vec<NodeId>,
-    /// The keys that another replica may lack.
+    /// Pairs of a replica and a key whose latest versions it may lack.
     unconfirmed: BTreeSet<(NodeId, Bytes)>,
 }
 
@@ -65,13 +65,16 @@ impl Repair for Idea {
     }
 
     fn on_change(&mut self, node: &mut Node<'_>, key: &Bytes) {
-        let others = node.replicas(key).into_iter().filter(|it| *it != node.id());
+        let others = node
+            .replicas(key)
+            .into_iter()
+            .filter(|replica| *replica != node.id());
         self.unconfirmed
             .extend(others.map(|replica| (replica, key.clone())));
     }
 
     fn on_timer(&mut self, node: &mut Node<'_>, _: u64) {
-        // After a start nothing is confirmed, and with other members a key may have other replicas.
+        // After a restart nothing counts as confirmed, and after a membership change a key may have other replicas.
         if self.members != node.nodes() {
             self.members = node.nodes();
             for key in node.keys() {
@@ -104,7 +107,7 @@ impl Repair for Idea {
                     if held != versions {
                         self.unconfirmed.insert((from, key.clone()));
                     }
-                    // A full disk stores nothing.
+                    // Confirm only what was really stored: a full disk stores nothing.
                     if node.join(&held, &versions) == held {
                         confirmed.push((key, versions.digest()));
                     }

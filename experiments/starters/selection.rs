@@ -1,4 +1,4 @@
-//! A first replica selection: a read asks the replicas that have the fewest reads of this coordinator to answer.
+//! A first replica selection: a read asks the replicas at which this coordinator has the fewest outstanding reads.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -22,8 +22,8 @@ impl Selection for Idea {
     }
 
     fn rank(&mut self, node: &mut Node<'_, ()>, _: &Bytes, candidates: &mut [Candidate]) {
-        // The sort is stable, so chance breaks ties.
+        // The sort is stable, so shuffling first breaks ties at random.
         node.shuffle(candidates);
-        candidates.sort_by_key(|it| it.outstanding);
+        candidates.sort_by_key(|candidate| candidate.outstanding);
     }
 }

@@ -13,6 +13,7 @@ pub(crate) struct Options {}
 
 impl StrategyOptions for Options {}
 
+/// A version's clock: its own write, and every write that it supersedes.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct CausalHistory {
     write: OperationId,
@@ -37,8 +38,8 @@ impl Versioning for Idea {
     fn stamp(&mut self, write: NewWrite<CausalHistory>) -> CausalHistory {
         let read = write.context.into_iter();
         let mut past =
-            BTreeSet::from_iter(read.flat_map(|it| it.past.into_iter().chain([it.write])));
-        // A retry may have read what its first attempt led to.
+            BTreeSet::from_iter(read.flat_map(|clock| clock.past.into_iter().chain([clock.write])));
+        // A retry may have read a version that descends from its own first attempt.
         if past.contains(&write.id) {
             past.clear();
         }

@@ -7,8 +7,8 @@
 //! Departs from both:
 //! - There is no rate control and no backpressure, because a selection cannot hold a read back.
 //! - A replica's feedback is a message of its own, and no part of the response.
-//! - A replica reports how long its inputs wait. The service time is an option, and the queue's length follows from the two. There,
-//!   a replica measures and reports both its service time and its queue's length.
+//! - A replica reports only how long its inputs wait. The service time is an option, and the queue's length follows from the two. In the
+//!   authors' code, a replica measures and reports both.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -45,9 +45,10 @@ impl Default for Options {
 
 impl StrategyOptions for Options {
     fn check(&self) -> Result<(), String> {
-        match self.service_time.0.is_zero() {
-            true => Err("service_time is 0s, so a queue would have no length".to_owned()),
-            false => Ok(()),
+        if self.service_time.0.is_zero() {
+            Err("service_time is 0s, so a queue would have no length".to_owned())
+        } else {
+            Ok(())
         }
     }
 }
@@ -57,17 +58,19 @@ pub(crate) enum Message {
     Feedback { queue_delay_us: u64 },
 }
 
+/// The state of one coordinator: what it has learned about each replica.
 pub(crate) struct C3 {
     options: Options,
     replicas: BTreeMap<NodeId, MovingAverages>,
 }
 
 // Departs from absim, where an average starts at its first sample. These start at 0, as in the authors' Cassandra.
+/// The exponentially weighted moving averages for one replica.
 #[derive(Clone, Copy, Default)]
 struct MovingAverages {
-    /// R̄ in the score.
+    /// The response time: R̄ in the score.
     response_time_s: f64,
-    /// q̄ in the score.
+    /// The length of the replica's queue: q̄ in the score.
     queue_size: f64,
     answered_at: Duration,
 }
@@ -86,9 +89,11 @@ impl Selection for C3 {
     fn rank(&mut self, node: &mut Node<'_, Message>, _: &Bytes, candidates: &mut [Candidate]) {
         // Departs from absim, which forgets nothing: a selection cannot send extra reads to learn that a replica is fast again.
         let oldest = node.now().saturating_sub(self.options.forget_after.0);
-        self.replicas.retain(|_, it| it.answered_at >= oldest);
+        self.replicas
+            .retain(|_, averages| averages.answered_at >= oldest);
+        // The sort is stable, so shuffling first breaks ties at random.
         node.shuffle(candidates);
-        candidates.sort_by(|one, other| self.score(one).total_cmp(&self.score(other)));
+        candidates.sort_by(|left, right| self.score(left).total_cmp(&self.score(right)));
     }
 
     fn on_response(&mut self, node: &mut Node<'_, Message>, replica: NodeId, latency: Duration) {
@@ -119,15 +124,16 @@ impl Selection for C3 {
 }
 
 impl C3 {
-    /// Ψ = R̄ − 1/μ + q̂³/μ, with q̂ = 1 + outstanding · w + q̄. 1/μ is `service_time`, and w is `coordinators`.
+    /// A replica's score, where lower is better: Ψ = R̄ − 1/μ + q̂³/μ, with q̂ = 1 + outstanding · w + q̄. 1/μ is `service_time`, and w is
+    /// `coordinators`.
     fn score(&self, replica: &Candidate) -> f64 {
         // Departs from the authors' code, where a replica without averages scores 0. Here its outstanding reads count, or a replica
         // that was forgotten because it is silent would get every read.
-        let known = self.replicas.get(&replica.id).copied().unwrap_or_default();
+        let averages = self.replicas.get(&replica.id).copied().unwrap_or_default();
         let queue = 1.0
             + replica.outstanding as f64 * f64::from(self.options.coordinators)
-            + known.queue_size;
+            + averages.queue_size;
         let service_time_s = self.options.service_time.0.as_secs_f64();
-        known.response_time_s - service_time_s + queue * queue * queue * service_time_s
+        averages.response_time_s - service_time_s + queue * queue * queue * service_time_s
     }
 }

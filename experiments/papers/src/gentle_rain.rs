@@ -52,54 +52,71 @@ impl StrategyOptions for Options {}
 
 /// Nanoseconds on a hybrid clock.
 type Time = u64;
+/// A key, and the version that was written to it.
 type Update = (Bytes, Version<Time>);
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Message {
-    /// `previous` is the time of the sender's last update to this node.
-    Replicate {
-        previous: Time,
-        update: Update,
-    },
-    /// `received` confirms the receiver's updates up to that time.
+    /// An update for a remote replica. `previous` is the time of the sender's last update to that replica.
+    Replicate { previous: Time, update: Update },
+    /// Says that the sender has no further update up to `time`. `received` confirms the receiver's updates up to that time.
     Heartbeat {
         previous: Time,
         time: Time,
         received: Time,
     },
+    /// The time up to which the sender has heard from all remote nodes. Sent within a site.
     LocalStableTime(Time),
 }
 
-/// What a client depends on.
+/// A client's token: what its later operations depend on.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Session {
+    /// The latest timestamp that the client has read or written.
     dependency_time: Time,
+    /// The global stable time at `node`, when that node answered.
     stable_time: Time,
-    /// The node that it last used. Its stable time holds only in that node's site.
+    /// The node that the client last used. `stable_time` holds only in that node's site.
     node: NodeId,
 }
 
 /// What must survive a crash, besides the updates that are hidden or unconfirmed.
 #[derive(Default, Serialize, Deserialize)]
 struct Clocks {
+    /// This node's hybrid clock.
     own: Time,
     global_stable_time: Time,
     /// The version vector: all updates of a remote node up to its time are here.
     received: BTreeMap<NodeId, Time>,
 }
 
+/// An update that a remote node has not confirmed yet.
+struct UnconfirmedUpdate {
+    update: Update,
+    last_sent: Duration,
+}
+
+/// An update or a heartbeat from a remote node.
+struct RemoteMessage {
+    /// The time of the update that must be applied before this message.
+    previous: Time,
+    /// `None` for a heartbeat.
+    update: Option<Update>,
+}
+
+/// The protocol's state on one node.
 pub(crate) struct GentleRain {
     options: Options,
     clocks: Clocks,
-    /// Of the other nodes of this site.
+    /// The latest local stable time of each other node in this site.
     local_stable_times: BTreeMap<NodeId, Time>,
-    /// For each remote node, by time: the updates that it has not confirmed, each with when it was last sent.
-    unconfirmed: BTreeMap<NodeId, BTreeMap<Time, (Update, Duration)>>,
-    /// For each remote node, by time: the messages that have overtaken an update, each with its `previous`.
-    early: BTreeMap<NodeId, BTreeMap<Time, (Time, Option<Update>)>>,
+    /// For each remote node, the updates that it has not confirmed, by their time.
+    unconfirmed: BTreeMap<NodeId, BTreeMap<Time, UnconfirmedUpdate>>,
+    /// For each remote node, the messages that have overtaken an earlier update, by their time.
+    early: BTreeMap<NodeId, BTreeMap<Time, RemoteMessage>>,
     /// Remote updates that are not stable yet.
     hidden: BTreeMap<(Time, NodeId), Update>,
-    /// Requests of clients from other sites, and when they came.
+    /// Requests that wait for the stable time to reach their dependencies, each with its time of arrival.
     waiting: Vec<(Request<Self>, Duration)>,
 }
 
@@ -120,17 +137,23 @@ impl Protocol for GentleRain {
     }
 
     fn start(options: Options, node: &mut Node<'_>) -> Self {
-        let (near, far): (Vec<_>, Vec<_>) =
-            node.nodes().into_iter().partition(|it| is_near(node, *it));
-        let mut clocks: Clocks = node.saved("clocks").pop().unwrap_or_default().1;
-        let mut unconfirmed = BTreeMap::from_iter(far.iter().map(|it| (*it, BTreeMap::new())));
+        let (local_nodes, remote_nodes): (Vec<_>, Vec<_>) = node
+            .nodes()
+            .into_iter()
+            .partition(|peer| is_in_own_site(node, *peer));
+        let (_, mut clocks) = node.saved::<Clocks>("clocks").pop().unwrap_or_default();
+        let mut unconfirmed =
+            BTreeMap::from_iter(remote_nodes.iter().map(|peer| (*peer, BTreeMap::new())));
         for (_, (to, update)) in node.saved::<(NodeId, Update)>("unconfirmed/") {
-            unconfirmed
-                .entry(to)
-                .or_default()
-                .insert(update.1.clock, (update, Duration::ZERO));
+            unconfirmed.entry(to).or_default().insert(
+                time_of(&update),
+                UnconfirmedUpdate {
+                    update,
+                    last_sent: Duration::ZERO,
+                },
+            );
         }
-        for remote in far {
+        for remote in remote_nodes {
             clocks.received.entry(remote).or_default();
         }
         let hidden = node.saved::<(NodeId, Update)>("hidden/").into_iter();
@@ -139,15 +162,15 @@ impl Protocol for GentleRain {
         Self {
             options,
             clocks,
-            local_stable_times: near
+            local_stable_times: local_nodes
                 .into_iter()
-                .filter(|it| *it != node.id())
-                .map(|it| (it, 0))
+                .filter(|peer| *peer != node.id())
+                .map(|peer| (peer, 0))
                 .collect(),
             unconfirmed,
             early: BTreeMap::new(),
             hidden: hidden
-                .map(|(_, (from, update))| ((update.1.clock, from), update))
+                .map(|(_, (from, update))| ((time_of(&update), from), update))
                 .collect(),
             waiting: Vec::new(),
         }
@@ -157,12 +180,22 @@ impl Protocol for GentleRain {
         let replica = node
             .replicas(&request.key)
             .into_iter()
-            .find(|it| is_near(node, *it));
-        if let Some(replica) = replica.filter(|it| *it != node.id()) {
+            .find(|replica| is_in_own_site(node, *replica));
+        if let Some(replica) = replica.filter(|replica| *replica != node.id()) {
             return node.forward(request, replica);
         }
-        let own = request.tokens.iter().filter(|it| is_near(node, it.node));
-        self.stabilize(node, own.map(|it| it.stable_time).max().unwrap_or(0));
+        // A stable time that the client learned in this site holds for this node too.
+        let local_tokens = request
+            .tokens
+            .iter()
+            .filter(|token| is_in_own_site(node, token.node));
+        self.stabilize(
+            node,
+            local_tokens
+                .map(|token| token.stable_time)
+                .max()
+                .unwrap_or(0),
+        );
         self.waiting.push((request, node.now()));
         self.serve_waiting(node);
     }
@@ -170,7 +203,9 @@ impl Protocol for GentleRain {
     fn on_message(&mut self, node: &mut Node<'_>, from: NodeId, message: Message) {
         match message {
             Message::Replicate { previous, update } => {
-                self.receive(node, from, update.1.clock, (previous, Some(update)))
+                let time = time_of(&update);
+                let update = Some(update);
+                self.receive(node, from, time, RemoteMessage { previous, update });
             }
             Message::Heartbeat {
                 previous,
@@ -181,7 +216,15 @@ impl Protocol for GentleRain {
                 for (time, _) in unconfirmed.extract_if(..=received, |_, _| true) {
                     node.forget(&format!("unconfirmed/{from}/{time}"));
                 }
-                self.receive(node, from, time, (previous, None));
+                self.receive(
+                    node,
+                    from,
+                    time,
+                    RemoteMessage {
+                        previous,
+                        update: None,
+                    },
+                );
             }
             Message::LocalStableTime(time) => {
                 let known = self.local_stable_times.entry(from).or_default();
@@ -190,15 +233,16 @@ impl Protocol for GentleRain {
         }
     }
 
+    /// Resends unconfirmed updates, sends heartbeats, and advances the stable time.
     fn on_timer(&mut self, node: &mut Node<'_>, _: u64) {
         // Departs from DKVF, which has one period for heartbeats and another for the stable time.
         let time = self.tick(node, 0);
         for (&to, unconfirmed) in &mut self.unconfirmed {
-            // The receiver has all before the first one.
+            // The receiver has confirmed every update before the first unconfirmed one, so that one waits for nothing.
             let mut previous = 0;
-            for (time, (update, sent)) in unconfirmed {
-                if *sent + self.options.retry.0 <= node.now() {
-                    *sent = node.now();
+            for (time, UnconfirmedUpdate { update, last_sent }) in unconfirmed {
+                if *last_sent + self.options.retry.0 <= node.now() {
+                    *last_sent = node.now();
                     node.send(
                         to,
                         &Message::Replicate {
@@ -236,26 +280,26 @@ impl Protocol for GentleRain {
 }
 
 impl GentleRain {
+    /// Serves each waiting request whose dependencies are visible in this site, and drops those that have waited too long.
     fn serve_waiting(&mut self, node: &mut Node<'_>) {
         for (request, since) in std::mem::take(&mut self.waiting) {
             let stable_time = self.clocks.global_stable_time;
-            if request
-                .tokens
-                .iter()
-                .all(|it| is_near(node, it.node) || it.dependency_time <= stable_time)
-            {
+            if request.tokens.iter().all(|token| {
+                is_in_own_site(node, token.node) || token.dependency_time <= stable_time
+            }) {
                 self.serve(node, &request);
-            } else if node.now() < since + LONGEST_WAIT {
+            } else if node.now() < since + MAX_WAIT {
                 self.waiting.push((request, since));
             }
         }
     }
 
+    /// Carries out a read or a write, and replies with the client's new token.
     fn serve(&mut self, node: &mut Node<'_>, request: &Request<Self>) {
         let dependency_time = request
             .tokens
             .iter()
-            .map(|it| it.dependency_time)
+            .map(|token| token.dependency_time)
             .max()
             .unwrap_or(0);
         let versions = if request.is_read() {
@@ -266,13 +310,14 @@ impl GentleRain {
                 request.version(self.tick(node, dependency_time)),
             );
             self.replicate(node, &update);
-            show(node, &update);
-            vec![update.1]
+            make_visible(node, &update);
+            let (_, version) = update;
+            vec![version]
         };
         let session = Session {
             dependency_time: versions
                 .iter()
-                .map(|it| it.clock)
+                .map(|version| version.clock)
                 .fold(dependency_time, Time::max),
             stable_time: self.clocks.global_stable_time,
             node: node.id(),
@@ -280,14 +325,20 @@ impl GentleRain {
         node.reply_with_token(request, &versions, &session);
     }
 
+    /// Sends a local update to the key's remote replicas, and keeps it until they confirm it.
     fn replicate(&mut self, node: &mut Node<'_>, update: &Update) {
-        for to in node.replicas(&update.0) {
+        let (key, _) = update;
+        for to in node.replicas(key) {
             if let Some(unconfirmed) = self.unconfirmed.get_mut(&to) {
-                let (previous, time) = (
-                    unconfirmed.last_key_value().map_or(0, |(time, _)| *time),
-                    update.1.clock,
+                let previous = unconfirmed.last_key_value().map_or(0, |(time, _)| *time);
+                let time = time_of(update);
+                unconfirmed.insert(
+                    time,
+                    UnconfirmedUpdate {
+                        update: update.clone(),
+                        last_sent: node.now(),
+                    },
                 );
-                unconfirmed.insert(time, (update.clone(), node.now()));
                 node.save(&format!("unconfirmed/{to}/{time}"), &(to, update));
                 node.send(
                     to,
@@ -300,45 +351,46 @@ impl GentleRain {
         }
     }
 
-    /// Takes a remote node's messages in the order of their times.
-    fn receive(
-        &mut self,
-        node: &mut Node<'_>,
-        from: NodeId,
-        time: Time,
-        message: (Time, Option<Update>),
-    ) {
-        let (early, received) = (
-            self.early.entry(from).or_default(),
-            self.clocks.received.entry(from).or_default(),
-        );
+    /// Applies a remote node's messages in the order of their times. A message that has overtaken an update is held back until that update
+    /// arrives.
+    fn receive(&mut self, node: &mut Node<'_>, from: NodeId, time: Time, message: RemoteMessage) {
+        let early = self.early.entry(from).or_default();
+        let received = self.clocks.received.entry(from).or_default();
         if time > *received {
             early.insert(time, message);
         }
-        while let Some(first) = early.first_entry().filter(|it| it.get().0 <= *received) {
-            let (time, (_, update)) = first.remove_entry();
+        while let Some(first) = early
+            .first_entry()
+            .filter(|entry| entry.get().previous <= *received)
+        {
+            let (time, RemoteMessage { update, .. }) = first.remove_entry();
             // Departs from DKVF, where a remote time does not move the clock. Here a late clock catches up, and so does the stable time.
-            (*received, self.clocks.own) = (time, self.clocks.own.max(time));
+            *received = time;
+            self.clocks.own = self.clocks.own.max(time);
             match update {
                 Some(update) if self.options.waits => {
                     node.save(&format!("hidden/{from}/{time}"), &(from, &update));
                     self.hidden.insert((time, from), update);
                 }
-                Some(update) => show(node, &update),
+                Some(update) => make_visible(node, &update),
                 None => {}
             }
         }
     }
 
-    /// Raises the global stable time, and shows the updates that it has passed.
+    /// Raises the global stable time to `time`, and makes the hidden updates up to that time visible.
     fn stabilize(&mut self, node: &mut Node<'_>, time: Time) {
         if time > self.clocks.global_stable_time {
             self.clocks.global_stable_time = time;
             node.save("clocks", &self.clocks);
         }
-        while let Some(first) = self.hidden.first_entry().filter(|it| it.key().0 <= time) {
+        while let Some(first) = self.hidden.first_entry() {
+            let (update_time, _) = *first.key();
+            if update_time > time {
+                break;
+            }
             let ((time, from), update) = first.remove_entry();
-            show(node, &update);
+            make_visible(node, &update);
             node.forget(&format!("hidden/{from}/{time}"));
         }
     }
@@ -354,22 +406,27 @@ impl GentleRain {
     }
 }
 
-/// Makes an update visible, unless a later one of its key is.
-fn show(node: &mut Node<'_>, (key, version): &Update) {
+/// The timestamp of an update.
+fn time_of((_, version): &Update) -> Time {
+    version.clock
+}
+
+/// Stores an update, unless its key already has a later version.
+fn make_visible(node: &mut Node<'_>, (key, version): &Update) {
     // Departs from DKVF, which stores all versions, and where a read chooses among them by the stable time.
     if node
         .load(key)
         .iter()
-        .all(|it| (it.clock, it.write) < (version.clock, version.write))
+        .all(|stored| (stored.clock, stored.write) < (version.clock, version.write))
     {
         node.store(key, std::slice::from_ref(version));
     }
 }
 
 /// Whether another node is in this node's site.
-fn is_near(node: &Node<'_>, other: NodeId) -> bool {
+fn is_in_own_site(node: &Node<'_>, other: NodeId) -> bool {
     node.site(other) == node.site(node.id())
 }
 
-/// Clients have given up by then.
-const LONGEST_WAIT: Duration = Duration::from_secs(60);
+/// How long a request may wait for the stable time. Its client has given up by then.
+const MAX_WAIT: Duration = Duration::from_secs(60);

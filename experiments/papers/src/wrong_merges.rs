@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tidemark::strategy::{Author, Bytes, Crdt, DataType, Registry, Value};
 
+/// Registers the correct CRDT and the four wrong ones.
 pub(crate) fn add(registry: Registry) -> Registry {
     registry
         .crdt::<Registers<RIGHT>>("right-merge")
@@ -13,14 +14,15 @@ pub(crate) fn add(registry: Registry) -> Registry {
         .crdt::<Registers<KEEPS_OLDER>>("keeps-older")
 }
 
-/// How often each actor has written, and what it wrote last. The right merge is commutative only if no actor misses its own commands.
+/// For each actor, how often it has written and what it wrote last. `MERGE` chooses the merge. The correct merge is commutative only if no
+/// actor misses its own commands.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 struct Registers<const MERGE: u8>(BTreeMap<u64, (u64, String)>);
 
 #[derive(Deserialize)]
 enum Command {
     Write(String),
-    /// It is refused in half of the states.
+    /// A write that is refused if the total number of writes is odd.
     WriteIfEven(String),
     Look,
 }
@@ -29,12 +31,13 @@ impl<const MERGE: u8> DataType for Registers<MERGE> {
     type Command = Command;
 
     fn apply(&mut self, command: Command, author: Author) -> Result<Vec<Bytes>, String> {
-        let writes: u64 = self.0.values().map(|it| it.0 % 2).sum();
+        let writes: u64 = self.0.values().map(|(count, _)| count % 2).sum();
         match command {
             Command::WriteIfEven(_) if writes % 2 == 1 => return Err("it is odd".to_owned()),
             Command::Write(text) | Command::WriteIfEven(text) => {
-                let own = self.0.entry(author.actor).or_default();
-                *own = (own.0.saturating_add(1), text);
+                let (count, last_text) = self.0.entry(author.actor).or_default();
+                *count = count.saturating_add(1);
+                *last_text = text;
             }
             Command::Look => {}
         }
@@ -42,24 +45,38 @@ impl<const MERGE: u8> DataType for Registers<MERGE> {
     }
 
     fn value(&self) -> Value {
-        Value::List(self.0.values().map(|it| it.1.clone().into()).collect())
+        Value::List(
+            self.0
+                .values()
+                .map(|(_, text)| text.clone().into())
+                .collect(),
+        )
     }
 }
 
 impl<const MERGE: u8> Crdt for Registers<MERGE> {
     fn merge(&mut self, other: Self) {
         for (actor, theirs) in other.0 {
-            let Some(own) = self.0.get_mut(&actor) else {
+            let Some(ours) = self.0.get_mut(&actor) else {
                 self.0.insert(actor, theirs);
                 continue;
             };
+            let (our_count, _) = *ours;
+            let (their_count, _) = theirs;
             match MERGE {
                 KEEPS_OWN => {}
-                ADDS => *own = (own.0.saturating_add(theirs.0), theirs.1.max(own.1.clone())),
-                KEEPS_OLDER => *own = theirs.min(own.clone()),
-                // It keeps the later write, unless the other one is far behind.
-                FORGETS if own.0.abs_diff(theirs.0) > 1 => *own = theirs.min(own.clone()),
-                _ if theirs.0 > own.0 => *own = theirs,
+                ADDS => {
+                    let (_, our_text) = &*ours;
+                    let (_, their_text) = theirs;
+                    *ours = (
+                        our_count.saturating_add(their_count),
+                        their_text.max(our_text.clone()),
+                    );
+                }
+                KEEPS_OLDER => *ours = theirs.min(ours.clone()),
+                // This merge keeps the later write, unless the other one is far behind.
+                FORGETS if our_count.abs_diff(their_count) > 1 => *ours = theirs.min(ours.clone()),
+                _ if their_count > our_count => *ours = theirs,
                 _ => {}
             }
         }

@@ -1,6 +1,7 @@
-//! Tidemark's command line with the twin of `tests/wrong_stores/protocol.py`, and with CRDTs whose merges are wrong.
+//! Tidemark's command line with a protocol that can be made wrong in several ways, and with CRDTs whose merges are wrong. The protocol is
+//! the Rust twin of `tests/wrong_stores/protocol.py`.
 //!
-//! The variable `SWITCH` makes it wrong, because `test` sets no options.
+//! The environment variable `SWITCH` chooses the bug, because `tidemark test` sets no options.
 
 #[path = "../wrong_merges.rs"]
 mod wrong_merges;
@@ -29,15 +30,20 @@ impl StrategyOptions for Options {}
 
 #[derive(Serialize, Deserialize)]
 enum Message {
+    /// All keys of the primary, after its incarnation and the round in which it sent them.
     Copy((u32, u64), Vec<(Bytes, Vec<Version<()>>)>),
 }
 
+/// A protocol in which the first node serves all requests, and periodically copies its keys to the others.
 #[derive(Default)]
 struct Primary {
+    /// The name of the bug that is switched on; empty for none.
     switch: String,
+    /// True if the bug makes this node ignore all requests and messages.
     is_silent: bool,
+    /// The incarnation and round of the newest copy that was applied.
     latest: (u32, u64),
-    /// What a switch brings back later.
+    /// Old versions that a bug brings back later.
     earlier: BTreeMap<Bytes, Vec<Version<()>>>,
 }
 
@@ -82,20 +88,30 @@ impl Protocol for Primary {
     }
 
     fn on_request(&mut self, node: &mut Node<'_>, request: Request<Self>) {
-        match node.nodes()[0] {
-            _ if self.is_silent => {}
-            first if first != node.id() => node.forward(request, first),
-            _ if request.is_read() => self.read(node, &request),
-            _ => self.write(node, &request),
+        let primary = node.nodes()[0];
+        if self.is_silent {
+            return;
+        }
+        if primary != node.id() {
+            node.forward(request, primary);
+        } else if request.is_read() {
+            self.read(node, &request);
+        } else {
+            self.write(node, &request);
         }
     }
 
-    fn on_message(&mut self, node: &mut Node<'_>, _: NodeId, Message::Copy(sent, held): Message) {
+    fn on_message(
+        &mut self,
+        node: &mut Node<'_>,
+        _: NodeId,
+        Message::Copy(sent, entries): Message,
+    ) {
         if self.is_silent || sent <= self.latest {
             return;
         }
         self.latest = sent;
-        for (key, versions) in held {
+        for (key, versions) in entries {
             if node.load(&key) != versions {
                 node.store(&key, &versions);
             }
@@ -103,12 +119,12 @@ impl Protocol for Primary {
     }
 
     fn on_timer(&mut self, node: &mut Node<'_>, round: u64) {
-        let held = node
+        let entries = node
             .keys()
             .into_iter()
             .map(|key| (key.clone(), node.load(&key)))
             .collect();
-        let message = Message::Copy((node.incarnation(), round), held);
+        let message = Message::Copy((node.incarnation(), round), entries);
         for peer in node.nodes().into_iter().skip(1) {
             node.send(peer, &message);
         }
@@ -118,36 +134,36 @@ impl Protocol for Primary {
 
 impl Primary {
     fn read(&mut self, node: &mut Node<'_>, request: &Request<Self>) {
-        let mut found = node.load(&request.key);
+        let mut versions = node.load(&request.key);
         if self.switch == "invents-a-value" {
-            found = vec![Version::new(Some("c9.9 ".into()), request.id, ())];
+            versions = vec![Version::new(Some("c9.9 ".into()), request.id, ())];
         }
         if self.switch == "revives-deleted"
             && let Some(old) = self.earlier.remove(&request.key)
         {
             node.store(&request.key, &old);
         }
-        node.reply(request, &found);
+        node.reply(request, &versions);
     }
 
     fn write(&mut self, node: &mut Node<'_>, request: &Request<Self>) {
-        let (key, name, new) = (
-            &request.key,
-            format!("{}/", request.id),
-            vec![request.version(())],
-        );
+        let key = &request.key;
+        let name = format!("{}/", request.id);
+        let new = vec![request.version(())];
+        // A request that is delivered again must not be applied again, so its id is saved.
         if node.saved::<bool>(&name).is_empty() && self.switch != "stores-nothing" {
             node.save(&name, &true);
-            let again = self
-                .earlier
-                .remove(key)
-                .filter(|_| self.switch == "applies-twice");
-            if self.switch == "applies-twice" {
+            let earlier = self.earlier.remove(key);
+            let applies_twice = self.switch == "applies-twice";
+            if applies_twice {
                 self.earlier.insert(key.clone(), new.clone());
             } else if new[0].value.is_none() {
                 self.earlier.insert(key.clone(), node.load(key));
             }
-            node.store(key, again.as_ref().unwrap_or(&new));
+            match earlier {
+                Some(earlier) if applies_twice => node.store(key, &earlier),
+                _ => node.store(key, &new),
+            }
         }
         node.reply(request, &new);
     }
