@@ -37,7 +37,7 @@ pub mod distribution {
     };
 }
 
-/// Random numbers by hashing: each draw is a hash of what it is for, so it does not depend on earlier draws.
+/// Random numbers by hashing: each draw is a hash of the seed and the draw's purpose, so it does not depend on earlier draws.
 pub mod draw {
     pub use tidemark_network::draw::{LaneSeed, MessageRng as Draw};
 }
@@ -49,7 +49,7 @@ pub mod fate {
     };
 }
 
-/// What a rule may know about a message: everything but its content.
+/// The facts about a message that a rule may use: everything but its content.
 pub mod packet {
     pub use tidemark_network::packet::{Packet, travel};
 }
@@ -98,7 +98,7 @@ pub mod selector {
     };
 }
 
-/// Timers with microsecond precision. The runtime's own has a resolution of 1 ms.
+/// Timers with microsecond precision. Tokio's own timer has a resolution of 1 ms.
 #[cfg(feature = "proxy")]
 pub mod timer {
     pub use tidemark_proxy::timer::{Timer, now};

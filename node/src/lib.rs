@@ -161,7 +161,7 @@ pub mod partitioner {
     };
 }
 
-/// A table with fast lookup by key, ordered by the keys' places.
+/// A table with fast lookup by key, ordered by the hashes of the keys.
 pub mod placed {
     pub use tidemark_replica::hash_ordered_map::{
         HashOrderedMap as Placed, place, records, write_record,
@@ -189,8 +189,7 @@ pub mod replica {
 pub mod replication {
     pub use crate::compat::replication::{Build, ENTRIES, Replication};
 
-    /// A replicated log for each partition: the part that Raft and Harpoon share. This file routes messages to the node's
-    /// groups, one for each partition that it hosts.
+    /// A replicated log for each partition: the options that Raft and Harpoon share.
     pub mod log {
         pub use crate::compat::config::{LogOptions, Placement};
         pub use tidemark_replica::replication::log::{
@@ -198,7 +197,7 @@ pub mod replication {
         };
     }
 
-    /// Coordinates requests: each in-flight request is a small state machine, and this file dispatches messages and alarms to it.
+    /// Quorum replication: a coordinator sends each request to the key's replicas, and waits for R or W of them.
     pub mod quorum {
         pub use crate::compat::config::Quorums;
         pub use crate::compat::replication::Coordinator;
@@ -223,19 +222,19 @@ pub mod request {
     };
 }
 
-/// The roll: the agreed list of members, and the change that is in progress.
+/// The membership configuration: the agreed list of members, and the change that is in progress.
 pub mod roll {
     pub use tidemark_replica::membership_config::{
         ChangePhase as Step, MembershipConfig as Roll, PendingChange as UnderWay,
     };
 }
 
-/// The node that a strategy is built for.
+/// The identity of the node that a strategy is built for.
 pub mod seat {
     pub use tidemark_replica::identity::NodeIdentity as Seat;
 }
 
-/// The shell: a driver for the replica, a link to every other node, and the server that clients and peers connect to.
+/// The I/O around a replica: its driver, a link to every other node, and the server that clients and peers connect to.
 #[cfg(feature = "server")]
 pub mod server {
     pub use crate::compat::server::{Notes, Settings, serve};
@@ -291,7 +290,7 @@ pub mod view {
     };
 }
 
-/// As in an earlier release.
+/// The quorum coordinator, under its path in an earlier release.
 #[doc(hidden)]
 pub mod coordinator {
     pub use crate::compat::config::Quorums;
@@ -301,13 +300,13 @@ pub mod coordinator {
     };
 }
 
-/// As in an earlier release.
+/// The disk that injects faults, under its path in an earlier release.
 #[doc(hidden)]
 pub mod disk {
     pub use tidemark_replica::storage::FaultyDisk as Disk;
 }
 
-/// As in an earlier release.
+/// Sets of dots for version clocks, under their path in an earlier release.
 #[doc(hidden)]
 pub mod dot_set {
     pub use tidemark_replica::versioning::dot_set::{
@@ -315,7 +314,7 @@ pub mod dot_set {
     };
 }
 
-/// As in an earlier release.
+/// The Merkle trees of a node, under their path in an earlier release.
 #[doc(hidden)]
 pub mod forest {
     pub use tidemark_replica::local_store::forest::{
@@ -323,13 +322,13 @@ pub mod forest {
     };
 }
 
-/// As in an earlier release.
+/// The phi accrual failure detector, under its path in an earlier release.
 #[doc(hidden)]
 pub mod phi {
     pub use tidemark_replica::membership::phi::{ArrivalWindow as Intervals, Phi, phi};
 }
 
-/// As in an earlier release.
+/// The packets of the SWIM membership protocol, under their path in an earlier release.
 #[doc(hidden)]
 pub mod rumour {
     pub use tidemark_replica::membership::rumour::{
@@ -337,7 +336,7 @@ pub mod rumour {
     };
 }
 
-/// As in an earlier release.
+/// Seals stored values with a checksum and opens them again, under the path of an earlier release.
 #[doc(hidden)]
 pub mod sealed {
     pub use tidemark_replica::storage::sealed::{open, seal};

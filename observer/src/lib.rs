@@ -41,14 +41,14 @@ pub mod figures {
     };
 }
 
-/// What theory predicts and users require of a figure.
+/// Oracles: the values that theory predicts for a figure, and the results of checking them.
 pub mod oracle {
     pub use tidemark_metrics::oracle::{
         Oracle, OracleResult as Checked, PromiseCheck as Check, Verdict, with_verdict,
     };
 }
 
-/// The figures of many runs.
+/// The figures of a sweep: a plan that was run with varied settings and several seeds.
 pub mod sweep {
     pub use tidemark_metrics::estimate::Estimate;
     pub use tidemark_metrics::figure::{Aggregation as OverSeeds, Unit, Visibility as Shown};
@@ -81,7 +81,7 @@ pub mod report {
     pub use tidemark_history::manifest::Manifest;
     pub use tidemark_report::pages::{LinkTargets as Links, document_with};
 
-    /// The section on the promises of a run.
+    /// The section of a report that says which promises a run kept.
     pub mod promises {
         pub use crate::compat::report::{Promises, Timeline};
         pub use tidemark_metrics::oracle::{PromiseCheck as Check, with_verdict};
@@ -114,8 +114,7 @@ pub mod summary {
     pub use tidemark_report::summary::{comparison, matrix, oracles, plans, showdown};
 }
 
-/// Checks whether one copy of every object explains what clients saw, how far off it is, and which operation cannot be
-/// placed.
+/// Checks whether a history is linearizable. If it is not, measures how far off it is, and finds the operation that no order explains.
 pub mod checker {
     pub use tidemark_checker::model::{Model, ModelError};
     pub use tidemark_checker::{
@@ -129,7 +128,7 @@ pub mod checker {
         pub use tidemark_checker::causal::{CausalReport, Consistency, Pattern, Violation, check};
     }
 
-    /// The seam of models: which functions the objects of a recording have, and what they do.
+    /// The models that a recording is checked against, such as a register: which operations an object has, and what they do.
     pub mod model {
         pub use tidemark_checker::model::{
             AllowedValues as Admitted, ENTRIES, Model, ModelEntry as Entry, ModelError, names,
@@ -145,7 +144,7 @@ pub mod recording {
         write_jsonl,
     };
 
-    /// The seam of recording formats. Each has a file and an entry in the list, which is all that the command line needs.
+    /// The file formats from which recordings can be read.
     pub mod format {
         pub use tidemark_checker::recording::format::{
             ENTRIES, FORMATS, Format, RecordingError, names, read, value,
@@ -167,7 +166,7 @@ pub mod service {
     pub use crate::compat::service::{Desk, Reporter, Sink, server};
 }
 
-/// Why a replica that answered a read lacked the write that the read missed, and what brought it the write later.
+/// The causes of stale reads: why a replica lacked the missed write, and which repair delivered it later.
 pub mod cause {
     pub use crate::compat::observe::Evidence;
     pub use tidemark_metrics::cause::{Attribution as Blame, Cause, RepairMechanism as Cure};
@@ -224,8 +223,8 @@ pub mod predict {
     };
 }
 
-/// Plots of a run, a sweep, a prediction or a layout, as SVG, PNG or PDF. Plots with nothing to show are left out, and those of a
-/// run that would show percentages of fewer than `FEW` operations.
+/// Plots of a run, a sweep, a prediction or a partitioner's layout, as SVG, PNG or PDF. A plot is left out if it has nothing to show, or if
+/// it would show percentages of fewer than `FEW` operations of a run.
 pub mod plot {
     pub use crate::compat::report::render;
     pub use tidemark_report::plot::{Plot, render_overlay, render_ring, render_sweep};
@@ -271,7 +270,7 @@ pub mod jackknife {
     pub use tidemark_stats::jackknife::{Replicates, student, student_one_sided};
 }
 
-/// What was predicted for a plan, beside what back-ends measured, cell by cell.
+/// Compares the prediction for a plan with what the back-ends measured, cell by cell.
 pub mod overlay {
     pub use tidemark_sweep::overlay::{
         BrokenAssumption as Broken, ErrorAndNoise as Off, Latencies, MeanError as Mean,

@@ -1,4 +1,4 @@
-//! What crosses a process boundary: the gRPC messages and services, identifiers, times and events.
+//! The types that cross a process boundary: the gRPC messages and services, identifiers, times and events.
 //!
 //! New programs need only [`wire`], which has the types of the `.proto` files and, with feature `rpc`, their clients, and [`id`]. The other
 //! modules stay for programs that were written against earlier releases.
@@ -100,7 +100,8 @@ pub mod skew {
     pub use tidemark_core::skew::{Offset, Skew, SteadyClock};
 }
 
-/// A socket that counts the traffic of its connection, takes turns with others, and fails once the connection has to be closed.
+/// A socket that counts the traffic of its connection, yields so that other connections get their turn, and fails once its connection must
+/// be closed.
 #[cfg(feature = "rpc")]
 pub mod socket {
     pub use tidemark_core::socket::{Socket, raise_file_limit};
@@ -122,7 +123,7 @@ pub mod time {
     pub use tidemark_core::time::{Now, Timestamp, nanoseconds};
 }
 
-/// Upkeep: what nodes do for the cluster rather than for a client.
+/// Maintenance events: the background work that nodes do for the cluster rather than for a client.
 pub mod upkeep {
     pub use crate::compat::upkeep::{Chore, Upkeep};
 }
