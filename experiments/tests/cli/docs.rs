@@ -7,6 +7,7 @@
     reason = "a test: what cannot be unwrapped fails it"
 )]
 
+mod chapter;
 mod examples;
 mod help;
 mod keys;
