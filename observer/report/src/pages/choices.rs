@@ -177,7 +177,7 @@ pub(crate) fn goal_legend(choices: &ChoiceTable<'_>) -> String {
         label => format!(" The other columns are under “{label}”."),
     };
     format!(
-        "A goal shows each choice's worst condition. ✓: the whole 95% interval meets the goal. ✗: the whole interval misses it. \
+        "A goal shows each choice's worst condition. ✓: the goal is met; for 0% or 100%, that means that no exception was seen. ✗: it is missed. \
          ?: the runs cannot tell.{under} The choice with the fewest bytes comes first."
     )
 }
