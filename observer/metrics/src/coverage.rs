@@ -19,59 +19,78 @@ use tidemark_core::message::Method;
 use tidemark_stats::lookup::{FastMap, grown};
 use tidemark_verdict::{Chance, Chances, Coverage, Incident};
 
-/// The chances in a history whose faults nobody chose, so that none of them must be covered.
+/// Counts the chances in a history whose faults were not planned. The result has no counts per fault, so no claim needs a chance under each
+/// fault.
 pub fn of_events(events: &[Event]) -> Coverage {
-    let (mut counter, mut keys) = (ChanceCounter::default(), FastMap::default());
+    let mut counter = ChanceCounter::default();
+    let mut key_numbers = FastMap::default();
     for event in events {
         counter.observe(event);
         if let Event::Returned(operation) = event {
-            let next = keys.len();
-            let key = *keys.entry(&operation.key).or_insert(next);
+            let next_number = key_numbers.len();
+            let key = *key_numbers.entry(&operation.key).or_insert(next_number);
             counter.count_request(operation, Some(key));
             counter.count_checked_write(operation, key);
             counter.note_write(operation, key);
         }
     }
     let mut coverage = counter.coverage(|_| true);
-    coverage.change(|it| it.faults.clear());
+    coverage.change(|chances| chances.faults.clear());
     coverage
 }
 
+/// Counts a run's chances, one event at a time.
 #[derive(Default)]
 struct ChanceCounter {
     tally: Tally,
+    /// The newest acknowledged write of each key, by the key's number.
     keys: Vec<Option<NewestWrite>>,
-    /// Whether only a write that has read another can replace it, so that it hides no loss.
+    /// True if the store keeps concurrent writes as siblings. A write then replaces only what its client has read, and so cannot hide that
+    /// an earlier write was lost.
     keeps_siblings: bool,
-    /// Of all nodes together, for reads and for writes.
+    /// How all nodes together have served reads and writes, at [`READS`] and [`WRITES`].
     service: [Service; 2],
 }
 
+/// The chances so far: in the whole run, at each node and under each fault.
 #[derive(Clone, Default)]
 struct Tally {
     whole: Counts,
     nodes: BTreeMap<NodeId, NodeTally>,
-    /// The latest occurrence of each fault, and the start of its first.
-    faults: Vec<(FaultSpan, Duration, Counts)>,
+    faults: Vec<FaultTally>,
 }
 
+/// The chances under one fault, which may occur several times.
+#[derive(Clone)]
+struct FaultTally {
+    /// The fault's latest occurrence.
+    latest: FaultSpan,
+    /// When the fault's first occurrence began.
+    first_start: Duration,
+    counts: Counts,
+}
+
+/// The number of chances of each kind, indexed by `Chance as usize`.
 type Counts = [u64; Chance::ALL.len()];
 
+/// The chances at one node, and whether the node serves requests.
 #[derive(Clone, Default)]
 struct NodeTally {
     counts: Counts,
-    /// For reads and for writes.
+    /// How the node has served reads and writes, at [`READS`] and [`WRITES`].
     service: [Service; 2],
-    /// `None` if it was never restarted, or has answered since.
+    /// The node's failures since its restart. `None` if the node was never restarted, or has answered since.
     since_restart: Option<Service>,
 }
 
-/// The last success, and the failures since then that no fault excuses.
+/// Tracks whether requests are served: the last success, and the failures since then that no fault excuses.
 #[derive(Clone, Copy, Default)]
 struct Service {
+    /// When the last successful request returned.
     served: Option<Duration>,
     failures: u64,
     first_failure: Duration,
+    /// The time from the start of the first failed request to the start of the latest.
     length: Duration,
 }
 
@@ -81,25 +100,34 @@ struct NewestWrite {
     id: OperationId,
     node: NodeId,
     acknowledged: Duration,
-    /// When the key got its first one.
-    first: Duration,
-    /// The start of the last read that returned it.
+    /// When the first write of this key was acknowledged.
+    first_acknowledged: Duration,
+    /// The start of the last operation that found this write.
     found: Option<Duration>,
 }
 
 impl ChanceCounter {
+    /// Notes faults and restarts, and counts every event but a message as a [`Chance::Event`].
     fn observe(&mut self, event: &Event) {
         let tally = &mut self.tally;
         match event {
             Event::Sent { .. } | Event::Received { .. } | Event::Fate(_) => return,
-            Event::Fault(span) => match tally.faults.iter_mut().find(|it| it.0.name == span.name) {
-                Some((latest, ..)) => latest.clone_from(span),
-                None => tally
-                    .faults
-                    .push(((**span).clone(), span.from, Counts::default())),
+            Event::Fault(span) => match tally
+                .faults
+                .iter_mut()
+                .find(|fault| fault.latest.name == span.name)
+            {
+                Some(fault) => fault.latest.clone_from(span),
+                None => tally.faults.push(FaultTally {
+                    latest: (**span).clone(),
+                    first_start: span.from,
+                    counts: Counts::default(),
+                }),
             },
-            Event::Stored(it) if it.method == Method::Get && it.versions != [OperationId::NONE] => {
-                tally.nodes.entry(it.node).or_default().since_restart = None;
+            Event::Stored(stored)
+                if stored.method == Method::Get && stored.versions != [OperationId::NONE] =>
+            {
+                tally.nodes.entry(stored.node).or_default().since_restart = None;
             }
             _ => {}
         }
@@ -111,38 +139,41 @@ impl ChanceCounter {
                 .since_restart
                 .get_or_insert_default();
         }
-        tally.add(Chance::Event, None, |_, _| true);
+        tally.add(Chance::Event, None, |_| true);
     }
 
     /// Counts the chances that an operation gives by itself. `key` is a number for its key.
     fn count_request(&mut self, operation: &Operation, key: Option<usize>) {
         let is_read = operation.kind == OperationKind::Get;
         let is_written = is_acknowledged_write(operation);
-        let before = key.and_then(|key| *grown(&mut self.keys, key));
-        if operation.purpose != Purpose::Preload && operation.attempts > 0 {
-            self.note_service(operation);
-            // An update reads its own context.
-            let is_update = operation.context_from == Some(operation.id) && operation.is_served();
-            let has_read = operation.is_replica_read();
-            for (kind, counts) in [
-                (Chance::Request, true),
-                (Chance::AnsweredRead, is_read && operation.is_served()),
-                (Chance::AcknowledgedWrite, is_written),
-                (
-                    Chance::ReadAfterWrite,
-                    (has_read || is_update)
-                        && before.is_some_and(|it| it.first <= operation.invoked),
-                ),
-                (
-                    Chance::ReturnedValue,
-                    has_read && !operation.versions.is_empty(),
-                ),
-            ] {
-                if counts {
-                    self.tally.add(kind, Some(operation.asked), |_, first| {
-                        first <= operation.invoked
-                    });
-                }
+        let newest_write = key.and_then(|key| *grown(&mut self.keys, key));
+        if operation.purpose == Purpose::Preload || operation.attempts == 0 {
+            return;
+        }
+        self.note_service(operation);
+
+        // An update reads its own context.
+        let is_update = operation.context_from == Some(operation.id) && operation.is_served();
+        let has_read = operation.is_replica_read();
+        let follows_write =
+            newest_write.is_some_and(|write| write.first_acknowledged <= operation.invoked);
+        for (kind, is_given) in [
+            (Chance::Request, true),
+            (Chance::AnsweredRead, is_read && operation.is_served()),
+            (Chance::AcknowledgedWrite, is_written),
+            (
+                Chance::ReadAfterWrite,
+                (has_read || is_update) && follows_write,
+            ),
+            (
+                Chance::ReturnedValue,
+                has_read && !operation.versions.is_empty(),
+            ),
+        ] {
+            if is_given {
+                self.tally.add(kind, Some(operation.asked), |fault| {
+                    fault.first_start <= operation.invoked
+                });
             }
         }
     }
@@ -164,18 +195,24 @@ impl ChanceCounter {
         if !is_acknowledged_write(operation) {
             return;
         }
-        let first = self.keys[key].map_or(operation.returned, |before| before.first);
+        let first_acknowledged =
+            self.keys[key].map_or(operation.returned, |previous| previous.first_acknowledged);
         self.keys[key] = Some(NewestWrite {
             id: operation.id,
             node: operation.asked,
             acknowledged: operation.returned,
-            first,
+            first_acknowledged,
             found: None,
         });
     }
 
+    /// Records that the operation was served, or that it failed although no fault excuses that.
     fn note_service(&mut self, operation: &Operation) {
-        let class = usize::from(operation.kind != OperationKind::Get);
+        let class = if operation.kind == OperationKind::Get {
+            READS
+        } else {
+            WRITES
+        };
         if operation.is_served() {
             let served = Service {
                 served: Some(operation.returned),
@@ -184,62 +221,67 @@ impl ChanceCounter {
             self.service[class] = served;
             for node in operation.coordinator.into_iter().chain([operation.asked]) {
                 let node = self.tally.nodes.entry(node).or_default();
-                (node.service[class], node.since_restart) = (served, None);
+                node.service[class] = served;
+                node.since_restart = None;
             }
             return;
         }
-        let faults = self.tally.faults.iter().map(|it| &it.0);
+        let faults = self.tally.faults.iter().map(|fault| &fault.latest);
         let mut in_force = faults
-            .filter(|it| it.from <= operation.returned && operation.invoked <= it.until)
+            .filter(|span| span.from <= operation.returned && operation.invoked <= span.until)
             .peekable();
         let node = self.tally.nodes.entry(operation.asked).or_default();
+        // Any fault excuses a failure of the store as a whole, and of a node that has just restarted.
         if in_force.peek().is_none() {
-            for service in node
-                .since_restart
-                .iter_mut()
-                .chain([&mut self.service[class]])
-            {
+            if let Some(service) = &mut node.since_restart {
                 service.fail(operation.invoked);
             }
+            self.service[class].fail(operation.invoked);
         }
         if !in_force.any(|it| it.kind == "partition" || !it.targets.nodes.is_empty()) {
             node.service[class].fail(operation.invoked);
         }
     }
 
-    /// `is_stored` says whether any node holds the key with a number at the end.
+    /// Returns the chances of the whole run. `is_stored` takes a key's number, and says whether any node holds that key at the end.
     fn coverage(&self, is_stored: impl Fn(usize) -> bool) -> Coverage {
         let mut tally = self.tally.clone();
         for (key, write) in self.keys.iter().enumerate() {
-            if let Some(write) = write.filter(|_| is_stored(key)) {
-                tally.read_back(&write, Duration::MAX);
-                tally.add(Chance::StoredKey, None, |_, _| true);
+            // The final contents of the nodes count as a last look for the write.
+            if let Some(write) = write
+                && is_stored(key)
+            {
+                tally.read_back(write, Duration::MAX);
+                tally.add(Chance::StoredKey, None, |_| true);
             }
         }
         let mut coverage = Coverage::default();
         for (kind, unit) in Chance::ALL {
             let mut chances = Chances::new(tally.whole[kind as usize], unit);
-            let nodes = tally
-                .nodes
-                .iter()
-                .filter_map(|(node, it)| Some((node.to_string(), it.chances(kind)?)));
+            let nodes = tally.nodes.iter().filter_map(|(node, node_tally)| {
+                Some((node.to_string(), node_tally.chances(kind)?))
+            });
             chances.nodes.extend(nodes);
             let faults = tally
                 .faults
                 .iter()
-                .map(|(span, _, counts)| (span.name.clone(), counts[kind as usize]));
+                .map(|fault| (fault.latest.name.clone(), fault.counts[kind as usize]));
             chances.faults.extend(faults);
             coverage.chances.insert(kind, chances);
         }
         coverage
     }
 
-    /// Whether reads or writes succeeded at first, and then failed until the end.
+    /// Returns an incident if reads or writes succeeded at first, and then failed until the end of the run.
     fn no_recovery(&self) -> Option<Incident> {
-        let last = self
-            .service
-            .map(|it| it.served.filter(|_| it.has_failed_for(NO_RECOVERY)));
-        let (operation, at) = match last {
+        let last_successes = self.service.map(|service| {
+            if service.has_failed_for(NO_RECOVERY) {
+                service.served
+            } else {
+                None
+            }
+        });
+        let (operation, at) = match last_successes {
             [Some(read), Some(write)] => ("operation", read.max(write)),
             [Some(read), None] => ("read", read),
             [None, write] => ("write", write?),
@@ -252,67 +294,73 @@ impl ChanceCounter {
 }
 
 impl Tally {
-    /// `is_under` is asked about the latest occurrence of each fault, and the start of its first.
-    fn add(
-        &mut self,
-        kind: Chance,
-        node: Option<NodeId>,
-        is_under: impl Fn(&FaultSpan, Duration) -> bool,
-    ) {
+    /// Counts one chance: for the whole run, for `node` if there is one, and for each fault that `is_under` accepts.
+    fn add(&mut self, kind: Chance, node: Option<NodeId>, is_under: impl Fn(&FaultTally) -> bool) {
         self.whole[kind as usize] += 1;
         if let Some(node) = node {
             self.nodes.entry(node).or_default().counts[kind as usize] += 1;
         }
-        for (span, first, counts) in &mut self.faults {
-            counts[kind as usize] += u64::from(is_under(span, *first));
+        for fault in &mut self.faults {
+            if is_under(fault) {
+                fault.counts[kind as usize] += 1;
+            }
         }
     }
 
-    /// Counts a write that is looked for at this time: once in all, and once for each occurrence of a fault.
+    /// Counts the chance that arises when `write` is looked for at the time `at`. A write counts once for the whole run, and once for each
+    /// occurrence of a fault.
     fn read_back(&mut self, write: &NewestWrite, at: Duration) {
         if write.found.is_none() {
-            self.add(Chance::ReadBackWrite, Some(write.node), |_, _| false);
+            self.add(Chance::ReadBackWrite, Some(write.node), |_| false);
         }
-        for (span, _, counts) in &mut self.faults {
-            let latest = if destroys_data(span) {
+        for fault in &mut self.faults {
+            let span = &fault.latest;
+            // A fault that destroys data tests the writes from before its start. Any other fault also tests those made while it lasts.
+            let deadline = if destroys_data(span) {
                 span.from
             } else {
                 span.until
             };
             let is_first_look = write.found < Some(span.from) && span.from <= at;
-            counts[Chance::ReadBackWrite as usize] +=
-                u64::from(is_first_look && write.acknowledged <= latest);
+            if is_first_look && write.acknowledged <= deadline {
+                fault.counts[Chance::ReadBackWrite as usize] += 1;
+            }
         }
     }
 }
 
 impl NodeTally {
-    /// `None` if it had none, and needed none.
+    /// The node's number of chances of this kind. `Some(0)` if the node was meant to serve, but hangs or never answered. `None` if the node
+    /// had no chances and needed none.
     fn chances(&self, kind: Chance) -> Option<u64> {
-        let service = match kind {
+        let relevant_services = match kind {
             Chance::AnsweredRead | Chance::ReadAfterWrite | Chance::ReturnedValue => {
-                &self.service[..1]
+                &self.service[READS..=READS]
             }
-            Chance::AcknowledgedWrite => &self.service[1..],
+            Chance::AcknowledgedWrite => &self.service[WRITES..=WRITES],
             Chance::Event | Chance::Request | Chance::ReadBackWrite | Chance::StoredKey => {
                 &self.service
             }
         };
-        let is_silent = |service: &[Service]| {
-            service.iter().all(|it| it.served.is_none())
-                && service.iter().map(|it| it.failures).sum::<u64>() >= SEVERAL
+        let is_silent = |services: &[Service]| {
+            let failures: u64 = services.iter().map(|service| service.failures).sum();
+            services.iter().all(|service| service.served.is_none()) && failures >= SEVERAL
         };
-        let hangs = self.since_restart.is_some_and(|it| it.has_failed_for(HANG));
-        if hangs || is_silent(service) || is_silent(&self.service) {
+        let hangs = self
+            .since_restart
+            .is_some_and(|service| service.has_failed_for(HANG));
+        if hangs || is_silent(relevant_services) || is_silent(&self.service) {
             return Some(0);
         }
-        Some(self.counts[kind as usize]).filter(|it| *it > 0)
+        let count = self.counts[kind as usize];
+        (count > 0).then_some(count)
     }
 }
 
 impl Service {
+    /// Records the failure of a request that began at the time `at`.
     fn fail(&mut self, at: Duration) {
-        // It may have begun before the last success, and only ended after it.
+        // A request that began before the last success says nothing about the time since then.
         if Some(at) < self.served {
             return;
         }
@@ -323,6 +371,7 @@ impl Service {
         self.length = self.length.max(at.saturating_sub(self.first_failure));
     }
 
+    /// True if several requests in a row have failed, over at least this time.
     fn has_failed_for(self, length: Duration) -> bool {
         self.failures >= SEVERAL && self.length >= length
     }
@@ -342,7 +391,13 @@ pub fn can_destroy_data(fault_kind: &str) -> bool {
     ["crash", "power_loss", "wipe", "bit_rot"].contains(&fault_kind)
 }
 
+/// The index of reads in a pair of [`Service`]s.
+const READS: usize = 0;
+/// The index of writes in a pair of [`Service`]s.
+const WRITES: usize = 1;
+/// How many requests must fail before a node or the store counts as not serving.
 const SEVERAL: u64 = 5;
-/// Longer than an election takes.
+/// How long a restarted node must fail requests to count as hanging. This is longer than an election takes.
 const HANG: Duration = Duration::from_secs(5);
+/// How long requests must have failed at the end of a run for the store to count as not recovered.
 const NO_RECOVERY: Duration = Duration::from_secs(2);

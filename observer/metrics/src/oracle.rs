@@ -76,55 +76,81 @@ impl Oracle {
             return Verdict::Unknown;
         };
         // No number of runs bounds a maximum from above, so it is judged as it was seen.
-        let is_maximum =
-            FigureDefinition::named(&self.metric).is_some_and(|it| it.percentile() == Some(1.0));
-        let interval = measured.low.zip(measured.high).filter(|_| !is_maximum);
-        let (low, high) = interval.unwrap_or((figure, figure));
-        let is_above = |end: f64, bound: f64| end >= bound - ROUNDING * bound.abs().max(1.0);
-        let unit = FigureDefinition::named(&self.metric).map_or(Unit::Count, |metric| metric.unit);
-        let (none, all) = unit.bounds();
-        // Whether the bounds hold for every value from `least` to `most`. No interval can prove "never" or "always", so a goal at
-        // the very edge of the unit's range is compared with the figure itself.
-        let is_within = |least: f64, most: f64| {
-            let end = |end, bound, edge| {
-                if self.goal && bound == edge {
-                    figure
-                } else {
-                    end
-                }
-            };
-            self.at_least
-                .is_none_or(|bound| is_above(end(least, bound, all), bound))
-                && self
-                    .at_most
-                    .is_none_or(|bound| is_above(-end(most, bound, none), -bound))
+        let definition = FigureDefinition::named(&self.metric);
+        let is_maximum = definition.is_some_and(|definition| definition.percentile() == Some(1.0));
+        let unit = definition.map_or(Unit::Count, |definition| definition.unit);
+        let interval = if is_maximum {
+            None
+        } else {
+            measured.low.zip(measured.high)
         };
-        if self.goal {
-            let is_refuted = self.at_most == Some(none) && figure > none + ROUNDING
-                || self.at_least == Some(all) && figure < all - ROUNDING;
-            return match is_within(low, high) {
-                // One case refutes "never" or "always", however few the observations are.
-                false if is_refuted && unit == Unit::Share => Verdict::Fails,
-                _ if self.is_thin(measured) => Verdict::Unknown,
-                true => Verdict::Holds,
-                // Even the better end of the interval violates the goal.
-                false if !is_within(high, low) => Verdict::Fails,
-                false => Verdict::Unknown,
+        let (low, high) = interval.unwrap_or((figure, figure));
+
+        if !self.goal
+            && let Some(expected) = self.value
+        {
+            return if is_at_least(high, expected) && is_at_most(low, expected) {
+                Verdict::Holds
+            } else if interval.is_none() {
+                // Without an interval, the difference may be noise.
+                Verdict::Unknown
+            } else {
+                Verdict::Fails
             };
         }
-        let holds = match self.value {
-            Some(value) => is_above(high, value) && is_above(-low, -value),
-            None => is_within(low, high),
-        };
-        match (holds, interval, self.value) {
-            (true, ..) => Verdict::Holds,
-            (false, None, Some(_)) => Verdict::Unknown,
-            (false, Some((_, f64::INFINITY)), None) if is_within(high, low) => Verdict::Unknown,
-            (false, ..) => Verdict::Fails,
+
+        let all_values_pass = self.bounds_hold(low, high, figure, unit);
+        // With the ends swapped, each bound is compared with the end of the interval that is more favourable to it.
+        let some_value_passes = self.bounds_hold(high, low, figure, unit);
+        if !self.goal {
+            let is_open = interval.is_some() && high == f64::INFINITY;
+            return if all_values_pass {
+                Verdict::Holds
+            } else if is_open && some_value_passes {
+                Verdict::Unknown
+            } else {
+                Verdict::Fails
+            };
+        }
+
+        // One case refutes "never" or "always", however few the observations are.
+        let (unit_min, unit_max) = unit.bounds();
+        let refutes_never = self.at_most == Some(unit_min) && figure > unit_min + ROUNDING;
+        let refutes_always = self.at_least == Some(unit_max) && figure < unit_max - ROUNDING;
+        if !all_values_pass && unit == Unit::Share && (refutes_never || refutes_always) {
+            return Verdict::Fails;
+        }
+        if self.is_thin(measured) {
+            return Verdict::Unknown;
+        }
+        if all_values_pass {
+            Verdict::Holds
+        } else if some_value_passes {
+            Verdict::Unknown
+        } else {
+            Verdict::Fails
         }
     }
 
-    /// True for a bound of "never" or "always".
+    /// True if `low` satisfies the lower bound and `high` satisfies the upper bound. `figure` is the measured value itself.
+    fn bounds_hold(&self, low: f64, high: f64, figure: f64, unit: Unit) -> bool {
+        // No interval can prove "never" or "always", so a goal at the very edge of the unit's range is compared with the figure itself.
+        let (unit_min, unit_max) = unit.bounds();
+        let low = if self.goal && self.at_least == Some(unit_max) {
+            figure
+        } else {
+            low
+        };
+        let high = if self.goal && self.at_most == Some(unit_min) {
+            figure
+        } else {
+            high
+        };
+        self.at_least.is_none_or(|bound| is_at_least(low, bound))
+            && self.at_most.is_none_or(|bound| is_at_most(high, bound))
+    }
+
+    /// True if the bound means "never" (at most 0) or "always" (at least 1).
     #[doc(hidden)]
     pub fn forbids_exceptions(&self) -> bool {
         self.at_most == Some(0.0) || self.at_least == Some(1.0)
@@ -136,6 +162,7 @@ impl Oracle {
         FigureDefinition::named(&self.metric).is_some_and(|metric| metric.is_thin(measured.count))
     }
 
+    /// Judges a figure, and returns the verdict together with this oracle and the figure. `measured` is `None` if the figure is missing.
     #[doc(hidden)]
     pub fn check(&self, measured: Option<Estimate>) -> OracleResult {
         let mut measured = measured.unwrap_or_else(|| Estimate {
@@ -164,9 +191,19 @@ impl Oracle {
     }
 }
 
+/// True if `value >= bound`, allowing for rounding errors.
+fn is_at_least(value: f64, bound: f64) -> bool {
+    value >= bound - ROUNDING * bound.abs().max(1.0)
+}
+
+/// True if `value <= bound`, allowing for rounding errors.
+fn is_at_most(value: f64, bound: f64) -> bool {
+    is_at_least(-value, -bound)
+}
+
 /// The back-end's name in the results of `tidemark measure`.
 pub const RUNNING: &str = "running";
-/// Marks the cell of an ablation.
+/// The words in a cell's label that mark an ablation: the same plan without the cause of the effect.
 pub const WITHOUT_CAUSE: &str = "(cause removed)";
 /// Relative tolerance for floating-point errors in sums.
 const ROUNDING: f64 = 1e-9;
@@ -212,8 +249,8 @@ mod tests {
         Estimate {
             metric: "stale".to_owned(),
             value: Some(value),
-            low: interval.map(|interval| interval.0),
-            high: interval.map(|interval| interval.1),
+            low: interval.map(|(low, _)| low),
+            high: interval.map(|(_, high)| high),
             seeds: 3,
             runs: 3,
             count: 300,
@@ -229,8 +266,10 @@ mod tests {
             (Some(1.0), None, 0.9, Verdict::Fails),
             (Some(1.0), None, 1.0, Verdict::Unknown),
         ] {
-            let (mut goal, mut few) = (oracle(None, at_least, at_most), estimate(share, None));
-            (goal.goal, few.count) = (true, 10);
+            let mut goal = oracle(None, at_least, at_most);
+            goal.goal = true;
+            let mut few = estimate(share, None);
+            few.count = 10;
             assert_eq!(goal.check(Some(few)).verdict, expected, "{share}");
         }
     }

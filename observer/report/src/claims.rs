@@ -30,7 +30,9 @@ pub fn of_run(verdict: Verdict, figures: &mut Figures, histograms: &str) -> Verd
     if figures.oracles.iter().any(|checked| checked.oracle.goal) {
         // A single run is judged in its own time, whatever its time scale.
         let summary = RunSummary::of_run(figures, histograms, 1.0);
-        runs.extend(summary.ok().map(|summary| (figures.run.seed, summary)));
+        if let Ok(summary) = summary {
+            runs.insert(figures.run.seed, summary);
+        }
     }
     let data = GoalRuns {
         runs: &runs,
@@ -40,17 +42,19 @@ pub fn of_run(verdict: Verdict, figures: &mut Figures, histograms: &str) -> Verd
     of_goals(verdict, &mut figures.oracles, data, &losses)
 }
 
-/// Adds a claim for each goal among `oracles`, and makes their verdicts agree with it. `losses` are the sentences that name lost writes.
+/// Adds a claim to `verdict` for each goal among `oracles`, and stores the claim's result in that oracle too. `losses` are sentences that
+/// name lost writes; they become the evidence of a missed goal on `lost_writes`.
 pub(crate) fn of_goals<'a>(
     mut verdict: Verdict,
     oracles: impl IntoIterator<Item = &'a mut OracleResult>,
     data: GoalRuns,
     losses: &[String],
 ) -> Verdict {
-    let unrecovered = verdict.incidents().filter_map(unrecovered);
-    let unrecovered =
-        unrecovered.min_by_key(|claim| !matches!(claim.status, Status::Broken { .. }));
-    if let Some(claim) = unrecovered {
+    // The verdict gets at most one claim about recovery: the first broken one, or else the first of all.
+    let recovery_claims = verdict.incidents().filter_map(recovery_claim);
+    let worst_claim =
+        recovery_claims.min_by_key(|claim| !matches!(claim.status, Status::Broken { .. }));
+    if let Some(claim) = worst_claim {
         verdict.judge(ClaimSource::Promise, claim);
     }
     for checked in oracles.into_iter().filter(|checked| checked.oracle.goal) {
@@ -70,25 +74,29 @@ pub(crate) fn of_goals<'a>(
     verdict
 }
 
-/// Judges a sweep. `parts`, `samples` and `losses` have the blank verdict, the runs and the lost writes of each cell, as far as they are
-/// known. In a sweep of choices, one choice that meets all goals is enough.
+/// Judges a sweep. The other arguments have an element for each cell, as far as it is known: `parts` has the cell's verdict without claims,
+/// `samples` its runs by seed, and `losses` the sentences that name its lost writes. In a sweep of choices, one choice that meets all goals
+/// is enough.
 pub fn of_sweep(
     figures: &mut SweepFigures,
     parts: Vec<Verdict>,
     samples: &[BTreeMap<u64, RunSummary>],
     losses: &[Vec<String>],
 ) -> Verdict {
-    let is_cut_short = parts
-        .iter()
-        .any(|it| it.incidents().any(|it| *it == Incident::CutShort));
-    let (mut verdict, mut parts) = (Verdict::default(), parts.into_iter());
+    let is_cut_short = parts.iter().any(|part| {
+        part.incidents()
+            .any(|incident| *incident == Incident::CutShort)
+    });
+    let mut verdict = Verdict::default();
+    let mut parts = parts.into_iter();
     let cells = &figures.facts.cells;
     for (index, cell) in cells.iter().enumerate() {
-        let is_own = |it: &&mut OracleResult| match &it.oracle.cell {
+        // An oracle that names no known cell belongs to the first cell.
+        let is_of_cell = |checked: &&mut OracleResult| match &checked.oracle.cell {
             Some(label) if cells.iter().any(|known| known.label == *label) => *label == cell.label,
             _ => index == 0,
         };
-        let own = figures.oracles.iter_mut().filter(is_own);
+        let cell_oracles = figures.oracles.iter_mut().filter(is_of_cell);
         let losses = losses.get(index).map(Vec::as_slice).unwrap_or_default();
         let no_runs = BTreeMap::new();
         let data = GoalRuns {
@@ -96,24 +104,24 @@ pub fn of_sweep(
             source: DataSource::Seeds,
         };
         let blank = parts.next().unwrap_or_else(coverage::of_estimates);
-        let part = of_goals(blank, own, data, losses);
+        let part = of_goals(blank, cell_oracles, data, losses);
         verdict.include(if cells.len() > 1 { &cell.label } else { "" }, part);
     }
-    if let Some(claim) = ChoiceTable::of(figures).as_ref().and_then(any_choice) {
+    if let Some(claim) = ChoiceTable::of(figures).as_ref().and_then(any_choice_claim) {
         verdict.sum_up(ClaimSource::Goal, claim);
     }
-    if let Some((result, said)) = parity(figures) {
+    if let Some((result, explanation)) = parity(figures) {
         let status = match result {
             _ if is_cut_short => Status::NotJudged(Incident::CutShort.obstacle()),
             oracle::Verdict::Holds => {
                 Status::held("", Chances::new(figures.facts.seeds.len() as u64, "seeds"))
             }
-            oracle::Verdict::Fails => Status::broken(said),
+            oracle::Verdict::Fails => Status::broken(explanation),
             oracle::Verdict::Unknown => {
                 // Four times the seeds halve every interval.
                 let seeds = (4 * figures.facts.seeds.len() as u64).max(MIN_PARITY_SEEDS);
                 let remedy = goals::more_seeds("it", Some(seeds));
-                Status::not_judged(ReasonKind::TooUncertain, said, remedy)
+                Status::not_judged(ReasonKind::TooUncertain, explanation, remedy)
             }
         };
         // An idle fault or a busy machine is part of what the back-ends are compared in.
@@ -125,13 +133,14 @@ pub fn of_sweep(
     verdict
 }
 
-/// Judges the goals for the lag, and whether a measurement of a running store is complete. A read-only one has no figures.
+/// Adds the claims of `tidemark measure` to `verdict`: the goals for the lag, that few operations failed, and that every replica's lag is
+/// known. `figures` is `None` for a read-only measurement.
 pub fn of_measurement(verdict: &mut Verdict, figures: Option<&Figures>, servers: &MeasuredServers) {
     for goal in &servers.goals {
         verdict.judge(ClaimSource::Goal, goal.claim(servers));
     }
     if let Some(figures) = figures {
-        verdict.judge(ClaimSource::Check, few_failures(figures, servers));
+        verdict.judge(ClaimSource::Check, few_failures_claim(figures, servers));
     }
     let status = match servers.troubles().next() {
         Some((ProblemKind::Idle, cause)) => Status::not_judged(
@@ -171,7 +180,8 @@ pub fn of_measurement(verdict: &mut Verdict, figures: Option<&Figures>, servers:
     );
 }
 
-fn few_failures(figures: &Figures, servers: &MeasuredServers) -> Claim {
+/// The claim that at most 1% of a measurement's operations failed. `figures` is checked, and so is each primary but the first.
+fn few_failures_claim(figures: &Figures, servers: &MeasuredServers) -> Claim {
     let incomplete = |what: String| {
         let cause = format!("the measurement is incomplete: more than 1% of its {what} failed");
         Status::not_judged(
@@ -181,7 +191,7 @@ fn few_failures(figures: &Figures, servers: &MeasuredServers) -> Claim {
         )
     };
     let mut shards = servers.primaries.iter().skip(1);
-    let status = match shards.find(|it| 100 * it.failed > it.operations) {
+    let status = match shards.find(|primary| 100 * primary.failed > primary.operations) {
         _ if is_incomplete(figures) => incomplete("reads or writes".to_owned()),
         Some(primary) => incomplete(format!("writes to {}", primary.name)),
         None => Status::held("", Chances::new(figures.whole.operations, "requests")),
@@ -193,7 +203,8 @@ fn few_failures(figures: &Figures, servers: &MeasuredServers) -> Claim {
     )
 }
 
-/// A promise in the form that programs and stored results have, which lacks the kind of its obstacle.
+/// Converts the check of a promise, as programs and stored results have it, to a claim. Such a check does not record which kind of reason
+/// kept it from being judged.
 #[must_use]
 pub fn promise(check: &PromiseCheck) -> Claim {
     let status = match check.verdict {
@@ -204,21 +215,25 @@ pub fn promise(check: &PromiseCheck) -> Claim {
     Claim::new(&check.promise, ClaimKind::Safety, status)
 }
 
-/// What a bound on this figure demands. That an anomaly never occurs is safety.
+/// The kind of claim that a bound on the figure `metric` makes. `is_never` is true if the bound allows no exception. Forbidding an anomaly
+/// is safety, a bound on availability is liveness, and anything else is a plain bound.
 #[must_use]
 pub fn property(metric: &str, is_never: bool) -> ClaimKind {
     let name = metric.split_once(DURING).map_or(metric, |(name, _)| name);
     let is_anomaly = FigureDefinition::named(name).is_some_and(|figure| figure.is_wrong)
         || ANOMALIES.iter().any(|word| name.contains(word));
-    match () {
-        () if is_never && is_anomaly => ClaimKind::Safety,
-        () if name.contains("availab") => ClaimKind::Liveness,
-        () => ClaimKind::Bound,
+    if is_never && is_anomaly {
+        ClaimKind::Safety
+    } else if name.contains("availab") {
+        ClaimKind::Liveness
+    } else {
+        ClaimKind::Bound
     }
 }
 
-/// A server may refuse to go on with a full disk or with damaged files, but must recover from a crash and from a power loss.
-fn unrecovered(incident: &Incident) -> Option<Claim> {
+/// The claim that servers recover from a fault, if `incident` shows a server that exited or hung after one. A server may refuse to go on
+/// with a full disk or with damaged files, but must recover from a crash and from a power loss.
+fn recovery_claim(incident: &Incident) -> Option<Claim> {
     let is = |kind: &str, change: MachineChange| Some(kind) == change.fault();
     let cause = incident.obstacle().cause;
     let (fault, property, status) = match incident {
@@ -229,13 +244,14 @@ fn unrecovered(incident: &Incident) -> Option<Claim> {
             ..
         } => {
             let quote = last_lines.iter().map(|line| format!("\n  {line}"));
-            let status = match is(kind, MachineChange::LostPower) {
-                true => Status::broken(cause + &String::from_iter(quote)),
-                false => Status::not_judged(
+            let status = if is(kind, MachineChange::LostPower) {
+                Status::broken(cause + &String::from_iter(quote))
+            } else {
+                Status::not_judged(
                     ReasonKind::ExitAfterFault,
                     cause + " and a power loss",
                     "leave out one of the two",
-                ),
+                )
             };
             ("power loss", ClaimKind::Safety, status)
         }
@@ -254,7 +270,7 @@ fn unrecovered(incident: &Incident) -> Option<Claim> {
     ))
 }
 
-/// A goal whose run has not ended yet.
+/// The claim for a goal whose run has not ended yet. The claim is not judged.
 #[must_use]
 pub fn pending(goal: &Oracle) -> Claim {
     goal_claim(goal, Status::NotJudged(Incident::CutShort.obstacle()))
@@ -265,15 +281,18 @@ fn goal_claim(goal: &Oracle, status: Status) -> Claim {
     Claim::new(expected(goal), kind, status)
 }
 
-fn any_choice(choices: &ChoiceTable<'_>) -> Option<Claim> {
+/// The claim that at least one choice of a sweep meets all goals. `None` if the table ranks no choices.
+fn any_choice_claim(choices: &ChoiceTable<'_>) -> Option<Claim> {
     let standings = choices.standings();
-    let first = |verdict| {
-        let found = standings.iter().find(|it| it.verdict == verdict);
-        found.map(|it| format!("“{}”", choices.names[it.choice]))
+    let first_choice_with = |verdict| {
+        let standing = standings
+            .iter()
+            .find(|standing| standing.verdict == verdict);
+        standing.map(|standing| format!("“{}”", choices.names[standing.choice]))
     };
     let status = match (
-        first(oracle::Verdict::Holds),
-        first(oracle::Verdict::Unknown),
+        first_choice_with(oracle::Verdict::Holds),
+        first_choice_with(oracle::Verdict::Unknown),
     ) {
         (Some(name), _) => Status::held(
             format!("{name} does"),

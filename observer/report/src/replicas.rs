@@ -12,20 +12,21 @@ use tidemark_stats::words::{count, counted, milliseconds, none, number, seconds}
 /// The servers of a measurement.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct MeasuredServers {
-    /// One for each shard.
+    /// The primary of each shard.
     pub primaries: Vec<Server>,
     pub replicas: Vec<Replica>,
-    /// What the store's own figure is, if it has one.
+    /// A description of the lag figure that the store itself reports, if it has one.
     pub own_figure: Option<String>,
-    /// The greatest age at which probes read their writes.
+    /// The longest time after a write at which a probe reads that write, in milliseconds.
     pub ages_ms: f64,
     /// How many probes were left out because the store was slow.
     pub left_out: u64,
     pub notes: Vec<String>,
-    /// In a read-only measurement, the pause between two questions for the primary's position. A lag may be too short by that much.
+    /// In a read-only measurement, the pause between two polls of the primary's replication position. A measured lag may be too short by
+    /// that much. `None` if the measurement writes.
     #[serde(default)]
     pub poll_ms: Option<f64>,
-    /// Why the writes of a primary tell no lag. The words begin with its name.
+    /// Problems of primaries that keep the lag from being measured. Each text begins with the primary's name.
     #[serde(default)]
     pub primary_troubles: Vec<ReplicaProblem>,
     #[serde(default)]
@@ -38,28 +39,31 @@ pub struct MeasuredServers {
 /// A server, and what the measurement has asked of it. Servers behind one address have the same counts.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Server {
-    /// The address that it answered at.
+    /// The address at which the server answered.
     pub address: String,
-    /// The address, and what the server calls itself if several answered there.
+    /// The address, plus the server's own name if several servers answered at that address.
     pub name: String,
     pub version: String,
     /// The most connections that were open at once.
     pub connections: usize,
-    /// The writes of a primary, or the reads of a replica. In a read-only measurement, both are questions for the position.
+    /// The number of writes to a primary, or of reads from a replica. In a read-only measurement, the number of polls of the server's
+    /// replication position.
     pub operations: u64,
-    /// Their rate while probes were made.
+    /// Operations per second, during the time in which probes were made.
     pub per_second: f64,
     pub failed: u64,
     /// The server's words for the failures, the most frequent first.
     pub errors: Vec<Failure>,
 }
 
+/// An error message of a server, and how many operations failed with it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Failure {
     pub message: String,
     pub count: u64,
 }
 
+/// A replica, and what the measurement found out about its lag.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Replica {
     #[serde(flatten)]
@@ -68,9 +72,9 @@ pub struct Replica {
     pub lag: Option<Lag>,
     /// Writes whose lag is not known, because reads failed meanwhile.
     pub unjudged: u64,
-    /// The median of the store's own figure.
+    /// The median of the lag that the store itself reports for this replica.
     pub own: Option<ReportedLag>,
-    /// Why it has not shown every write.
+    /// Why the replica has not shown every write; `None` if it has no problem.
     pub trouble: Option<ReplicaProblem>,
 }
 
@@ -84,6 +88,7 @@ pub struct Lag {
     pub max: LagTime,
 }
 
+/// A percentile or the maximum of a replica's lag.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LagTime {
     pub ms: f64,
@@ -91,6 +96,7 @@ pub struct LagTime {
     pub is_lower_bound: bool,
 }
 
+/// A lag as the store itself reports it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ReportedLag {
     pub value: f64,
@@ -98,6 +104,7 @@ pub struct ReportedLag {
     pub unit: String,
 }
 
+/// A problem that keeps a server's lag from being measured.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ReplicaProblem {
     pub kind: ProblemKind,
@@ -105,18 +112,20 @@ pub struct ReplicaProblem {
     pub words: String,
 }
 
+/// The kinds of problem that keep a lag from being measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProblemKind {
+    /// The replica has stopped applying writes.
     StandsStill,
-    /// It follows another primary.
+    /// The replica follows another primary.
     Foreign,
     Unreachable,
     /// The primary has changed, and the replica lacks its last writes.
     FailedOver,
-    /// It applies writes, but later than the measurement waits.
+    /// The replica applies writes, but later than the measurement waits for them.
     Behind,
-    /// Several servers seem to answer at its address, and cannot be told apart.
+    /// Several servers seem to answer at the replica's address, and cannot be told apart.
     Ambiguous,
     /// The primary wrote too little.
     Idle,
@@ -139,7 +148,7 @@ impl Replica {
         }
     }
 
-    /// Whether it was seen to show every write.
+    /// True if every write was seen to arrive at this replica.
     pub fn is_following(&self) -> bool {
         let is_exact = self.lag.as_ref().is_some_and(|lag| !lag.max.is_lower_bound);
         self.trouble.is_none() && self.unjudged == 0 && is_exact
@@ -151,22 +160,24 @@ impl MeasuredServers {
     pub fn slowest(&self) -> Option<(&Replica, &Lag)> {
         let lags = self.replicas.iter();
         let lags = lags.filter_map(|replica| Some((replica, replica.lag.as_ref()?)));
-        lags.max_by(|one, other| one.1.p99.ms.total_cmp(&other.1.p99.ms))
+        lags.max_by(|(_, left), (_, right)| left.p99.ms.total_cmp(&right.p99.ms))
     }
 
-    /// After how long every replica showed 99% of the writes; `None` if that is not known of one.
+    /// How long a client must wait after a write until every replica shows 99% of the writes. `None` if the lag of any replica is not known
+    /// well enough.
     pub fn wait_ms(&self) -> Option<f64> {
         let is_known = |replica: &Replica| {
+            // A 99th percentile is known only if at most 1% of the writes have an unknown lag.
             let is_enough =
                 |lag: &Lag| !lag.p99.is_lower_bound && 100 * replica.unjudged <= lag.writes;
             replica.trouble.is_none() && replica.lag.as_ref().is_some_and(is_enough)
         };
         let (_, lag) = self.slowest()?;
-        let is_known = self.primary_troubles.is_empty() && self.replicas.iter().all(is_known);
-        is_known.then_some(lag.p99.ms + self.poll_ms.unwrap_or(0.0))
+        let all_known = self.primary_troubles.is_empty() && self.replicas.iter().all(is_known);
+        all_known.then_some(lag.p99.ms + self.poll_ms.unwrap_or(0.0))
     }
 
-    /// True unless every primary was alone, and so was read itself.
+    /// True if any server besides the primaries was read. A primary without replicas is read itself, and so appears in `replicas`.
     pub(crate) fn has_replica(&self) -> bool {
         // Several servers may answer at the primary's own address.
         let is_primary = |replica: &Replica| {
@@ -185,7 +196,7 @@ impl MeasuredServers {
         longer_measurement(factor.max(2.0) * self.length_s)
     }
 
-    /// Why no wait is known, each with the name of its server.
+    /// The problems of all servers, primaries first. Each has its kind and a text that begins with the server's name.
     pub fn troubles(&self) -> impl Iterator<Item = (ProblemKind, String)> {
         let replicas = self.replicas.iter().filter_map(|replica| {
             let ReplicaProblem { kind, words } = replica.trouble.as_ref()?;
@@ -196,11 +207,11 @@ impl MeasuredServers {
         });
         let primaries = self.primary_troubles.iter();
         primaries
-            .map(|it| (it.kind, it.words.clone()))
+            .map(|problem| (problem.kind, problem.words.clone()))
             .chain(replicas)
     }
 
-    /// What a lag is.
+    /// Defines the lag for the reader. A read-only measurement has another definition than one that writes.
     pub fn meaning(&self) -> &'static str {
         match self.poll_ms {
             None => "time from a write's acknowledgement to the first read that returned it",
@@ -210,7 +221,7 @@ impl MeasuredServers {
         }
     }
 
-    /// How long to wait after a write, and which replica is the cause.
+    /// Sentences that say how long to wait after a write and which replica is the slowest, or why that is not known.
     pub fn verdict(&self) -> Vec<String> {
         let troubles: Vec<_> = self.troubles().map(|(_, words)| words + ".").collect();
         if !troubles.is_empty() {
@@ -223,7 +234,8 @@ impl MeasuredServers {
         let Some((slowest, Lag { p99, max, .. })) = self.slowest() else {
             return vec!["No write could be followed, so the lag is not known.".to_owned()];
         };
-        let (name, is_alone) = (&slowest.server.name, self.replicas.len() == 1);
+        let name = &slowest.server.name;
+        let is_alone = self.replicas.len() == 1;
         let who = if is_alone { name } else { "every replica" };
         let first = match self.wait_ms() {
             None => "No wait after a write is known to be enough: some writes could not be followed to every replica.".to_owned(),
@@ -239,11 +251,17 @@ impl MeasuredServers {
                 time(ms)
             ),
         };
-        let cause = (!is_alone && p99.ms > 0.0)
-            .then(|| format!("The slowest is {name}, which took up to {}.", bounded(*max)));
-        [first].into_iter().chain(cause).collect()
+        let mut sentences = vec![first];
+        if !is_alone && p99.ms > 0.0 {
+            sentences.push(format!(
+                "The slowest is {name}, which took up to {}.",
+                bounded(*max)
+            ));
+        }
+        sentences
     }
 
+    /// A table with each replica's lag and failed reads. The rows of replicas with problems or failures are marked.
     pub fn table(&self) -> Table {
         let row = |replica: &Replica| {
             let Replica {
@@ -280,7 +298,7 @@ impl MeasuredServers {
         marked(heads, self.replicas.iter().map(row))
     }
 
-    /// What failed, in the servers' own words.
+    /// A line for each of the most frequent errors of each server, with the server's own message.
     pub fn failures(&self) -> Vec<String> {
         let kind = if self.poll_ms.is_some() {
             "reads"
@@ -288,55 +306,67 @@ impl MeasuredServers {
             "writes"
         };
         let primaries = self.primaries.iter().map(|server| (server, kind));
-        let all = primaries.chain(self.addresses().map(|server| (server, "reads")));
-        let failures = all.flat_map(|(server, kind)| {
-            let errors = server.errors.iter().take(MOST_ERRORS);
-            errors.map(move |error| {
-                format!(
+        let replicas = self.addresses().map(|server| (server, "reads"));
+        let mut sentences = Vec::new();
+        for (server, kind) in primaries.chain(replicas) {
+            for error in server.errors.iter().take(MAX_ERRORS) {
+                sentences.push(format!(
                     "{} failed at {}: {}",
                     counted(error.count, kind),
                     server.address,
                     error.message
-                )
-            })
-        });
-        failures.collect()
+                ));
+            }
+        }
+        sentences
     }
 
-    /// What else people must know to trust the figures.
+    /// Sentences about the limits of this measurement, which a reader must know to trust its figures.
     pub fn remarks(&self) -> Vec<String> {
-        let unjudged = self.replicas.iter().filter(|replica| replica.unjudged > 0);
-        let unjudged = unjudged.map(|Replica { server, unjudged, .. }| {
-            format!("The lag of {} at {} is not known, because no read of them was answered in time.", counted(*unjudged, "writes"), server.name)
-        });
-        let balanced = self.addresses().filter_map(|Server { address, connections, .. }| {
-            let behind = self.replicas.iter().filter(|it| it.server.address == *address).count();
-            (behind > 1).then(|| format!("{address} is a balancer: {behind} servers answered on {connections} connections, and there may be more."))
-        });
-        let slowed = (self.left_out > 0).then(|| {
-            format!(
-                "The store was slow, so the measurement slowed down: it left out {}.",
-                counted(self.left_out, "probes")
-            )
-        });
-        let followed = self
+        let mut remarks = Vec::new();
+        let lags = self
             .replicas
             .iter()
-            .filter_map(|it| Some(it.lag.as_ref()?.writes))
-            .min();
-        let read_only = self.poll_ms.zip(followed).into_iter().flat_map(|(ms, writes)| {
-            let (writes, ms) = (count(writes), time(ms));
-            [
-                format!("It followed the application's writes through {writes} positions, each of which counts once. A lag may be {ms} too short; the wait includes that."),
-                UNSEEN.to_owned(),
-            ]
-        });
-        read_only
-            .chain(unjudged)
-            .chain(balanced)
-            .chain(slowed)
-            .chain(self.notes.iter().cloned())
-            .collect()
+            .filter_map(|replica| replica.lag.as_ref());
+        let fewest_followed = lags.map(|lag| lag.writes).min();
+        if let Some(poll_ms) = self.poll_ms
+            && let Some(writes) = fewest_followed
+        {
+            let writes = count(writes);
+            let ms = time(poll_ms);
+            remarks.push(format!("It followed the application's writes through {writes} positions, each of which counts once. A lag may be {ms} too short; the wait includes that."));
+            remarks.push(POSITION_CAVEAT.to_owned());
+        }
+        for replica in self.replicas.iter().filter(|replica| replica.unjudged > 0) {
+            remarks.push(format!(
+                "The lag of {} at {} is not known, because no read of them was answered in time.",
+                counted(replica.unjudged, "writes"),
+                replica.server.name
+            ));
+        }
+        for Server {
+            address,
+            connections,
+            ..
+        } in self.addresses()
+        {
+            let behind = self
+                .replicas
+                .iter()
+                .filter(|replica| replica.server.address == *address)
+                .count();
+            if behind > 1 {
+                remarks.push(format!("{address} is a balancer: {behind} servers answered on {connections} connections, and there may be more."));
+            }
+        }
+        if self.left_out > 0 {
+            remarks.push(format!(
+                "The store was slow, so the measurement slowed down: it left out {}.",
+                counted(self.left_out, "probes")
+            ));
+        }
+        remarks.extend(self.notes.iter().cloned());
+        remarks
     }
 
     /// The load that the measurement has put on the store, and the servers' versions.
@@ -344,15 +374,18 @@ impl MeasuredServers {
         let rate = |server: &Server| server.per_second;
         let writes = self.primaries.iter().map(rate).fold(0.0, f64::max);
         let reads = self.addresses().map(rate).fold(0.0, f64::max);
-        let all = || {
+        let all_servers = || {
             self.primaries
                 .iter()
-                .chain(self.replicas.iter().map(|it| &it.server))
+                .chain(self.replicas.iter().map(|replica| &replica.server))
         };
-        let connections = all().map(|server| server.connections).max().unwrap_or(0);
-        let mut versions: Vec<_> = all()
-            .map(|it| &*it.version)
-            .filter(|it| !it.is_empty())
+        let connections = all_servers()
+            .map(|server| server.connections)
+            .max()
+            .unwrap_or(0);
+        let mut versions: Vec<_> = all_servers()
+            .map(|server| &*server.version)
+            .filter(|version| !version.is_empty())
             .collect();
         versions.sort_unstable();
         versions.dedup();
@@ -374,23 +407,30 @@ impl MeasuredServers {
 
     /// One server for each address that was read.
     fn addresses(&self) -> impl Iterator<Item = &Server> {
-        let same = |one: &Replica, other: &Replica| one.server.address == other.server.address;
-        self.replicas.chunk_by(same).map(|all| &all[0].server)
+        let same_address =
+            |left: &Replica, right: &Replica| left.server.address == right.server.address;
+        self.replicas
+            .chunk_by(same_address)
+            .map(|group| &group[0].server)
     }
 }
 
+/// Formats a time in milliseconds, or in seconds if it would round to 1,000 ms or more.
 fn time(ms: f64) -> String {
-    match ms >= 999.5 {
-        true => seconds(ms / 1e3),
-        false => milliseconds(ms),
+    if ms >= 999.5 {
+        seconds(ms / 1e3)
+    } else {
+        milliseconds(ms)
     }
 }
 
+/// Formats a lag, with "over" before a lower bound.
 fn bounded(LagTime { ms, is_lower_bound }: LagTime) -> String {
     let more = if is_lower_bound { "over " } else { "" };
     format!("{more}{}", time(ms))
 }
 
-const UNSEEN: &str =
+const POSITION_CAVEAT: &str =
     "A position does not show whether a replica filters writes out, or whether readers see them.";
-const MOST_ERRORS: usize = 3;
+/// How many different errors are shown for one server.
+const MAX_ERRORS: usize = 3;

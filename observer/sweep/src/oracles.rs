@@ -2,11 +2,11 @@
 
 use crate::goal::pass_without_interval;
 use crate::{RunsByCell, SweepFigures};
+use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::{FigureDefinition, Unit};
-use tidemark_metrics::oracle::{OracleResult, Verdict};
+use tidemark_metrics::oracle::{Oracle, OracleResult, Verdict};
 
-/// Theory and scripted plans often give an exact figure, which no interval could confirm. So if all runs have the same value, it decides
-/// an oracle, and a goal whose bound is this very value.
+/// Checks every oracle and goal of a sweep against the figures of its cell. An oracle that names no cell belongs to the first.
 pub(crate) fn check(figures: &SweepFigures, samples: &RunsByCell) -> Vec<OracleResult> {
     let facts = &figures.facts;
     let checked = facts.oracles.iter().map(|oracle| {
@@ -14,30 +14,8 @@ pub(crate) fn check(figures: &SweepFigures, samples: &RunsByCell) -> Vec<OracleR
             None => Some(0),
             Some(label) => facts.cells.iter().position(|cell| cell.label == *label),
         };
-        let found = cell.and_then(|cell| {
-            let (found, figure) = (
-                figures.figure(cell, &oracle.metric)?.clone(),
-                FigureDefinition::named(&oracle.metric)?,
-            );
-            let mut values = samples[cell]
-                .values()
-                .filter_map(|run| run.value(&figure).0);
-            let first = values.next();
-            let is_constant = found.low.is_some()
-                && figure.percentile().is_none()
-                && values.all(|it| Some(it) == first);
-            let is_exact = !oracle.goal
-                || figure.unit != Unit::Share && [oracle.at_least, oracle.at_most].contains(&first);
-            let point = found
-                .value
-                .zip(found.value)
-                .filter(|_| is_constant && is_exact);
-            Some(match point {
-                Some(_) => found.within(point),
-                None => found,
-            })
-        });
-        let mut checked = oracle.check(found);
+        let measured = cell.and_then(|cell| estimate_to_judge(oracle, figures, samples, cell));
+        let mut checked = oracle.check(measured);
         let passes_anyway = |cell: usize| {
             pass_without_interval(oracle, &checked.measured, &samples[cell]).is_some()
         };
@@ -49,11 +27,38 @@ pub(crate) fn check(figures: &SweepFigures, samples: &RunsByCell) -> Vec<OracleR
     checked.collect()
 }
 
+/// The estimate of the oracle's figure in one cell; `None` if the cell lacks that figure.
+///
+/// Theory and scripted plans often give an exact figure, which no interval could confirm. So if all runs have the same value, the interval
+/// shrinks to that value. For a goal, this happens only if the value is the goal's very bound, and the figure is not a share.
+fn estimate_to_judge(
+    oracle: &Oracle,
+    figures: &SweepFigures,
+    samples: &RunsByCell,
+    cell: usize,
+) -> Option<Estimate> {
+    let estimate = figures.figure(cell, &oracle.metric)?.clone();
+    let figure = FigureDefinition::named(&oracle.metric)?;
+    let mut values = samples[cell].values().filter_map(|run| {
+        let (value, _count) = run.value(&figure);
+        value
+    });
+    let first_value = values.next();
+    let is_constant = estimate.low.is_some()
+        && figure.percentile().is_none()
+        && values.all(|value| Some(value) == first_value);
+    let is_at_bound = [oracle.at_least, oracle.at_most].contains(&first_value);
+    let may_be_exact = !oracle.goal || (figure.unit != Unit::Share && is_at_bound);
+    match estimate.value {
+        Some(value) if is_constant && may_be_exact => Some(estimate.within(Some((value, value)))),
+        _ => Some(estimate),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::sweeps;
-    use tidemark_metrics::oracle::Oracle;
 
     #[test]
     fn each_oracle_meets_the_figures_of_its_own_cell() {
@@ -87,7 +92,11 @@ mod tests {
             });
         }
         let figures = SweepFigures::new(facts, &sweeps::samples());
-        let verdicts: Vec<_> = figures.oracles.iter().map(|one| one.verdict).collect();
+        let verdicts: Vec<_> = figures
+            .oracles
+            .iter()
+            .map(|checked| checked.verdict)
+            .collect();
         use Verdict::{Fails, Holds, Unknown};
         let expected = [Holds, Fails, Unknown, Holds, Unknown];
         assert_eq!(verdicts, expected);

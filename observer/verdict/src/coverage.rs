@@ -6,11 +6,11 @@ use crate::reason::{NotJudgedReason, ReasonKind};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What gives a claim a chance to break. Every goal, limit and promise about a run names one.
+/// A kind of opportunity for a claim to break. Every goal, limit and promise about a run names the kind that tests it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Chance {
-    /// Any event but a message. It is for claims about the nodes themselves, which count their own observations.
+    /// Any event but a message. This kind is for claims about the nodes themselves, which count their own observations.
     #[default]
     Event,
     /// An operation, whether or not it succeeded.
@@ -19,19 +19,20 @@ pub enum Chance {
     AnsweredRead,
     /// A write that succeeded.
     AcknowledgedWrite,
-    /// An answer about a key that had an acknowledged write when it was asked for.
+    /// A successful read of a key that already had an acknowledged write when the read began.
     ReadAfterWrite,
     /// A read that returned a value.
     ReturnedValue,
-    /// An acknowledged write that was looked for before another replaced it, if only at the end. It counts for a fault that destroys data if
-    /// it is older than the fault and was looked for after it. For other faults, it must be older than their end.
+    /// An acknowledged write that was looked for before another write replaced it, by a read or at the end of the run. For a fault that
+    /// destroys data, the write counts if it was acknowledged before the fault began and was looked for afterwards. For other faults, the
+    /// write must have been acknowledged before the fault ended.
     ReadBackWrite,
     /// A written key that some node holds at the end.
     StoredKey,
 }
 
 impl Chance {
-    /// All kinds, in the order of their numbers, each with what it counts.
+    /// All kinds in the order of declaration, each with the plural noun by which reports count it.
     pub const ALL: [(Self, &str); 8] = [
         (Self::Event, "events"),
         (Self::Request, "requests"),
@@ -48,7 +49,7 @@ impl Chance {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Coverage {
-    /// The results of earlier releases have only [`Chance::Event`], which then stands for all kinds.
+    /// The chances of each kind. The results of earlier releases have only [`Chance::Event`], which then stands for all kinds.
     pub chances: BTreeMap<Chance, Chances>,
     /// The observations that figures lack. Read them with [`Self::all_missing`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -65,15 +66,15 @@ pub struct Coverage {
 /// Missing outages or latencies, as earlier releases stored them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Omission {
-    /// How the names of those figures begin.
+    /// The prefixes of the names of the figures that lack observations.
     stems: Vec<String>,
-    /// How many observations are left out, and of how many.
+    /// The number of missing observations, and the number of all observations.
     share: (u64, u64),
     obstacle: NotJudgedReason,
 }
 
 impl Coverage {
-    /// For a result that has only one count for all claims.
+    /// The coverage of a result that has a single count of chances, which stands for all kinds.
     #[must_use]
     pub fn uniform(chances: Chances) -> Self {
         Self {
@@ -85,18 +86,19 @@ impl Coverage {
     /// The chances of one kind.
     #[must_use]
     pub fn of(&self, kind: Chance) -> Chances {
-        let found = self
+        let recorded = self
             .chances
             .get(&kind)
             .or_else(|| self.chances.get(&Chance::Event));
-        let mut chances = found
+        let mut chances = recorded
             .cloned()
             .unwrap_or_else(|| Chances::new(0, "complete runs"));
-        for fault in chances
-            .faults
-            .keys()
-            .filter(|_| kind == Chance::ReadBackWrite)
-        {
+        if kind != Chance::ReadBackWrite {
+            return chances;
+        }
+
+        // A later write hides a loss, so a fault can lack checked writes in a busy run. Give each fault a reason that says so.
+        for fault in chances.faults.keys() {
             let cause = format!(
                 "no acknowledged write from before the fault “{fault}” was found after it, and a later write hides a loss"
             );
@@ -113,17 +115,17 @@ impl Coverage {
     /// The observations that figures lack, also those that an earlier release has stored.
     #[must_use]
     pub fn all_missing(&self) -> Vec<MissingObservations> {
-        let mut all = self.missing.clone();
+        let mut observations = self.missing.clone();
         let uncounted = |kind, reason: &NotJudgedReason| {
             MissingObservations::uncounted(kind, &reason.cause, &reason.remedy)
                 .because(reason.reason)
         };
         if let Some(reason) = &self.hidden_loss {
-            all.push(uncounted(ObservationKind::WriteSurvival, reason));
+            observations.push(uncounted(ObservationKind::WriteSurvival, reason));
         }
         for omission in &self.omissions {
             if omission.stems == ["outage_"] {
-                all.push(uncounted(ObservationKind::Outage, &omission.obstacle));
+                observations.push(uncounted(ObservationKind::Outage, &omission.obstacle));
                 continue;
             }
             // The count is of all operations together, so any of them may be of either kind.
@@ -135,10 +137,10 @@ impl Coverage {
             ] {
                 let mut missing = uncounted(kind, &omission.obstacle).in_phases(Vec::new());
                 missing.count = Some(count);
-                all.push(missing);
+                observations.push(missing);
             }
         }
-        all
+        observations
     }
 
     /// Converts the times of a run that was stretched by this factor back to the plan's time, in which sweeps report figures.
@@ -150,18 +152,18 @@ impl Coverage {
         }
     }
 
-    /// Changes the chances of every kind.
+    /// Applies `change` to the chances of every kind.
     pub fn change(&mut self, change: impl FnMut(&mut Chances)) {
         self.chances.values_mut().for_each(change);
     }
 
     /// Adds the chances and the missing observations of another seed.
-    pub fn add(&mut self, more: &Self) {
-        for (kind, chances) in &more.chances {
+    pub fn add(&mut self, other: &Self) {
+        for (kind, chances) in &other.chances {
             self.chances.entry(*kind).or_default().add(chances);
         }
-        self.missing.extend(more.all_missing());
-        for (fault, phases) in &more.other_phases {
+        self.missing.extend(other.all_missing());
+        for (fault, phases) in &other.other_phases {
             self.other_phases
                 .entry(fault.clone())
                 .or_default()

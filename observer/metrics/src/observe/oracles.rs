@@ -10,7 +10,8 @@ use crate::rows::{during_faults, rows};
 use std::collections::BTreeMap;
 use tidemark_core::span::Span;
 
-/// The ages at which a run with these oracles computes P(fresh), by the part of the figure's name after [`FRESH_AT`].
+/// The times after a write at which a run computes the probability of a fresh read: those of the standard figures, and those that `oracles`
+/// name. The map's keys are the ends of the figures' names, such as `10ms`.
 pub(crate) fn ages(oracles: &[Oracle]) -> BTreeMap<String, Span> {
     let asked = oracles.iter().map(|oracle| oracle.metric.as_str());
     let names = FigureDefinition::all()
@@ -33,16 +34,17 @@ pub(crate) fn check_run(oracles: &[Oracle], figures: &Figures) -> Vec<OracleResu
     let mut rows = rows(figures);
     rows.extend(during_faults(&rows, &figures.phases));
     let checked = oracles.iter().map(|oracle| {
-        let whole = (oracle.metric.as_str(), WHOLE);
-        let wanted = match oracle.metric.split_once(DURING).unwrap_or(whole) {
-            (metric, THE_FAULT) if rows.iter().all(|row| row.phase != THE_FAULT) => {
-                (metric, FAULTS)
-            }
-            wanted => wanted,
-        };
+        let (metric, mut phase) = oracle
+            .metric
+            .split_once(DURING)
+            .unwrap_or((oracle.metric.as_str(), WHOLE));
+        // Unless a phase has this very name, "the fault" stands for all faults together.
+        if phase == THE_FAULT && rows.iter().all(|row| row.phase != THE_FAULT) {
+            phase = FAULTS;
+        }
         let row = rows
             .iter()
-            .find(|row| (row.metric.as_str(), row.phase.as_str()) == wanted);
+            .find(|row| row.metric == metric && row.phase == phase);
         oracle.check(row.map(|row| Estimate {
             metric: oracle.metric.clone(),
             value: row.value,
@@ -56,7 +58,7 @@ pub(crate) fn check_run(oracles: &[Oracle], figures: &Figures) -> Vec<OracleResu
     checked.collect()
 }
 
-/// Whether the figures are of a measurement in which too many operations failed.
+/// True if the figures come from `tidemark measure`, and more than 1% of its reads or of its writes failed.
 #[must_use]
 pub fn is_incomplete(figures: &Figures) -> bool {
     unplanned_failures(figures) > MAX_FAILED_SHARE
@@ -75,4 +77,5 @@ fn unplanned_failures(figures: &Figures) -> f64 {
     1.0 - shares.fold(1.0, f64::min)
 }
 
+/// The share of reads or of writes that may fail in a measurement that still counts as complete.
 const MAX_FAILED_SHARE: f64 = 0.01;
