@@ -8,44 +8,46 @@ use tidemark_report::goals::{MissingEvidence, chances_of};
 use tidemark_sweep::SweepFigures;
 use tidemark_verdict::{Claim, ClaimSource, NotJudgedReason, ReasonKind, Verdict};
 
-/// `names` are the cells that all results have; the only one has no name.
+/// Judges each limit for each result but the first, which is the baseline. `names` are the cells that all results have; if there is only
+/// one cell, its name is empty.
 pub(super) fn of(
     comparison: &Comparison,
-    all: &[StoredResult],
+    results: &[StoredResult],
     names: &[String],
     limits: &[RegressionLimit],
 ) -> Verdict {
     let mut verdict = Verdict::default();
-    for (index, (stored, label)) in all.iter().zip(&comparison.labels).enumerate().skip(1) {
-        let mut part = Verdict::default();
+    for (index, (stored, label)) in results.iter().zip(&comparison.labels).enumerate().skip(1) {
+        let mut result_verdict = Verdict::default();
         for (name, figures) in names.iter().zip(&comparison.cells) {
             // An incident in either result could explain a change.
-            let own = stored.verdict_of(name);
-            let first = all[0].verdict_of(name);
+            let this_verdict = stored.verdict_of(name);
+            let first = results[0].verdict_of(name);
             let only_in_first = first
                 .incidents()
-                .filter(|incident| own.incidents().all(|known| known != *incident));
-            let mut judged = Verdict::new(own.incidents().chain(only_in_first).cloned());
+                .filter(|incident| this_verdict.incidents().all(|known| known != *incident));
+            let mut cell_verdict =
+                Verdict::new(this_verdict.incidents().chain(only_in_first).cloned());
             for limit in limits {
-                let claim = limit_claim(limit, all, index, name, figures);
+                let claim = limit_claim(limit, results, index, name, figures);
                 let claim = claim.unwrap_or_else(|| limit.unjudged_claim(no_value()));
-                judged.judge(ClaimSource::Limit, claim);
+                cell_verdict.judge(ClaimSource::Limit, claim);
             }
-            part.include(name, judged);
+            result_verdict.include(name, cell_verdict);
         }
-        for name in lone_cells(&all[0], stored, names) {
-            let mut judged = Verdict::default();
+        for name in lone_cells(&results[0], stored, names) {
+            let mut cell_verdict = Verdict::default();
             let obstacle = NotJudgedReason::new(
                 ReasonKind::NoOpportunity,
                 "not every result has this cell",
                 "run it in all of them",
             );
             for limit in limits {
-                judged.judge(ClaimSource::Limit, limit.unjudged_claim(obstacle.clone()));
+                cell_verdict.judge(ClaimSource::Limit, limit.unjudged_claim(obstacle.clone()));
             }
-            part.include(name, judged);
+            result_verdict.include(name, cell_verdict);
         }
-        verdict.include(label, part);
+        verdict.include(label, result_verdict);
     }
     verdict
 }
@@ -53,7 +55,7 @@ pub(super) fn of(
 /// The claim of a limit on the result with this index, in one cell. `None` if the comparison lacks the limit's figure.
 fn limit_claim(
     limit: &RegressionLimit,
-    all: &[StoredResult],
+    results: &[StoredResult],
     index: usize,
     cell: &str,
     figures: &SweepFigures,
@@ -65,12 +67,13 @@ fn limit_claim(
     let change =
         changes.find(|change| change.difference.metric == *name && change.case == *label)?;
     let figure = FigureDefinition::named(name)?;
-    let first = all[0].side(cell, figure, figures.figure(0, name)?);
-    let other = all[index].side(cell, figure, figures.figure(index, name)?);
+    let first = results[0].side(cell, figure, figures.figure(0, name)?);
+    let other = results[index].side(cell, figure, figures.figure(index, name)?);
     Some(limit.claim(change, &first, &other))
 }
 
-/// The cells of two sweeps that are not compared. A result with a single cell was run for that cell alone.
+/// The names of the cells of two sweeps that are not among the `compared` ones. The list is empty if either result has a single cell,
+/// because that result was run for that cell alone.
 fn lone_cells<'a>(
     first: &'a StoredResult,
     other: &'a StoredResult,
@@ -79,7 +82,9 @@ fn lone_cells<'a>(
     let mut names = Vec::new();
     for (name, _) in first.cells.iter().chain(&other.cells) {
         let is_lone = first.cells.len().min(other.cells.len()) > 1 && !compared.contains(name);
-        names.extend((is_lone && !names.contains(&name.as_str())).then_some(name.as_str()));
+        if is_lone && !names.contains(&name.as_str()) {
+            names.push(name.as_str());
+        }
     }
     names
 }
@@ -105,7 +110,7 @@ impl StoredResult {
         }
     }
 
-    /// The only cell of a result stands for any name.
+    /// The index of the cell with this name, or else 0: the only cell of a result stands for any name.
     fn index_of(&self, cell: &str) -> usize {
         let index = self.cells.iter().position(|(name, _)| name == cell);
         index.unwrap_or_default()

@@ -18,8 +18,8 @@ use tidemark_verdict::{
 };
 
 impl RunFolder {
-    /// Judges the goals of a run, or the completeness of a measurement. The goals in `figures` get the same results.
-    /// `histograms` is the text of its `histograms.hlog`.
+    /// Judges the goals of a run, or the completeness of a measurement, and stores the goals' results in `figures` too. `histograms` is the
+    /// text of the run's `histograms.hlog`.
     pub(super) fn judge(
         &self,
         record: &RunManifest,
@@ -28,17 +28,18 @@ impl RunFolder {
     ) -> anyhow::Result<Verdict> {
         let mut incidents = self.deaths(record)?;
         incidents.extend(
-            self.read_if_there::<Vec<_>>(INCIDENTS)?
-                .into_iter()
-                .flatten(),
+            self.read_if_there::<Vec<Incident>>(INCIDENTS)?
+                .unwrap_or_default(),
         );
-        let overload = self.read_if_there(OVERLOAD)?.map(Incident::Overload);
-        let is_overload = |it: &Incident| matches!(it, Incident::Overload(_));
-        let mut shown = coverage::incidents(figures);
-        shown.retain(|it| overload.is_none() || !is_overload(it));
-        incidents.extend(overload.into_iter().chain(shown));
-        let begun = begin(figures, incidents, &record.plan);
-        let mut verdict = claims::of_run(begun, figures, histograms);
+        let mut incidents_in_figures = coverage::incidents(figures);
+        // An overload that was noted during the run replaces the one that the figures show.
+        if let Some(overload) = self.read_if_there(OVERLOAD)? {
+            incidents.push(Incident::Overload(overload));
+            incidents_in_figures.retain(|incident| !matches!(incident, Incident::Overload(_)));
+        }
+        incidents.extend(incidents_in_figures);
+        let blank = begin(figures, incidents, &record.plan);
+        let mut verdict = claims::of_run(blank, figures, histograms);
         if let Some(servers) = self.servers()? {
             claims::of_measurement(&mut verdict, Some(figures), &servers);
         }
@@ -54,14 +55,14 @@ impl RunFolder {
         self.write_json(VERDICT, verdict)
     }
 
-    /// Stores the claims of a run or a sweep as not judged, so that none is lost however it ends.
+    /// Stores the claims of a run or a sweep as not judged before it starts, so that they are on record even if it is cut short.
     pub(super) fn list_claims(
         &self,
         oracles: &[Oracle],
         plan: Option<&Plan>,
     ) -> anyhow::Result<()> {
         let mut verdict = Verdict::new([Incident::CutShort]);
-        for goal in oracles.iter().filter(|it| it.goal) {
+        for goal in oracles.iter().filter(|oracle| oracle.goal) {
             let mut part = Verdict::default();
             part.add(ClaimSource::Goal, claims::pending(goal));
             verdict.include(goal.cell.as_deref().unwrap_or_default(), part);
@@ -73,7 +74,8 @@ impl RunFolder {
         self.write_verdict(&verdict)
     }
 
-    /// The incidents and the chances of a run, as last computed, in a verdict without claims. Its times are the plan's, as in a sweep.
+    /// A verdict without claims that holds the run's incidents and chances, as last computed. Its times are converted to the plan's time,
+    /// in which sweeps report figures.
     pub fn blank_verdict(&self, record: &RunManifest) -> anyhow::Result<Verdict> {
         let mut verdict = match record.manifest.format {
             _ if record.backend == PREDICT => {
@@ -97,18 +99,19 @@ impl RunFolder {
         Ok(verdict)
     }
 
-    /// The incidents of a run, as last computed. Results without a verdict have those that their figures show.
+    /// The incidents of a run, from its stored verdict. If no verdict is stored, they are derived from the run's figures.
     pub fn incidents(&self) -> anyhow::Result<Vec<Incident>> {
         Ok(match self.read_if_there::<Verdict>(VERDICT)? {
             Some(verdict) => verdict.incidents().cloned().collect(),
             // Predictions and results of format 0 have no such figures.
             None => self
                 .figures()
-                .map(|it| coverage::incidents(&it))
+                .map(|figures| coverage::incidents(&figures))
                 .unwrap_or_default(),
         })
     }
 
+    /// Reads a JSON file of this folder; `None` if the file does not exist.
     fn read_if_there<T: serde::de::DeserializeOwned>(
         &self,
         name: &str,
@@ -118,7 +121,8 @@ impl RunFolder {
     }
 }
 
-/// Begins the verdict on a run, with what only its plan can tell.
+/// Makes a run's verdict without claims, and corrects its coverage by what only the plan can tell: which faults are meant to have no
+/// effect, and whether a disk fault met any write.
 fn begin(figures: &Figures, mut incidents: Vec<Incident>, plan: &Plan) -> Verdict {
     // The control cell of a sweep has a fault like `loss = 0`. It asks for nothing to happen, so it needs no evidence that something did.
     let controls = faults_without_effect(plan);
@@ -146,10 +150,11 @@ fn faults_without_effect(plan: &Plan) -> BTreeSet<String> {
         |rule: &&RuleSpec| rule.period.is_some_and(|period| period.from < period.until);
     let spans = Network::new(plan.seed, &spec).map(|network| network.fault_spans());
     let named = rules.filter(has_period).zip(spans.unwrap_or_default());
-    let (without, with): (Vec<_>, Vec<_>) = named.partition(|(rule, _)| has_no_effect(rule));
-    let names = without.into_iter().map(|(_, span)| span.name);
+    let (idle, effective): (Vec<_>, Vec<_>) = named.partition(|(rule, _)| has_no_effect(rule));
+    // Rules may share a name. The name counts only if none of its rules has an effect.
+    let names = idle.into_iter().map(|(_, span)| span.name);
     names
-        .filter(|name| with.iter().all(|(_, span)| span.name != *name))
+        .filter(|name| effective.iter().all(|(_, span)| span.name != *name))
         .collect()
 }
 
@@ -162,7 +167,8 @@ fn has_no_effect(rule: &RuleSpec) -> bool {
         || delay.is_some_and(|delay| delay.0.is_zero())
 }
 
-/// Other stores have their syncs counted, but for Tidemark's own nodes the plan must tell whether a fault of the disk met a write.
+/// Reports missing observations if a disk fault of the plan met no write to a disk. This is only for Tidemark's own nodes, where the plan
+/// must tell; the syncs of other stores are counted.
 fn idle_disk_fault(figures: &Figures, plan: &Plan) -> Option<MissingObservations> {
     if plan.system.kind != OWN {
         return None;
@@ -182,36 +188,38 @@ fn idle_disk_fault(figures: &Figures, plan: &Plan) -> Option<MissingObservations
     ))
 }
 
-/// Adds the promises that are still to be checked.
+/// Adds a claim that is not judged yet for each promise, if the plan asks for promises to be checked.
 pub(super) fn with_pending_promises(mut verdict: Verdict, plan: Option<&Plan>) -> Verdict {
-    let plan = plan.filter(|it| it.check_promises);
+    let plan = plan.filter(|plan| plan.check_promises);
     for claim in plan.into_iter().flat_map(tidemark_fuzz::pending_claims) {
         verdict.add(ClaimSource::Promise, claim);
     }
     verdict
 }
 
-/// The blank verdict of a cell, from those of its runs. What one seed has tested is not told as untested; any other kind of incident is
-/// told at its first occurrence.
+/// Merges the verdicts without claims of a cell's runs. An incident that says that something was not tested is kept only if every run has
+/// it. Of any other kind of incident, the first occurrence is kept.
 pub(super) fn of_cell(runs: &[Verdict]) -> Verdict {
     let mut coverage = Coverage::default();
-    runs.iter().for_each(|run| coverage.add(&run.coverage));
-    let mut all: Vec<Incident> = Vec::new();
-    for incident in runs.iter().flat_map(Verdict::incidents) {
-        let counts = match incident {
-            Incident::IdleFault { .. } | Incident::SilentNode { .. } | Incident::NoAnswers => {
-                !all.contains(incident)
-                    && runs
-                        .iter()
-                        .all(|run| run.incidents().any(|it| it == incident))
-            }
-            _ => all
-                .iter()
-                .all(|it| discriminant(it) != discriminant(incident)),
-        };
-        all.extend(counts.then(|| incident.clone()));
+    for run in runs {
+        coverage.add(&run.coverage);
     }
-    Verdict::new(all).covering(coverage)
+    let mut kept: Vec<Incident> = Vec::new();
+    for incident in runs.iter().flat_map(Verdict::incidents) {
+        let keeps = match incident {
+            Incident::IdleFault { .. } | Incident::SilentNode { .. } | Incident::NoAnswers => {
+                let is_in_run = |run: &Verdict| run.incidents().any(|other| other == incident);
+                !kept.contains(incident) && runs.iter().all(is_in_run)
+            }
+            _ => kept
+                .iter()
+                .all(|earlier| discriminant(earlier) != discriminant(incident)),
+        };
+        if keeps {
+            kept.push(incident.clone());
+        }
+    }
+    Verdict::new(kept).covering(coverage)
 }
 
 const VERDICT: &str = "verdict.json";
