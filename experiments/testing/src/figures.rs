@@ -14,7 +14,7 @@ use tidemark_metrics::metric::lateness::LATENESS;
 pub use tidemark_stats::rate::rate;
 use tidemark_stats::rate::{AgeBin, DistributionSummary, OneWayDelay};
 
-/// A run of 20 s in which `n3` is cut off from 6 s to 12 s.
+/// The figures of a run of 20 s in which `n3` is cut off from 6 s to 12 s.
 pub fn figures() -> Figures {
     let cut = "n3 is cut off";
     let after = "after n3 is cut off";
@@ -67,7 +67,11 @@ pub fn figures() -> Figures {
             value("never_won", rate(0, 4_619).into()),
             value(
                 "clock_bytes_mean",
-                Value::Spread(Some(spread(39_700, 41.0, [40.0, 56.0, 72.0, 88.0, 88.0]))),
+                Value::Spread(Some(distribution(
+                    39_700,
+                    41.0,
+                    [40.0, 56.0, 72.0, 88.0, 88.0],
+                ))),
             ),
             value("phi", rate(17_020, 19_874).into()),
             value(
@@ -81,8 +85,12 @@ pub fn figures() -> Figures {
         guarantees: vec![GuaranteeFigures {
             name: "monotonic_reads".to_owned(),
             broken: rate(102, 9_604),
-            t_ms: Some(spread(102, 180.0, [90.0, 900.0, 3_100.0, 5_000.0, 5_500.0])),
-            k: Some(spread(102, 1.4, [1.0, 2.0, 5.0, 9.0, 9.0])),
+            t_ms: Some(distribution(
+                102,
+                180.0,
+                [90.0, 900.0, 3_100.0, 5_000.0, 5_500.0],
+            )),
+            k: Some(distribution(102, 1.4, [1.0, 2.0, 5.0, 9.0, 9.0])),
             sessions: 16,
             sessions_broken: 9,
             worst: vec![SessionShare {
@@ -97,8 +105,16 @@ pub fn figures() -> Figures {
             stable: 18_900,
             stale: 831,
             never_read: 72,
-            stable_latency_ms: Some(spread(19_731, 9.0, [0.0, 0.0, 210.0, 4_100.0, 5_600.0])),
-            window_ms: Some(spread(831, 212.0, [31.0, 700.0, 3_300.0, 5_100.0, 5_600.0])),
+            stable_latency_ms: Some(distribution(
+                19_731,
+                9.0,
+                [0.0, 0.0, 210.0, 4_100.0, 5_600.0],
+            )),
+            window_ms: Some(distribution(
+                831,
+                212.0,
+                [31.0, 700.0, 3_300.0, 5_100.0, 5_600.0],
+            )),
             lost_updates: Some(rate(0, 9_100)),
             ..WriteLifecycle::default()
         },
@@ -141,9 +157,17 @@ pub fn figures() -> Figures {
             linearizable: 61,
             two_atomic: 80,
             positive: rate(611, 19_903),
-            gamma_ms: Some(spread(611, 190.0, [80.0, 610.0, 3_200.0, 5_000.0, 5_500.0])),
-            delta_ms: Some(spread(96, 310.0, [0.0, 1_200.0, 5_300.0, 5_600.0, 5_600.0])),
-            k: Some(spread(96, 1.9, [1.0, 4.0, 9.0, 9.0, 9.0])),
+            gamma_ms: Some(distribution(
+                611,
+                190.0,
+                [80.0, 610.0, 3_200.0, 5_000.0, 5_500.0],
+            )),
+            delta_ms: Some(distribution(
+                96,
+                310.0,
+                [0.0, 1_200.0, 5_300.0, 5_600.0, 5_600.0],
+            )),
+            k: Some(distribution(96, 1.9, [1.0, 4.0, 9.0, 9.0, 9.0])),
             k_at_least: 3,
             worst: Some("of c4.208 of user17".to_owned()),
             with_siblings: 4,
@@ -152,7 +176,11 @@ pub fn figures() -> Figures {
             late: 0,
         }),
         divergence: MaybeMeasured::Known(Divergence {
-            content_ms: Some(spread(912, 61.0, [9.0, 80.0, 3_100.0, 5_100.0, 5_400.0])),
+            content_ms: Some(distribution(
+                912,
+                61.0,
+                [9.0, 80.0, 3_100.0, 5_100.0, 5_400.0],
+            )),
             content_open: 0,
             order_ms: None,
             order_open: 0,
@@ -167,7 +195,11 @@ pub fn figures() -> Figures {
             .map(|(name, method, mean)| OneWayDelay {
                 name: name.to_owned(),
                 method: method.to_owned(),
-                ms: spread(41_877, mean, [0.69, 2.3, 4.6, 6.9, 12.0].map(|x| x * mean)),
+                ms: distribution(
+                    41_877,
+                    mean,
+                    [0.69, 2.3, 4.6, 6.9, 12.0].map(|factor| factor * mean),
+                ),
                 quantiles_ms: vec![0.0, mean, 12.0 * mean],
             })
             .to_vec(),
@@ -213,7 +245,7 @@ pub fn figures() -> Figures {
         replication_lag: MaybeMeasured::Known(vec![ReplicationLag {
             replica: 3,
             of: 19_803,
-            ms: spread(19_640, 5.2, [4.8, 9.9, 1_204.0, 9_871.0, 10_210.0]),
+            ms: distribution(19_640, 5.2, [4.8, 9.9, 1_204.0, 9_871.0, 10_210.0]),
         }]),
         detection: MaybeMeasured::Missing("there is no failure detector".to_owned()),
         sides: Vec::new(),
@@ -227,6 +259,7 @@ pub fn figures() -> Figures {
     }
 }
 
+/// The manifest that belongs to the run of [`figures`].
 pub fn manifest() -> Manifest {
     Manifest {
         format: 1,
@@ -240,9 +273,9 @@ pub fn manifest() -> Manifest {
     }
 }
 
-/// Messages of which a tenth were at least this late, and the last one that late, in milliseconds.
+/// The figure for how late messages were delivered, with this 90th percentile and this maximum in milliseconds.
 pub fn late(p90: f64, max: f64) -> NamedValue {
-    let late = spread(250_000, 0.3, [0.1, p90, max / 2.0, max, max]);
+    let late = distribution(250_000, 0.3, [0.1, p90, max / 2.0, max, max]);
     value(LATENESS, Value::Spread(Some(late)))
 }
 
@@ -253,7 +286,11 @@ fn value(name: &str, value: Value) -> NamedValue {
     }
 }
 
-fn spread(count: u64, mean: f64, [p50, p90, p99, p999, max]: [f64; 5]) -> DistributionSummary {
+fn distribution(
+    count: u64,
+    mean: f64,
+    [p50, p90, p99, p999, max]: [f64; 5],
+) -> DistributionSummary {
     DistributionSummary {
         count,
         mean,
@@ -265,6 +302,7 @@ fn spread(count: u64, mean: f64, [p50, p90, p99, p999, max]: [f64; 5]) -> Distri
     }
 }
 
+/// The figures of one phase. In a phase with a fault, some operations fail, and stale reads are much older.
 fn phase(
     name: &str,
     from_s: f64,
@@ -293,7 +331,7 @@ fn phase(
         stale: rate(stale, reads),
         stale_single_value: rate(stale - 11, reads),
         concurrent: reads / 19,
-        t_staleness_ms: Some(spread(
+        t_staleness_ms: Some(distribution(
             stale,
             180.0,
             if fault {
@@ -302,7 +340,7 @@ fn phase(
                 [9.4, 31.0, 84.0, 120.0, 131.0]
             },
         )),
-        k_staleness: Some(spread(stale, 3.1, [1.0, 7.0, 22.0, 41.0, 57.0])),
+        k_staleness: Some(distribution(stale, 3.1, [1.0, 7.0, 22.0, 41.0, 57.0])),
         caught_up_s: Some(6.2),
         siblings: rate(reads / 22, reads),
         messages: MaybeMeasured::Known(operations * 7),
@@ -311,9 +349,11 @@ fn phase(
     }
 }
 
+/// One half second of the run. Bins 12 to 23 lie in the partition, where stale reads grow and availability drops.
 fn bin(number: u32) -> TimeBin {
     let from_s = 1.2 + 0.5 * f64::from(number);
     let cut = (12..24).contains(&number);
+    // A small variation from bin to bin, which is the same in every test.
     let wave = u64::from(number * 7 % 11);
     let stale = if cut {
         25 + u64::from(number - 12) * 4 + wave
@@ -329,6 +369,7 @@ fn bin(number: u32) -> TimeBin {
     }
 }
 
+/// A curve of P(fresh) that begins at 70% and rises with the age of the write, with t-visibilities to match.
 fn freshness() -> Freshness {
     let fresh_at = |age: f64| 1.0 - 0.28 * (-age / 9.0).exp() - 0.02 * (-age / 400.0).exp();
     let edges: Vec<f64> = std::iter::once(0.0)
@@ -381,7 +422,7 @@ fn freshness() -> Freshness {
             unmatched: 203,
             at_zero: rate(13_550, 19_302),
             fresh_at: BTreeMap::new(),
-            t_star_ms: spread(19_302, 2.9, [0.0, 10.2, 24.1, 38.7, 61.3]),
+            t_star_ms: distribution(19_302, 2.9, [0.0, 10.2, 24.1, 38.7, 61.3]),
             quantiles_ms: (0..=1000)
                 .map(|part| f64::from((part - 800).max(0)) / 4.0)
                 .collect(),
@@ -394,6 +435,7 @@ fn freshness() -> Freshness {
     }
 }
 
+/// The latencies of successful reads, successful writes and failed writes in a phase. Only the whole run has a percentile curve.
 fn latency(phase: &str) -> Vec<LatencyRow> {
     let rows = [
         (OperationKind::Get, Outcome::Ok, 9_900, 4.9),
@@ -404,10 +446,10 @@ fn latency(phase: &str) -> Vec<LatencyRow> {
         kind,
         outcome,
         phase: phase.to_owned(),
-        ms: spread(
+        ms: distribution(
             count,
             p50 * 1.3,
-            [1.0, 3.2, 6.4, 9.8, 13.0].map(|x| x * p50),
+            [1.0, 3.2, 6.4, 9.8, 13.0].map(|factor| factor * p50),
         ),
         percentiles: if phase == WHOLE {
             (0..=40)

@@ -3,7 +3,7 @@
 
 #![allow(missing_docs, clippy::unwrap_used, reason = "only tests use it")]
 
-// The fixtures name this crate as others do, because two of those compile them again.
+// Two other crates compile the fixture files again, so those files refer to this crate by its name, not as `crate`.
 extern crate self as tidemark_testing;
 
 pub mod figures;
@@ -18,7 +18,7 @@ use std::process::{Command, Stdio};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-/// The path of the program, for a test of the crate `tidemark`.
+/// The path of the `tidemark` executable. Only the tests of the crate `tidemark` can call this.
 pub fn program() -> &'static str {
     static PATH: LazyLock<String> =
         LazyLock::new(|| std::env::var("CARGO_BIN_EXE_tidemark").expect("cargo runs the test"));
@@ -34,7 +34,7 @@ pub fn tidemark() -> Command {
     command
 }
 
-/// Polls until there is a value, and fails after a minute.
+/// Calls `poll` until it returns a value, and panics after a minute. `what` completes the message "waited in vain until …".
 #[expect(clippy::disallowed_methods, reason = "it waits for another process")]
 pub fn wait_for<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + Duration::from_secs(60);
@@ -52,6 +52,6 @@ pub fn wait_for<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
 /// `attempt` multiplies its times by its argument, and divides its rates by it. It asserts what must hold at any speed, and returns
 /// an error only if the run did too little to show anything. The test fails if even the slowest run does.
 pub fn slow_down_until<T>(mut attempt: impl FnMut(u32) -> Result<T, String>) -> T {
-    let slower = attempt(1).or_else(|_| attempt(3)).or_else(|_| attempt(9));
-    slower.unwrap_or_else(|lack| panic!("even nine times as slowly: {lack}"))
+    let result = attempt(1).or_else(|_| attempt(3)).or_else(|_| attempt(9));
+    result.unwrap_or_else(|reason| panic!("even nine times as slowly: {reason}"))
 }

@@ -3,7 +3,8 @@
 use std::io::Write as _;
 use std::path::Path;
 
-/// Whether a program is on the PATH, or where Debian keeps Postgres. If not, the test must return; see [`missing`].
+/// True if a program is on the PATH, or where Debian keeps Postgres. Otherwise this reports the test as skipped (see [`missing`]), and the
+/// caller must return.
 pub fn is_installed(program: &str) -> bool {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let debian = Path::new("/usr/lib/postgresql")
@@ -19,12 +20,13 @@ pub fn is_installed(program: &str) -> bool {
     is_there
 }
 
-/// Says that the test is skipped for lack of something that a script installs. In CI, it fails instead.
+/// Reports that the test is skipped because `what`, which `script` installs, is missing. In CI, the test fails instead.
 pub fn missing(what: &str, script: &str) {
     skipped(&format!("{what} is not installed; run {script}"));
 }
 
-/// Whether this user may make network namespaces. If not, the test must return; see [`skipped`].
+/// True if this user may create network namespaces. Otherwise this reports the test as skipped (see [`skipped`]), and the caller must
+/// return.
 pub fn has_namespaces() -> bool {
     let mut unshare = std::process::Command::new("unshare");
     let made = unshare.args(["--map-root-user", "--net", "true"]).status();
@@ -35,10 +37,10 @@ pub fn has_namespaces() -> bool {
     is_allowed
 }
 
-/// Says that the test is skipped. In CI, it fails instead.
+/// Prints that the test is skipped, and why. In CI, the test fails instead.
 pub fn skipped(reason: &str) {
     assert!(std::env::var_os("CI").is_none(), "{reason}");
-    // The test harness hides only what is printed with macros.
+    // The test harness captures what `eprintln!` prints, but not what is written to standard error directly.
     let thread = std::thread::current();
     let test = thread.name().unwrap_or("a test");
     let _ = writeln!(std::io::stderr(), "skipped {test}: {reason}");

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Output;
 
-/// Like [`printed`], but the text does not depend on where lines are wrapped.
+/// Runs the program like [`printed`], but collapses all whitespace, so that the text does not depend on where lines are wrapped.
 pub fn tidemark(folder: &Path, arguments: &[&str]) -> (Option<i32>, String) {
     let (code, text) = printed(folder, arguments);
     (code, spaced(&text))
@@ -14,12 +14,12 @@ pub fn spaced(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Standard output, and then standard error.
+/// All that a process printed: its standard output, and then its standard error.
 pub fn text_of(output: &Output) -> String {
     String::from_utf8([&output.stdout[..], &output.stderr].concat()).unwrap()
 }
 
-/// The exit code, and [all that was printed](text_of).
+/// Runs the program in `folder`, and returns its exit code and [all that it printed](text_of).
 pub fn printed(folder: &Path, arguments: &[&str]) -> (Option<i32>, String) {
     let output = crate::tidemark()
         .current_dir(folder)

@@ -1,4 +1,4 @@
-//! Predictions beside the sample run.
+//! Sample data for the plots that show a prediction together with a measured run.
 
 use tidemark_predict::{Model, Quorums, WarsDelays, predict};
 use tidemark_sweep::overlay::{
@@ -12,8 +12,8 @@ pub fn overlays() -> Vec<PredictionOverlay> {
     let legs = WarsDelays::exponential(10.0, 1.0);
     let prediction = predict(&Model::new(legs), quorums, 10_000, 1);
     let figures = sample::figures();
-    let even = || (1..=20_000).map(|step| step as f32 / 2_000.0);
-    let times = OperationLatencies::new(even(), even());
+    let evenly_spread_times = || (1..=20_000).map(|step| step as f32 / 2_000.0);
+    let times = OperationLatencies::new(evenly_spread_times(), evenly_spread_times());
     let run = OverlaySeries::of_run((&figures, &times), 2.0, Some(&prediction));
     let broken = vec![BrokenAssumption {
         supposed: "nothing fails".to_owned(),

@@ -10,19 +10,29 @@ use std::process::{Child, ChildStdout, Command, Output, Stdio};
 use tempfile::TempDir;
 
 /// A temporary folder in which commands run.
-pub struct TestFolder(TempDir, Option<&'static str>);
+pub struct TestFolder {
+    directory: TempDir,
+    /// The program that commands start; `None` for `tidemark`.
+    program: Option<&'static str>,
+}
 
 impl TestFolder {
     pub fn empty() -> Self {
-        Self(TempDir::new().unwrap(), None)
+        Self {
+            directory: TempDir::new().unwrap(),
+            program: None,
+        }
     }
 
     /// Runs commands with this program instead of `tidemark`.
     pub fn using(self, program: &'static str) -> Self {
-        Self(self.0, Some(program))
+        Self {
+            program: Some(program),
+            ..self
+        }
     }
 
-    /// Unpacks a fixture, like `56c0e26/sim`.
+    /// A new folder with the unpacked contents of a fixture, such as `56c0e26/sim`.
     pub fn with(name: &str) -> Self {
         let folder = Self::empty();
         let mut tar = Command::new("tar");
@@ -33,19 +43,19 @@ impl TestFolder {
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
-        self.0.path().join(name)
+        self.directory.path().join(name)
     }
 
-    /// The path of the only entry of a folder, relative to this folder.
+    /// The path of the only entry in the subfolder `folder`, relative to the test folder.
     pub fn only(&self, folder: &str) -> String {
         let mut entries = fs::read_dir(self.path(folder)).unwrap();
         let name = entries.next().unwrap().unwrap().file_name();
         format!("{folder}/{}", name.display())
     }
 
-    /// The command with these words, which are separated by blanks.
+    /// A command that runs the program in this folder. `words` are its arguments, separated by spaces.
     pub fn command(&self, words: &str) -> Command {
-        let mut command = self.1.map_or_else(crate::tidemark, Command::new);
+        let mut command = self.program.map_or_else(crate::tidemark, Command::new);
         command.current_dir(self.path(""));
         command.args(words.split_whitespace());
         command
@@ -58,7 +68,7 @@ impl TestFolder {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// The rows of a CSV file, each by column.
+    /// The rows of a CSV file, each as a map from column name to value.
     pub fn rows(&self, file: &str) -> Vec<BTreeMap<String, String>> {
         let table = csv::Reader::from_path(self.path(file)).unwrap();
         table.into_deserialize().map(Result::unwrap).collect()
@@ -68,33 +78,39 @@ impl TestFolder {
 /// A node that runs on a fixture's data folder.
 pub struct Node<'a> {
     process: Child,
-    /// What it prints after its address.
+    /// The lines that the node prints after the one with its address.
     output: Lines<BufReader<ChildStdout>>,
     address: String,
-    place: &'a TestFolder,
+    folder: &'a TestFolder,
 }
 
 impl<'a> Node<'a> {
-    /// Starts the only node of a store, with the command that wrote its folder.
-    pub fn alone(place: &'a TestFolder, store: &str) -> Self {
+    /// Starts the only node of the fixture `store`, with the same command that once wrote its data folder.
+    pub fn alone(folder: &'a TestFolder, store: &str) -> Self {
         Self::start(
-            place,
+            folder,
             &format!("--id n1 --plan {store}.toml --data {store}-data"),
         )
     }
 
-    /// Starts n1 and n2 of a store, each on its own folder, with these further words.
-    pub fn pair(place: &'a TestFolder, store: &str, words: &str) -> [Self; 2] {
+    /// Starts n1 and n2 of the fixture `store`, each on its own data folder. `words` are further arguments for both.
+    pub fn pair(folder: &'a TestFolder, store: &str, words: &str) -> [Self; 2] {
         let [first, second] = free_addresses();
         [
             format!("--id n1 --data n1-data --listen {first} --peer n2={second}"),
             format!("--id n2 --data n2-data --listen {second} --peer n1={first}"),
         ]
-        .map(|own| Self::start(place, &format!("--plan {store}.toml {own} {words}")))
+        .map(|node_arguments| {
+            Self::start(
+                folder,
+                &format!("--plan {store}.toml {node_arguments} {words}"),
+            )
+        })
     }
 
-    pub fn start(place: &'a TestFolder, words: &str) -> Self {
-        let mut command = place.command(&format!("node {words}"));
+    /// Runs `tidemark node` with the arguments in `words`, and waits until the node listens.
+    pub fn start(folder: &'a TestFolder, words: &str) -> Self {
+        let mut command = folder.command(&format!("node {words}"));
         let mut process = command.stdout(Stdio::piped()).spawn().unwrap();
         let mut output = BufReader::new(process.stdout.take().unwrap()).lines();
         let line = output.next().unwrap().unwrap();
@@ -103,7 +119,7 @@ impl<'a> Node<'a> {
             process,
             output,
             address: address.to_owned(),
-            place,
+            folder,
         }
     }
 
@@ -118,9 +134,11 @@ impl<'a> Node<'a> {
 
     fn call(&self, verb: &str, words: &str) -> Output {
         let words = format!("{verb} --json --address {} {words}", self.address);
-        self.place.command(&words).output().unwrap()
+        self.folder.command(&words).output().unwrap()
     }
 
+    /// Runs a client command such as `get` against this node, and returns its JSON output. The command must succeed, or report that the key
+    /// was not found (exit code 8).
     pub fn ask(&self, verb: &str, words: &str) -> Value {
         let output = self.call(verb, words);
         assert!(
@@ -130,17 +148,17 @@ impl<'a> Node<'a> {
         serde_json::from_slice(&output.stdout).unwrap()
     }
 
-    /// Puts a value with the context of the answer in a file.
+    /// Runs `put` with the arguments in `words`. The write carries the context of an earlier answer, which is stored in the file `answer`.
     pub fn put_after(&self, words: &str, answer: &str) {
         let words = format!("put {words} --context - --address {}", self.address);
-        let answer = File::open(self.place.path(answer)).unwrap();
-        let output = self.place.command(&words).stdin(answer).output().unwrap();
+        let answer = File::open(self.folder.path(answer)).unwrap();
+        let output = self.folder.command(&words).stdin(answer).output().unwrap();
         assert!(output.status.success(), "{output:?}");
     }
 
-    /// Whether the node refuses to read a key, in the fixture's session if there is one.
+    /// True if the node refuses to read a key. The read is part of the fixture's session, if the fixture has one.
     pub fn is_behind(&self, key: &str) -> bool {
-        let has_session = self.place.path("session.token").exists();
+        let has_session = self.folder.path("session.token").exists();
         let session = if has_session {
             "--session session.token"
         } else {
@@ -155,7 +173,7 @@ impl<'a> Node<'a> {
         let answer = self.ask("get", key);
         let versions = answer["versions"].as_array().unwrap().iter();
         let mut values: Vec<_> = versions
-            .map(|it| it["text"].as_str().unwrap().to_owned())
+            .map(|version| version["text"].as_str().unwrap().to_owned())
             .collect();
         values.sort();
         values
@@ -164,21 +182,21 @@ impl<'a> Node<'a> {
 
 impl Drop for Node<'_> {
     fn drop(&mut self) {
-        // An error means that it is gone already.
+        // An error means that the process has already exited.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 }
 
 /// Checks a fixture of the protocol `journal`, which refuses requests if its records, clocks or tokens read back differently.
-pub fn check_journal(place: &TestFolder) {
-    let empty = Node::start(place, "--id n1 --plan journal.toml --data empty");
+pub fn check_journal(folder: &TestFolder) {
+    let empty = Node::start(folder, "--id n1 --plan journal.toml --data empty");
     let refused = empty.call("get", "mine --session session.token");
     assert!(
         format!("{refused:?}").contains("a record is missing"),
         "{refused:?}"
     );
-    let node = Node::alone(place, "journal");
+    let node = Node::alone(folder, "journal");
     assert_eq!(node.values("mine --session session.token"), ["kept"]);
     assert_eq!(node.ask("get", "gone")["found"], false);
     node.put_after("mine changed", "mine.txt");
@@ -186,13 +204,13 @@ pub fn check_journal(place: &TestFolder) {
 }
 
 /// Checks the protocol `hasty`, which breaks its promise, assumes that no node crashes, and adds a note, a counter and a timing.
-pub fn check_hasty(place: &TestFolder) {
-    let exit_code = |words| place.command(words).output().unwrap().status.code();
+pub fn check_hasty(folder: &TestFolder) {
+    let exit_code = |words| folder.command(words).output().unwrap().status.code();
     assert_eq!(exit_code("run hasty.toml"), Some(9));
-    let story = place.said("why results/latest");
+    let story = folder.said("why results/latest");
     assert!(story.contains("waits for nobody"), "{story}");
 
-    let summary = place.rows("results/latest/summary.csv");
+    let summary = folder.rows("results/latest/summary.csv");
     let figure = |name: &str| -> f64 {
         let row = summary.iter().find(|row| row["metric"] == name);
         row.expect(name)["value"].parse().unwrap()
@@ -211,6 +229,7 @@ pub fn free_addresses() -> [SocketAddr; 2] {
     listeners.map(|listener| listener.local_addr().unwrap())
 }
 
+/// The path of a file among the fixtures of earlier releases.
 pub fn fixture(name: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released/fixtures");
     folder.join(name)
@@ -218,7 +237,7 @@ pub fn fixture(name: &str) -> PathBuf {
 
 pub type Names = BTreeSet<String>;
 
-/// Fails if a name of any release is not among the current ones.
+/// Fails if `names` lacks a name that any release has in its file `<list>.txt`. Also writes the current list to Cargo's `tmp` folder.
 pub fn hold(list: &str, names: &Names) {
     hold_since(RELEASES[0], list, names);
 }
@@ -240,7 +259,8 @@ pub fn hold_since(first: &str, list: &str, names: &Names) {
     }
 }
 
-/// The releases that have lists and data folders, oldest first. Of 4c88252, there are only results and Rust paths.
+/// The commits of the releases that have lists of names and data folders among the fixtures, oldest first. Release 4c88252 is left out,
+/// because its fixtures have only results and Rust paths.
 pub const RELEASES: [&str; 4] = ["56c0e26", "c332a785", "86f5875d", "d5fcf137"];
 
 /// The releases that have the strategy API, oldest first.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use tidemark_metrics::oracle::Oracle;
 use tidemark_sweep::{Axis, Cell, RunSummary, RunsByCell, SweepFacts, SweepFigures};
 
+/// The description of a sweep with two axes of two cases each, and three seeds.
 pub fn facts() -> SweepFacts {
     let axis = |name: &str, cases: [&str; 2]| Axis {
         name: name.to_owned(),
@@ -13,10 +14,10 @@ pub fn facts() -> SweepFacts {
         axis("keys", ["spread", "clustered"]),
         axis("trouble", ["no fault", "<crashes>"]),
     ];
-    let cell = |(one, two): (usize, usize)| Cell {
-        label: format!("{} · {}", axes[0].cases[one], axes[1].cases[two]),
-        slug: format!("{one}-{two}"),
-        cases: vec![one, two],
+    let cell = |(keys, trouble): (usize, usize)| Cell {
+        label: format!("{} · {}", axes[0].cases[keys], axes[1].cases[trouble]),
+        slug: format!("{keys}-{trouble}"),
+        cases: vec![keys, trouble],
     };
     SweepFacts {
         plan: "matrix".to_owned(),
@@ -32,7 +33,8 @@ pub fn facts() -> SweepFacts {
     }
 }
 
-/// Clustered keys have 2.5 times as many stale reads; `<crashes>` cost a tenth of availability and nothing else.
+/// The runs of the four cells of [`facts`]. Clustered keys have 2.5 times as many stale reads as spread ones; `<crashes>` lower
+/// availability by a tenth and change nothing else.
 pub fn samples() -> RunsByCell {
     let cell = |stale: [f64; 3], available: f64| {
         let runs = (1..).zip(stale).map(|(seed, stale)| {
@@ -48,7 +50,8 @@ pub fn samples() -> RunsByCell {
         });
         runs.collect::<BTreeMap<u64, RunSummary>>()
     };
-    let (spread, clustered) = ([0.02, 0.04, 0.06], [0.06, 0.10, 0.14]);
+    let spread = [0.02, 0.04, 0.06];
+    let clustered = [0.06, 0.10, 0.14];
     vec![
         cell(spread, 1.0),
         cell(spread, 0.9),
@@ -57,17 +60,19 @@ pub fn samples() -> RunsByCell {
     ]
 }
 
-/// Each of the four cells has this share of stale reads with every seed.
+/// The figures of a sweep in which each of the four cells has its element of `shares` as its share of stale reads, with every seed.
 pub fn stale(shares: [f64; 4]) -> SweepFigures {
     SweepFigures::new(facts(), &shares.map(steady).to_vec())
 }
 
+/// Three runs that all have this share of stale reads.
 pub(crate) fn steady(stale: f64) -> BTreeMap<u64, RunSummary> {
     let run = |seed| (seed, RunSummary::made(&[("stale", stale)], &[]));
     (1..=3).map(run).collect()
 }
 
-/// Three choices, calm and with a cut. “cheap” is stale, “fresh” fails in the cut, and `<dear>` does neither.
+/// A sweep of three choices, each on a calm network and with a partition. The choice `cheap` has stale reads, `fresh` loses availability in
+/// the partition, and `<dear>` does neither but sends the most bytes. Each of `goals` applies to every cell.
 pub fn choices(goals: Vec<Oracle>) -> SweepFigures {
     let axis = |name: &str, cases: &[&str]| Axis {
         name: name.to_owned(),
@@ -78,7 +83,8 @@ pub fn choices(goals: Vec<Oracle>) -> SweepFigures {
         axis("network", &["calm", "cut"]),
     ];
     let rows = [(0.0, 900.0, 1.0), (0.0, 500.0, 0.5), (0.1, 100.0, 1.0)];
-    let (mut cells, mut samples) = (Vec::new(), Vec::new());
+    let mut cells = Vec::new();
+    let mut samples = Vec::new();
     for (choice, (stale, bytes, available)) in rows.into_iter().enumerate() {
         for network in 0..2 {
             cells.push(Cell {
@@ -96,11 +102,12 @@ pub fn choices(goals: Vec<Oracle>) -> SweepFigures {
                 ("latency_get_ok", &[bytes as u64 / 10; 100][..]),
                 ("latency_put_ok", &[100 - bytes as u64 / 10; 100][..]),
             ];
+            // Only the cells with a partition have the last figure.
             let run = |seed| (seed, RunSummary::made(&values[..3 + network], &times));
             samples.push((1..=3).map(run).collect());
         }
     }
-    let each = goals.iter().flat_map(|goal| {
+    let goals_by_cell = goals.iter().flat_map(|goal| {
         cells.iter().map(|cell| Oracle {
             cell: Some(cell.label.clone()),
             goal: true,
@@ -108,7 +115,7 @@ pub fn choices(goals: Vec<Oracle>) -> SweepFigures {
         })
     });
     let facts = SweepFacts {
-        oracles: each.collect(),
+        oracles: goals_by_cell.collect(),
         axes,
         cells,
         ..facts()
@@ -116,6 +123,7 @@ pub fn choices(goals: Vec<Oracle>) -> SweepFigures {
     SweepFigures::new(facts, &samples)
 }
 
+/// The figures of the sweep that [`facts`] and [`samples`] describe.
 pub fn figures() -> SweepFigures {
     SweepFigures::new(facts(), &samples())
 }

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-/// Runs lines in a shell, and returns what they print. Every one must succeed.
+/// Runs `lines` in a shell, and returns what they print. Every line must succeed.
 pub fn paste(folder: &TestFolder, lines: &str) -> String {
     let script = shell(folder, "timeout")
         .args(["5m", "sh", "-ec", lines])
@@ -16,7 +16,7 @@ pub fn paste(folder: &TestFolder, lines: &str) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// The first command in a text that has this beginning. It ends with its line, or at a backtick.
+/// The first command in `text` that starts with `beginning`. The command ends with its line, or at a backtick.
 pub fn suggested<'a>(text: &'a str, beginning: &str) -> &'a str {
     let start = text
         .find(beginning)
@@ -28,11 +28,12 @@ pub fn suggested<'a>(text: &'a str, beginning: &str) -> &'a str {
 pub struct TestCluster {
     process: Child,
     pub folder: TestFolder,
+    /// What `cluster up` printed when the cluster was ready.
     pub welcome: String,
 }
 
 impl TestCluster {
-    /// Runs `cluster up` with these arguments. The error is what it printed instead of starting.
+    /// Runs `cluster up` with these arguments, and waits until the cluster is ready. If the command exits instead, the error is its output.
     pub fn up(arguments: &str) -> Result<Self, String> {
         let folder = TestFolder::empty();
         let line = format!("exec tidemark cluster up --for 10m {arguments} >up.log 2>&1");
@@ -60,20 +61,22 @@ impl TestCluster {
     /// Pastes the suggested commands as one block, and checks that they show what the welcome says.
     pub fn check_walkthrough(&self) {
         let paragraphs = self.welcome.split("\n\n");
-        let mut rest = paragraphs.skip_while(|it| !it.starts_with("In another terminal"));
-        let (outline, commands) = (rest.next().unwrap(), rest.next().unwrap());
-        let said = self.paste(commands);
-        let all = format!("{}\n{said}", self.welcome);
+        let mut rest =
+            paragraphs.skip_while(|paragraph| !paragraph.starts_with("In another terminal"));
+        let outline = rest.next().unwrap();
+        let commands = rest.next().unwrap();
+        let printed = self.paste(commands);
+        let transcript = format!("{}\n{printed}", self.welcome);
         assert_eq!(
-            said.contains("It is stale"),
+            printed.contains("It is stale"),
             outline.contains("read a stale value"),
-            "{all}"
+            "{transcript}"
         );
         if commands.contains("heal") {
-            let (_, healed) = said.split_once("ended: ").unwrap();
+            let (_, healed) = printed.split_once("ended: ").unwrap();
             assert!(
                 healed.contains("pears") && !healed.contains("apples"),
-                "{all}"
+                "{transcript}"
             );
         }
     }
@@ -81,13 +84,13 @@ impl TestCluster {
 
 impl Drop for TestCluster {
     fn drop(&mut self) {
-        // An error means that it is gone already.
+        // An error means that the process has already exited.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 }
 
-/// A command in whose environment `tidemark` is installed.
+/// A command that runs the program `name` in `folder`, with `tidemark` on its PATH.
 fn shell(folder: &TestFolder, name: &str) -> Command {
     let installed = Path::new(crate::program()).parent().unwrap();
     let path = format!("{}:{}", installed.display(), std::env::var("PATH").unwrap());
