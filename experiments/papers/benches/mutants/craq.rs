@@ -54,7 +54,7 @@ impl Default for Options {
 
 impl StrategyOptions for Options {}
 
-/// An incarnation and a number.
+/// Identifies a query to the tail: the sender's incarnation, and the query's number in that incarnation.
 type QueryId = (u32, u64);
 
 #[derive(Serialize, Deserialize)]
@@ -72,9 +72,11 @@ pub(crate) struct Craq {
     successor: Option<NodeId>,
     /// Versions that the tail may not have yet. The clean version is the stored one.
     dirty: BTreeMap<Bytes, BTreeMap<u64, Version<u64>>>,
-    /// At the head, the last number of each key, and the number of each write.
+    /// At the head, the last version number that each key was given.
     counters: BTreeMap<Bytes, u64>,
+    /// At the head, the version number of each write, so that a retry does not take effect again.
     numbers: BTreeMap<OperationId, u64>,
+    /// At the head, the writes that wait for the tail, each with its version number.
     writes: Vec<(Request<Craq>, u64)>,
     last_query: u64,
     /// Reads of dirty keys, with how many queries each has sent.
@@ -98,15 +100,26 @@ impl Protocol for Craq {
     }
 
     fn start(options: Options, node: &mut Node<'_>) -> Self {
-        let (id, chain) = (node.id(), node.nodes());
+        let id = node.id();
+        let chain = node.nodes();
         let mut this = Self {
             bug: options.bug,
-            predecessor: chain.windows(2).find(|it| it[1] == id).map(|it| it[0]),
-            successor: chain.windows(2).find(|it| it[0] == id).map(|it| it[1]),
+            predecessor: chain
+                .windows(2)
+                .find(|pair| pair[1] == id)
+                .map(|pair| pair[0]),
+            successor: chain
+                .windows(2)
+                .find(|pair| pair[0] == id)
+                .map(|pair| pair[1]),
             ..Self::default()
         };
         if this.bug != Bug::RetriesForgotten {
-            this.numbers = node.saved("done/").into_iter().map(|it| it.1).collect();
+            this.numbers = node
+                .saved("done/")
+                .into_iter()
+                .map(|(_, write_and_number)| write_and_number)
+                .collect();
         }
         for (_, (key, version)) in node.saved::<(Bytes, Version<u64>)>("dirty/") {
             if this.bug != Bug::NumberReused {
@@ -124,7 +137,8 @@ impl Protocol for Craq {
     }
 
     fn on_request(&mut self, node: &mut Node<'_>, request: Request<Self>) {
-        let (key, head) = (request.key.clone(), node.nodes()[0]);
+        let key = request.key.clone();
+        let head = node.nodes()[0];
         if request.is_read() {
             if !self.dirty.contains_key(&key) {
                 return reply_clean(node, &request);
@@ -138,7 +152,7 @@ impl Protocol for Craq {
             return node.forward(request, head);
         }
         if !self.numbers.contains_key(&request.id) {
-            self.begin(node, &request);
+            self.begin_write(node, &request);
         }
         let number = self.numbers[&request.id];
         if number <= clean_number(node, &key) {
@@ -184,7 +198,8 @@ impl Protocol for Craq {
 }
 
 impl Craq {
-    fn begin(&mut self, node: &mut Node<'_>, request: &Request<Self>) {
+    /// At the head, gives a new write the next version number of its key, and starts it down the chain.
+    fn begin_write(&mut self, node: &mut Node<'_>, request: &Request<Self>) {
         let counter = self.counters.entry(request.key.clone()).or_default();
         *counter = clean_number(node, &request.key).max(*counter) + 1;
         let version = request.version(*counter);
@@ -192,11 +207,12 @@ impl Craq {
         self.write(node, request.key.clone(), version);
     }
 
+    /// Handles a version on its way down the chain. The tail stores and acknowledges it; any other node keeps it as dirty and passes it on.
     fn write(&mut self, node: &mut Node<'_>, key: Bytes, version: Version<u64>) {
         let forgets = self.bug == Bug::DeleteForgetsNumber && self.successor.is_none();
         let stored = node.load(&key).pop();
-        let clean = stored.filter(|it| it.value.is_some() || !forgets);
-        if let Some(clean) = clean.filter(|it| it.clock >= version.clock) {
+        let clean = stored.filter(|stored| stored.value.is_some() || !forgets);
+        if let Some(clean) = clean.filter(|clean| clean.clock >= version.clock) {
             return self.acknowledge(node, &key, clean.clock);
         }
         let Some(successor) = self.successor else {
@@ -214,7 +230,7 @@ impl Craq {
         node.send(successor, &Message::Write(key, version));
     }
 
-    /// Learns that the tail has stored this version.
+    /// Learns that the tail has stored the version with this number. That version becomes the clean one, and older dirty ones are dropped.
     fn commit(&mut self, node: &mut Node<'_>, key: &Bytes, number: u64) {
         let Some(versions) = self.dirty.get_mut(key) else {
             return;
@@ -247,19 +263,21 @@ impl Craq {
         }
     }
 
+    /// Passes an acknowledgement up the chain. The head instead replies to the key's writes up to this version number.
     fn acknowledge(&mut self, node: &mut Node<'_>, key: &Bytes, number: u64) {
         if let Some(to) = self.predecessor {
             return node.send(to, &Message::Ack(key.clone(), number));
         }
-        self.writes.retain(|(request, own)| {
-            let done = request.key == *key && *own <= number;
+        self.writes.retain(|(request, write_number)| {
+            let done = request.key == *key && *write_number <= number;
             if done {
-                node.reply(request, &[request.version(*own)]);
+                node.reply(request, &[request.version(*write_number)]);
             }
             !done
         });
     }
 
+    /// Asks the tail which version is committed, for a read of a dirty key. The read is dropped after `MAX_QUERIES` queries.
     fn query(&mut self, node: &mut Node<'_>, id: QueryId) {
         let Some((request, sent)) = self.reads.remove(&id) else {
             return;
@@ -269,17 +287,19 @@ impl Craq {
         } else if sent < MAX_QUERIES {
             let tail = node.nodes().pop().expect("a chain has a node");
             node.send(tail, &Message::Query(id, request.key.clone()));
-            node.set_timer(RESEND, id.1);
+            let (_, query_number) = id;
+            node.set_timer(RESEND, query_number);
             self.reads.insert(id, (request, sent + 1));
         }
     }
 }
 
+/// The number of the key's clean version on this node; 0 if there is none.
 fn clean_number(node: &mut Node<'_>, key: &Bytes) -> u64 {
-    node.load(key).pop().map_or(0, |it| it.clock)
+    node.load(key).pop().map_or(0, |version| version.clock)
 }
 
 fn reply_clean(node: &mut Node<'_>, request: &Request<Craq>) {
-    let found = node.load(&request.key);
-    node.reply(request, &found);
+    let versions = node.load(&request.key);
+    node.reply(request, &versions);
 }

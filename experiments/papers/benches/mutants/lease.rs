@@ -57,7 +57,7 @@ type Entry = (u64, Option<(Bytes, Version<usize>)>);
 /// The last term and the length of a prefix of the log.
 type Position = (u64, usize);
 
-/// Each begins with its sender's term.
+/// The messages of Raft. The first field of each is its sender's term.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Message {
     Campaign(u64, Position),
@@ -66,14 +66,18 @@ pub(crate) enum Message {
     Append(u64, Position, Vec<Entry>, usize, Duration),
     /// How many entries match, and the time of the append.
     Accept(u64, usize, Duration),
-    /// Where to send from.
+    /// Refuses an append, and gives the index in the log from which the leader should send again.
     Reject(u64, usize),
 }
 
+/// What the leader knows about one follower.
 #[derive(Default)]
 struct Progress {
+    /// How many entries of the log were sent to the follower.
     sent: usize,
+    /// How many entries the follower has confirmed.
     matched: usize,
+    /// Until when the leader can rely on this follower not to vote for another node.
     lease_end: Duration,
 }
 
@@ -84,11 +88,13 @@ pub(crate) struct Lease {
     vote: Option<NodeId>,
     log: Vec<Entry>,
     committed: usize,
+    /// The place in the log at which each write first took effect.
     applied: BTreeMap<OperationId, usize>,
     leader: Option<NodeId>,
     voters: BTreeSet<NodeId>,
-    /// Empty unless this node leads.
+    /// The progress of each follower. The map is empty unless this node leads.
     followers: BTreeMap<NodeId, Progress>,
+    /// Until when this node ignores candidates, because a leader may hold a lease.
     grant_end: Duration,
     election_at: Duration,
     /// Requests, with the time of their arrival.
@@ -120,8 +126,15 @@ impl Protocol for Lease {
             bug: options.bug,
             ..Self::default()
         };
-        (this.term, this.vote) = node.saved("term").pop().map_or((0, None), |it| it.1);
-        this.log = node.saved("log/").into_iter().map(|it| it.1).collect();
+        (this.term, this.vote) = node
+            .saved("term")
+            .pop()
+            .map_or((0, None), |(_, term_and_vote)| term_and_vote);
+        this.log = node
+            .saved("log/")
+            .into_iter()
+            .map(|(_, entry)| entry)
+            .collect();
         if this.bug == Bug::VoteForgotten {
             this.vote = None;
         }
@@ -135,7 +148,7 @@ impl Protocol for Lease {
     }
 
     fn on_request(&mut self, node: &mut Node<'_>, request: Request<Self>) {
-        if let Some(leader) = self.leader.filter(|it| *it != node.id()) {
+        if let Some(leader) = self.leader.filter(|leader| *leader != node.id()) {
             return node.forward(request, leader);
         }
         if self.leader.is_some() && !request.is_read() {
@@ -143,7 +156,7 @@ impl Protocol for Lease {
             self.push(node, (self.term, Some(write)));
             self.replicate(node);
         }
-        self.waiting.push((request, self.time(node)));
+        self.waiting.push((request, self.lease_time(node)));
         self.serve(node);
     }
 
@@ -154,7 +167,7 @@ impl Protocol for Lease {
             Message::Accept(term, ..) | Message::Reject(term, _) => term,
         };
         if term > self.term {
-            self.enter(node, term, None);
+            self.enter_term(node, term, None);
         }
         match message {
             Message::Append(..) if term < self.term => {
@@ -163,7 +176,7 @@ impl Protocol for Lease {
             _ if term < self.term => {}
             Message::Campaign(_, last) => {
                 if self.vote.is_none() && last >= position(&self.log) {
-                    self.enter(node, term, Some(from));
+                    self.enter_term(node, term, Some(from));
                     self.postpone_election(node);
                     node.send(from, &Message::Vote(term));
                 }
@@ -184,20 +197,22 @@ impl Protocol for Lease {
                 node.send(from, &answer);
             }
             Message::Accept(_, matched, time) => {
+                // The lease must end before the grant does, even if the leader's clock is slow and the follower's is fast.
                 let lease = GRANT.mul_f64((1.0 - MAX_DRIFT) / (1.0 + MAX_DRIFT));
                 let end = match self.bug {
                     Bug::NoDriftMargin => time + GRANT,
                     Bug::LeaseFromReply => node.now() + lease,
                     _ => time + lease,
                 };
-                if let Some(it) = self.followers.get_mut(&from) {
-                    (it.matched, it.lease_end) = (it.matched.max(matched), it.lease_end.max(end));
+                if let Some(progress) = self.followers.get_mut(&from) {
+                    progress.matched = progress.matched.max(matched);
+                    progress.lease_end = progress.lease_end.max(end);
                 }
                 self.serve(node);
             }
             Message::Reject(_, length) => {
-                if let Some(it) = self.followers.get_mut(&from) {
-                    it.sent = it.sent.min(length);
+                if let Some(progress) = self.followers.get_mut(&from) {
+                    progress.sent = progress.sent.min(length);
                 }
             }
         }
@@ -205,15 +220,17 @@ impl Protocol for Lease {
 
     fn on_timer(&mut self, node: &mut Node<'_>, _: u64) {
         node.set_timer(TICK, 0);
-        let (id, time) = (node.id(), self.time(node));
-        self.waiting.retain(|it| it.1 + GRANT * 10 > time);
+        let id = node.id();
+        let time = self.lease_time(node);
+        self.waiting
+            .retain(|(_, arrival)| *arrival + GRANT * 10 > time);
         if self.leader == Some(id) {
             self.replicate(node);
         } else if node.now() >= self.election_at {
-            self.enter(node, self.term + 1, Some(id));
+            self.enter_term(node, self.term + 1, Some(id));
             self.postpone_election(node);
             self.voters.insert(id);
-            for to in node.nodes().into_iter().filter(|it| *it != id) {
+            for to in node.nodes().into_iter().filter(|peer| *peer != id) {
                 node.send(to, &Message::Campaign(self.term, position(&self.log)));
             }
         }
@@ -221,7 +238,8 @@ impl Protocol for Lease {
 }
 
 impl Lease {
-    fn time(&self, node: &Node<'_>) -> Duration {
+    /// The current time on the clock by which the leader measures its lease.
+    fn lease_time(&self, node: &Node<'_>) -> Duration {
         match self.bug {
             Bug::WallClockLease => Duration::from_nanos(node.wall_clock()),
             _ => node.now(),
@@ -232,21 +250,25 @@ impl Lease {
         self.election_at = node.now() + GRANT.mul_f64(1.0 + node.random());
     }
 
-    fn enter(&mut self, node: &mut Node<'_>, term: u64, vote: Option<NodeId>) {
-        (self.term, self.vote, self.leader) = (term, vote, None);
+    /// Saves the term and this node's vote in it, and forgets the leader.
+    fn enter_term(&mut self, node: &mut Node<'_>, term: u64, vote: Option<NodeId>) {
+        self.term = term;
+        self.vote = vote;
+        self.leader = None;
         node.save("term", &(term, vote));
         self.voters.clear();
         self.followers.clear();
     }
 
     fn count_vote(&mut self, node: &mut Node<'_>, from: NodeId) {
-        let (id, nodes) = (node.id(), node.nodes());
+        let id = node.id();
+        let nodes = node.nodes();
         // Only a candidate has its own vote. A restart ends a candidacy.
         if self.voters.contains(&id)
             && self.voters.insert(from)
             && self.voters.len() > nodes.len() / 2
         {
-            for peer in nodes.into_iter().filter(|it| *it != id) {
+            for peer in nodes.into_iter().filter(|peer| *peer != id) {
                 self.followers.entry(peer).or_default().sent = self.log.len();
             }
             // A heartbeat announces the leader. Its first entry goes out with the next append.
@@ -256,6 +278,7 @@ impl Lease {
         }
     }
 
+    /// Accepts `leader`, which may be this node, and handles the waiting requests again.
     fn follow(&mut self, node: &mut Node<'_>, leader: NodeId) {
         self.leader = Some(leader);
         self.voters.clear();
@@ -269,8 +292,10 @@ impl Lease {
         self.log.push(entry);
     }
 
+    /// Sends each follower the entries that it has not been sent. An append without entries is a heartbeat.
     fn replicate(&mut self, node: &mut Node<'_>) {
-        let (term, time) = (self.term, self.time(node));
+        let term = self.term;
+        let time = self.lease_time(node);
         for (to, progress) in &mut self.followers {
             let (old, new) = self.log.split_at(progress.sent);
             let append = Message::Append(term, position(old), new.to_vec(), self.committed, time);
@@ -279,20 +304,24 @@ impl Lease {
         }
     }
 
-    /// Returns how many entries match the leader's, or else where it should send from.
+    /// Appends the leader's entries after a position. Returns how many entries of the log now match the leader's. If the log lacks that
+    /// position, the error is the index from which the leader should send.
     fn append(
         &mut self,
         node: &mut Node<'_>,
         after: Position,
         new: Vec<Entry>,
     ) -> Result<usize, usize> {
-        let (term, start) = position(self.log.get(..after.1).ok_or(self.log.len())?);
-        if term != after.0 {
-            return Err(self.log.partition_point(|it| it.0 < term));
+        let (expected_term, prefix_length) = after;
+        let (term, start) = position(self.log.get(..prefix_length).ok_or(self.log.len())?);
+        if term != expected_term {
+            return Err(self
+                .log
+                .partition_point(|(entry_term, _)| *entry_term < term));
         }
         let pairs = self.log[start..].iter().zip(&new);
         let known = pairs
-            .take_while(|(ours, theirs)| ours.0 == theirs.0)
+            .take_while(|((our_term, _), (their_term, _))| our_term == their_term)
             .count();
         let matched = start + new.len();
         if known < new.len() || self.bug == Bug::LateAppendTruncates {
@@ -308,12 +337,13 @@ impl Lease {
         Ok(matched)
     }
 
+    /// Applies the first `length` entries of the log, except those that are already committed.
     fn commit(&mut self, node: &mut Node<'_>, length: usize) {
         let entries = self.log.iter().take(length).skip(self.committed);
-        for (key, version) in entries.filter_map(|it| it.1.as_ref()) {
+        for (key, version) in entries.filter_map(|(_, write)| write.as_ref()) {
             // A retry is in the log twice, and a restart applies the log again.
             let first = *self.applied.entry(version.write).or_insert(version.clock);
-            if first == version.clock && node.load(key).iter().all(|it| it.clock < first) {
+            if first == version.clock && node.load(key).iter().all(|stored| stored.clock < first) {
                 node.store(key, std::slice::from_ref(version));
             }
         }
@@ -327,17 +357,24 @@ impl Lease {
         values.get(values.len() / 2).copied().unwrap_or_default()
     }
 
+    /// Commits what a majority has, and replies to committed writes and to reads that arrived before the lease ends.
     fn serve(&mut self, node: &mut Node<'_>) {
-        let matched = self.at_majority(|it| it.matched).min(self.log.len());
-        let is_current = position(&self.log[..matched]).0 == self.term;
+        let matched = self
+            .at_majority(|progress| progress.matched)
+            .min(self.log.len());
+        // Raft commits by counting replicas only up to an entry of the leader's own term.
+        let (matched_term, _) = position(&self.log[..matched]);
+        let is_current = matched_term == self.term;
         if is_current {
             self.commit(node, matched);
         }
-        let reads = is_current || self.bug == Bug::ReadBeforeNoOp;
-        let lease_end = self.at_majority(|it| it.lease_end);
+        let may_read = is_current || self.bug == Bug::ReadBeforeNoOp;
+        let lease_end = self.at_majority(|progress| progress.lease_end);
         self.waiting.retain(|(request, arrival)| {
             let versions = match self.applied.get(&request.id) {
-                _ if request.is_read() && reads && *arrival < lease_end => node.load(&request.key),
+                _ if request.is_read() && may_read && *arrival < lease_end => {
+                    node.load(&request.key)
+                }
                 Some(clock) => vec![request.version(*clock)],
                 None => return true,
             };
@@ -347,6 +384,7 @@ impl Lease {
     }
 }
 
+/// The position at the end of `log`.
 fn position(log: &[Entry]) -> Position {
-    (log.last().map_or(0, |it| it.0), log.len())
+    (log.last().map_or(0, |(term, _)| *term), log.len())
 }
