@@ -20,57 +20,90 @@ fn main() {
     let legs = fit(&["lnkd-disk".to_owned()])
         .expect("they are published")
         .legs;
-    let (ours, [fresh, visible]) = timed(trials, || {
+    let (ours, results) = timed(trials, || {
         let model = Model::new(legs.clone());
         let quorums = Quorums { n: 3, r: 1, w: 1 };
         let prediction = black_box(predict(&model, quorums, trials, 1));
-        [prediction.fresh_at(0.0), prediction.visible.quantile(0.999)]
+        Results {
+            fresh: prediction.fresh_at(0.0),
+            visible_ms: prediction.visible.quantile(0.999),
+        }
     });
-    say("predict", ours, [fresh, visible]);
-    let (plain, found) = timed(trials, || plainly(trials));
-    say("rand_distr", plain, found);
+    print_line("predict", ours, results);
+    let (plain, results) = timed(trials, || plain_model(trials));
+    print_line("rand_distr", plain, results);
     println!("ratio           {:.1}", ours / plain);
 }
 
-/// Returns the trials per second, and what `work` found.
-fn timed(trials: usize, work: impl FnOnce() -> [f64; 2]) -> (f64, [f64; 2]) {
-    let begin = Instant::now();
-    let found = work();
-    (trials as f64 / begin.elapsed().as_secs_f64(), found)
+/// The two results that both versions compute, so that they can be compared.
+#[derive(Clone, Copy)]
+struct Results {
+    /// The probability that a read is fresh right after a write.
+    fresh: f64,
+    /// The time after a write at which 99.9% of reads are fresh.
+    visible_ms: f64,
 }
 
-fn say(what: &str, rate: f64, [fresh, visible]: [f64; 2]) {
+/// A latency distribution that mixes a Pareto and an exponential distribution.
+struct Mixture {
+    pareto_weight: f64,
+    pareto: Pareto<f64>,
+    exponential: Exp<f64>,
+}
+
+/// Runs `work`, and returns the trials per second and its results.
+fn timed(trials: usize, work: impl FnOnce() -> Results) -> (f64, Results) {
+    let begin = Instant::now();
+    let results = work();
+    (trials as f64 / begin.elapsed().as_secs_f64(), results)
+}
+
+fn print_line(what: &str, rate: f64, Results { fresh, visible_ms }: Results) {
     println!(
-        "{what:<12}{:>7.1} million trials/s   P(fresh at 0) {fresh:.4}, 99.9% visible after {visible:.1} ms",
+        "{what:<12}{:>7.1} million trials/s   P(fresh at 0) {fresh:.4}, 99.9% visible after {visible_ms:.1} ms",
         rate / 1e6
     );
 }
 
-/// The model, written in the plainest way.
-fn plainly(trials: usize) -> [f64; 2] {
-    let mut chance = Xoshiro256PlusPlus::seed_from_u64(1);
+/// The WARS model for N = 3 and R = W = 1, written in the plainest way.
+fn plain_model(trials: usize) -> Results {
+    let mut rng = Xoshiro256PlusPlus::seed_from_u64(1);
     let exponential = |rate: f64| Exp::new(rate).expect("a rate");
     let pareto = |scale: f64, shape: f64| Pareto::new(scale, shape).expect("a scale and a shape");
-    let disk = (0.38, pareto(1.05, 1.51), exponential(0.183));
-    let network = (0.9122, pareto(0.235, 10.0), exponential(1.66));
-    let mut draw = |leg: &(f64, Pareto<f64>, Exp<f64>)| {
-        let unit = (chance.next_u64() >> 11) as f64 / (1_u64 << 53) as f64;
-        if unit < leg.0 {
-            leg.1.sample(&mut chance)
+    let disk = Mixture {
+        pareto_weight: 0.38,
+        pareto: pareto(1.05, 1.51),
+        exponential: exponential(0.183),
+    };
+    let network = Mixture {
+        pareto_weight: 0.9122,
+        pareto: pareto(0.235, 10.0),
+        exponential: exponential(1.66),
+    };
+    let mut draw = |leg: &Mixture| {
+        let uniform = (rng.next_u64() >> 11) as f64 / (1_u64 << 53) as f64;
+        if uniform < leg.pareto_weight {
+            leg.pareto.sample(&mut rng)
         } else {
-            leg.2.sample(&mut chance)
+            leg.exponential.sample(&mut rng)
         }
     };
-    let (mut ages, mut reads, mut writes) = (Vec::new(), Vec::new(), Vec::new());
+    let mut ages = Vec::new();
+    let mut reads = Vec::new();
+    let mut writes = Vec::new();
     for _ in 0..trials {
+        // The latencies W, A, R and S of each replica.
         let replicas: [[f64; 4]; 3] =
             std::array::from_fn(|_| [draw(&disk), draw(&network), draw(&network), draw(&network)]);
         let mut acknowledged = replicas.map(|[w, a, ..]| w + a);
         acknowledged.sort_unstable_by(f64::total_cmp);
         let mut answered = replicas.map(|[w, _, r, s]| (r + s, w - r));
-        answered.sort_unstable_by(|one, other| one.0.total_cmp(&other.0));
-        ages.push((answered[0].1 - acknowledged[0]).max(0.0));
-        reads.push(answered[0].0);
+        answered.sort_unstable_by(|(left, _), (right, _)| left.total_cmp(right));
+        // With R = W = 1, only the first answer and the first acknowledgement count. The read is fresh if it begins at least
+        // `w - r` after the write began, where `w` and `r` are the latencies to the replica that answers first.
+        let (read_latency, fresh_from) = answered[0];
+        ages.push((fresh_from - acknowledged[0]).max(0.0));
+        reads.push(read_latency);
         writes.push(acknowledged[0]);
     }
     for times in [&mut ages, &mut reads, &mut writes] {
@@ -79,5 +112,8 @@ fn plainly(trials: usize) -> [f64; 2] {
     black_box((reads, writes));
     let fresh = ages.partition_point(|age| *age <= 0.0);
     let visible = (trials as f64 * 0.999) as usize;
-    [fresh as f64 / trials as f64, ages[visible]]
+    Results {
+        fresh: fresh as f64 / trials as f64,
+        visible_ms: ages[visible],
+    }
 }

@@ -22,35 +22,37 @@ fn main() -> anyhow::Result<()> {
     println!(
         "simulator: 5 nodes, 1000 operations/s, quickstart's network, {ROUNDS} rounds, medians"
     );
-    for (what, sets) in [
+    for (what, settings) in [
         ("R = W = 1", vec!["replication.r=1", "replication.w=1"]),
         ("R = W = 2", vec!["replication.r=2", "replication.w=2"]),
     ] {
         for events in ["none", "all"] {
-            let mut sets: Vec<String> = sets.iter().map(ToString::to_string).collect();
+            let mut settings: Vec<String> = settings.iter().map(ToString::to_string).collect();
             let detail = format!("events={events}");
-            sets.extend([
+            settings.extend([
                 "client.rate=1000".to_owned(),
                 "duration=61s".to_owned(),
                 "fault=[]".to_owned(),
                 detail.clone(),
             ]);
-            let (_, plan) = load("quickstart", "sim", &sets)?;
-            let (mut rates, mut ratios, mut bare) = (Vec::new(), Vec::new(), Vec::new());
+            let (_, plan) = load("quickstart", "sim", &settings)?;
+            let mut rates = Vec::new();
+            let mut ratios = Vec::new();
+            let mut bare = Vec::new();
             for _ in 0..ROUNDS {
                 let run = RunContext {
                     plan: plan.clone(),
                     progress: Arc::new(Progress::default()),
                 };
                 let start = Instant::now();
-                let mut pace = EventCount::default();
-                simulate(&run, &mut pace, &mut |event| {
+                let mut event_count = EventCount::default();
+                simulate(&run, &mut event_count, &mut |event| {
                     black_box(event);
                 })?;
                 let wall = start.elapsed().as_secs_f64();
-                rates.push(pace.happenings as f64 / wall);
+                rates.push(event_count.happenings as f64 / wall);
                 ratios.push(64.0 / wall);
-                bare.push(bare_loop(pace.happenings));
+                bare.push(bare_loop(event_count.happenings));
             }
             println!(
                 "{what}, {detail}: {:.2} million events/s, {:.0} simulated s per s; a bare queue of as many: {:.2} million/s",
@@ -63,7 +65,7 @@ fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Pushes and pops as many events on a heap of about the same depth, without doing anything else.
+/// Pushes and pops this many events on a heap about as deep as the simulator's, and does nothing else. Returns the events per second.
 fn bare_loop(events: u64) -> f64 {
     let mut heap: BinaryHeap<Reverse<(u64, u64)>> = (0..64).map(|i| Reverse((i, i))).collect();
     let start = Instant::now();

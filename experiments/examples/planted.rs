@@ -29,7 +29,9 @@ use tidemark_report::table::table;
 fn main() -> anyhow::Result<ExitCode> {
     let mut wanted: Vec<String> = env::args().skip(1).collect();
     let is_quick = wanted.extract_if(.., |word| word == "--quick").count() > 0;
-    let (watchful, deleting, elastic) = (watchful(), deleting_sessions(), elastic());
+    let watchful = watchful();
+    let deleting = deleting_sessions();
+    let elastic = elastic();
     let mut bugs = bugs(&watchful, &deleting, &elastic);
     let names: Vec<&str> = bugs.iter().map(|bug| bug.name).collect();
     for name in &wanted {
@@ -47,26 +49,28 @@ fn main() -> anyhow::Result<ExitCode> {
     }
     let folder = Path::new("target/planted");
     fs::create_dir_all(folder)?;
-    let (mut rows, mut sizes, mut mistakes) = (Vec::new(), Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut sizes = Vec::new();
+    let mut mistakes = Vec::new();
     // For each kind of plan, the last seed that was tried without a bug.
-    let mut sound = [0; 6];
+    let mut last_clean_seed = [0; 6];
     for bug in &bugs {
-        let (kind, base) = bug.plans;
-        let Some(found) = Found::new(bug, base) else {
-            mistakes.push(format!("{}: not found in {MOST_SEEDS} seeds", bug.name));
+        let base = bug.plans;
+        let Some(finding) = Finding::new(bug, base) else {
+            mistakes.push(format!("{}: not found in {MAX_SEEDS} seeds", bug.name));
             continue;
         };
-        eprintln!("{}: found with seed {}", bug.name, found.seed);
-        fs::write(folder.join(format!("{}.toml", bug.name)), found.text(bug))?;
-        mistakes.extend(found.mistakes(bug));
-        let sound = &mut sound[kind];
-        if let Some((seed, _)) = search(*sound + 1..=found.seed, base, None) {
+        eprintln!("{}: found with seed {}", bug.name, finding.seed);
+        fs::write(folder.join(format!("{}.toml", bug.name)), finding.text(bug))?;
+        mistakes.extend(finding.mistakes(bug));
+        let last_clean_seed = &mut last_clean_seed[bug.plan_kind];
+        if let Some((seed, _)) = search(*last_clean_seed + 1..=finding.seed, base, None) {
             mistakes.push(format!("seed {seed} breaks a promise without any bug"));
         }
-        *sound = found.seed.max(*sound);
-        let (faults, operations) = size(&found.smallest);
+        *last_clean_seed = finding.seed.max(*last_clean_seed);
+        let (faults, operations) = size(&finding.smallest);
         sizes.push(faults + operations);
-        rows.push(found.row(bug));
+        rows.push(finding.row(bug));
     }
     print!("{}", table(HEADS, rows).text());
     sizes.sort_unstable();
@@ -79,19 +83,26 @@ fn main() -> anyhow::Result<ExitCode> {
     Ok(ExitCode::from(u8::from(!mistakes.is_empty())))
 }
 
-/// Whether some plan breaks the bug's promise with the bug, and keeps it without.
+/// True if some plan breaks the bug's promise with the bug, and keeps it without.
 fn is_still_found(bug: &Bug<'_>) -> bool {
-    let (name, base) = (bug.name, bug.plans.1);
+    let name = bug.name;
+    let base = bug.plans;
     let mut lines = KNOWN_SEEDS.lines().filter_map(|line| line.split_once(' '));
-    let known = lines.find_map(|(bug, seed)| seed.parse().ok().filter(|_| bug == name));
-    let found = known.and_then(|seed| search(seed..=seed, base, Some(bug)));
-    let Some((seed, drawn)) = found.or_else(|| search(1..=MOST_SEEDS, base, Some(bug))) else {
-        eprintln!("{name}: not found in {MOST_SEEDS} seeds");
+    let known = lines.find_map(|(listed_name, seed)| {
+        if listed_name == name {
+            seed.parse().ok()
+        } else {
+            None
+        }
+    });
+    let finding = known.and_then(|seed| search(seed..=seed, base, Some(bug)));
+    let Some((seed, drawn)) = finding.or_else(|| search(1..=MAX_SEEDS, base, Some(bug))) else {
+        eprintln!("{name}: not found in {MAX_SEEDS} seeds");
         return false;
     };
     println!("{name} {seed}");
     plant(None);
-    let is_sound = !broken(&drawn.plan, &|_| {}).contains_key(bug.breaks.1);
+    let is_sound = !broken(&drawn.plan, &|_| {}).contains_key(bug.promise);
     if !is_sound {
         eprintln!("{name}: seed {seed} breaks the promise without the bug");
     }
@@ -102,44 +113,61 @@ fn is_still_found(bug: &Bug<'_>) -> bool {
 struct Bug<'a> {
     name: &'static str,
     about: &'static str,
-    /// The name and the text of the promise that it breaks.
-    breaks: (String, &'static str),
-    /// The other promises that it may break.
+    /// The name of the promise that the bug breaks.
+    promise_name: String,
+    /// The text of that promise, by which the search reports it.
+    promise: &'static str,
+    /// The other promises that the bug may break as a consequence.
     follows: Vec<&'static str>,
-    /// The plans that show it, and their number among the kinds of plans.
-    plans: (usize, Plans<'a>),
+    /// The plans that show the bug.
+    plans: Plans<'a>,
+    /// Numbers the kinds of plans: bugs with the same number draw the same plans.
+    plan_kind: usize,
 }
 
+/// All planted bugs. The arguments are the base plans for the bugs that fully random plans rarely show.
 fn bugs<'a>(watchful: &'a Plan, deleting: &'a Plan, elastic: &'a Plan) -> Vec<Bug<'a>> {
-    let of_store = BUGS.iter().map(|bug| Bug {
-        name: bug.name,
-        about: bug.about,
-        breaks: (format!("{:?}", bug.breaks), bug.breaks.text()),
-        follows: bug.follows.iter().map(|promise| promise.text()).collect(),
-        plans: match bug.breaks {
+    let of_store = BUGS.iter().map(|bug| {
+        let (plan_kind, plans) = match bug.breaks {
             // No node can leave the watchful cluster.
             _ if bug.name == "leave-abandons-hints" => (2, Plans::Any),
             Promise::DeliversHints | Promise::DetectsCrashes => (0, Plans::Like(watchful)),
             _ if bug.follows == OF_LOGS => (1, Plans::WithLog),
             _ => (2, Plans::Any),
-        },
+        };
+        Bug {
+            name: bug.name,
+            about: bug.about,
+            promise_name: format!("{:?}", bug.breaks),
+            promise: bug.breaks.text(),
+            follows: bug.follows.iter().map(|promise| promise.text()).collect(),
+            plans,
+            plan_kind,
+        }
     });
-    let of_levels = LEVEL_BUGS.iter().map(|bug| Bug {
-        name: bug.name,
-        about: bug.about,
-        breaks: (format!("{:?}", bug.breaks), bug.breaks.text()),
-        follows: vec![Promise::Converges.text()],
-        plans: match bug.name {
+    let of_levels = LEVEL_BUGS.iter().map(|bug| {
+        let (plan_kind, plans) = match bug.name {
             "session-delete-keeps-siblings" => (4, Plans::Like(deleting)),
             _ => (3, Plans::WithLevel),
-        },
+        };
+        Bug {
+            name: bug.name,
+            about: bug.about,
+            promise_name: format!("{:?}", bug.breaks),
+            promise: bug.breaks.text(),
+            follows: vec![Promise::Converges.text()],
+            plans,
+            plan_kind,
+        }
     });
     let of_changes = CHANGE_BUGS.iter().map(|bug| Bug {
         name: bug.name,
         about: bug.about,
-        breaks: ("ChangesComplete".to_owned(), changes_complete()),
+        promise_name: "ChangesComplete".to_owned(),
+        promise: changes_complete(),
         follows: vec![Promise::FreshWhenQuorumsOverlap.text()],
-        plans: (5, Plans::Like(elastic)),
+        plans: Plans::Like(elastic),
+        plan_kind: 5,
     });
     of_store.chain(of_levels).chain(of_changes).collect()
 }
@@ -147,15 +175,18 @@ fn bugs<'a>(watchful: &'a Plan, deleting: &'a Plan, elastic: &'a Plan) -> Vec<Bu
 /// The plans that a search draws.
 #[derive(Clone, Copy)]
 enum Plans<'a> {
+    /// Fully random plans.
     Any,
     /// This plan, with random faults.
     Like(&'a Plan),
+    /// Random plans with a log strategy.
     WithLog,
+    /// Random plans with a consistency level.
     WithLevel,
 }
 
 /// A plan that shows a bug.
-struct Found {
+struct Finding {
     seed: u64,
     drawn: RandomPlan,
     smallest: RandomPlan,
@@ -163,12 +194,13 @@ struct Found {
     times: [Duration; 2],
 }
 
-impl Found {
+impl Finding {
+    /// Searches for a plan that shows the bug, and shrinks that plan.
     fn new(bug: &Bug<'_>, base: Plans<'_>) -> Option<Self> {
         let start = Instant::now();
-        let (seed, drawn) = search(1..=MOST_SEEDS, base, Some(bug))?;
+        let (seed, drawn) = search(1..=MAX_SEEDS, base, Some(bug))?;
         let searched = start.elapsed();
-        let smallest = drawn.smallest(bug.breaks.1);
+        let smallest = drawn.smallest(bug.promise);
         Some(Self {
             seed,
             drawn,
@@ -177,31 +209,38 @@ impl Found {
         })
     }
 
-    /// What else the smallest plan breaks: with the bug, only what follows from it; without it, nothing.
+    /// Describes what the smallest plan breaks although it should not. With the bug, it may break only the bug's promise and the promises
+    /// that follow from it. Without the bug, it may break none.
     fn mistakes(&self, bug: &Bug<'_>) -> Vec<String> {
         let name = bug.name;
         plant(Some(name));
-        let mut others = broken(&self.smallest.plan, &|_| {});
-        others.retain(|promise, _| *promise != bug.breaks.1 && !bug.follows.contains(promise));
-        others.retain(|promise, _| !rests_on_others(promise));
+        let mut also_broken = broken(&self.smallest.plan, &|_| {});
+        also_broken.retain(|promise, _| *promise != bug.promise && !bug.follows.contains(promise));
+        also_broken.retain(|promise, _| !rests_on_others(promise));
         plant(None);
-        let always = broken(&self.smallest.plan, &|_| {});
-        let others = others.into_iter();
-        let others =
-            others.map(|(promise, example)| format!("{name} also breaks: {promise}: {example}"));
-        let always = always.into_iter();
-        let always = always.map(|(promise, example)| {
-            format!("the plan of {name} breaks without the bug: {promise}: {example}")
-        });
-        others.chain(always).collect()
+        let broken_without_bug = broken(&self.smallest.plan, &|_| {});
+        let mut mistakes = Vec::new();
+        for (promise, example) in also_broken {
+            mistakes.push(format!("{name} also breaks: {promise}: {example}"));
+        }
+        for (promise, example) in broken_without_bug {
+            mistakes.push(format!(
+                "the plan of {name} breaks without the bug: {promise}: {example}"
+            ));
+        }
+        mistakes
     }
 
+    /// The smallest plan as TOML, under a comment that describes the bug.
     fn text(&self, bug: &Bug<'_>) -> String {
-        let (name, about, promise) = (bug.name, bug.about, bug.breaks.1);
+        let name = bug.name;
+        let about = bug.about;
+        let promise = bug.promise;
         let head = format!("# {name}: {about}\n# Breaks a promise: {promise}");
         format!("{head}\n\n{}", self.smallest.text())
     }
 
+    /// The bug's row in the table, in the order of `HEADS`.
     fn row(&self, bug: &Bug<'_>) -> [String; 8] {
         let [before, after] = [&self.drawn, &self.smallest].map(|drawn| {
             let (faults, operations) = size(drawn);
@@ -211,11 +250,11 @@ impl Found {
             .times
             .map(|time| format!("{:.1} s", time.as_secs_f64()));
         let is_real = bug.name != ONLY_SIMULATED
-            && bug.breaks.1 != changes_complete()
+            && bug.promise != changes_complete()
             && self.smallest.plan.check_backend("real").is_ok();
         [
             bug.name.to_owned(),
-            bug.breaks.0.clone(),
+            bug.promise_name.clone(),
             self.seed.to_string(),
             searched,
             before,
@@ -226,7 +265,8 @@ impl Found {
     }
 }
 
-/// Finds the first seed whose plan breaks the promise that a bug breaks or, without a bug, any promise. The bug stays switched on.
+/// Finds the first seed whose plan breaks the promise of `bug`, or any promise if `bug` is `None`. The bug is still switched on when this
+/// returns.
 fn search(
     mut seeds: RangeInclusive<u64>,
     base: Plans<'_>,
@@ -244,21 +284,22 @@ fn search(
         plant(bug.map(|bug| bug.name));
         let broken = broken(&drawn.plan, &|_| {});
         let is_found = match bug {
-            Some(bug) => broken.contains_key(bug.breaks.1),
+            Some(bug) => broken.contains_key(bug.promise),
             None => !broken.is_empty(),
         };
         is_found.then_some((seed, drawn))
     })
 }
 
-/// Whether a promise rests on so many others that a bug in any strategy may break it too.
+/// True if a promise depends on so many others that a bug in any strategy may break it too.
 fn rests_on_others(promise: &str) -> bool {
     let levels = [
         LevelPromise::Recovers,
         LevelPromise::Session,
         LevelPromise::FreshByTimestamps,
     ];
-    promise == Promise::AgreesInAnyOrder.text() || levels.iter().any(|it| it.text() == promise)
+    promise == Promise::AgreesInAnyOrder.text()
+        || levels.iter().any(|level| level.text() == promise)
 }
 
 /// How many faults a plan has, and how many operations its clients issue.
@@ -266,7 +307,7 @@ fn size(drawn: &RandomPlan) -> (usize, usize) {
     (drawn.plan.fault.len(), drawn.operations())
 }
 
-/// A cluster that keeps hints, and soon notices which nodes are down. Few random plans do this while a node fails.
+/// A base plan whose cluster keeps hints, and soon notices which nodes are down. Few random plans do both while a node fails.
 fn watchful() -> Plan {
     let plan = Plan::simulated(json!({
         "question": "Do hints arrive, and do nodes notice which others are back?",
@@ -289,7 +330,8 @@ fn watchful() -> Plan {
     plan.expect("the plan is valid")
 }
 
-/// A cluster that can do without one member, and soon notices its death. Few random plans have that and a membership change too.
+/// A base plan whose cluster can do without one member, and soon notices when one dies. Few random plans combine that with a membership
+/// change.
 fn elastic() -> Plan {
     let plan = Plan::simulated(json!({
         "question": "Does a membership change end if a node never returns?",
@@ -307,7 +349,7 @@ fn elastic() -> Plan {
     plan.expect("the plan is valid")
 }
 
-/// Sessions that often delete with an outdated context, which random plans hardly ever do.
+/// A base plan whose sessions often delete with an outdated context, which random plans hardly ever do.
 fn deleting_sessions() -> Plan {
     let plan = Plan::simulated(json!({
         "question": "Does a session read what it has deleted?",
@@ -331,9 +373,9 @@ const HEADS: [&str; 8] = [
     "shrunk in",
     "runs in real",
 ];
-/// Real processes do not call what this bug changes.
+/// The one bug that shows only in the simulator, because real processes never call the code that it changes.
 const ONLY_SIMULATED: &str = "crash-loses-writes";
 /// A line for each bug: its name, and a seed that finds it.
 const KNOWN_SEEDS: &str = include_str!("planted-seeds.txt");
 /// How many seeds are tried for a bug.
-const MOST_SEEDS: u64 = 20_000;
+const MAX_SEEDS: u64 = 20_000;

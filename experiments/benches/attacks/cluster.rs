@@ -15,10 +15,12 @@ use tidemark_real::process::Process;
 use tidemark_replica::config::Config;
 
 pub(crate) struct Cluster {
+    /// The process of n1, the node that is attacked.
     pub(crate) node: Process,
     pub(crate) proxy: Process,
     _others: Vec<Process>,
-    pub(crate) straight: SocketAddr,
+    /// The address at which n1 is reached without the proxy.
+    pub(crate) node_address: SocketAddr,
     /// The proxy's addresses for n1: one for the attacker, one for the other client.
     pub(crate) links: [SocketAddr; 2],
 }
@@ -36,7 +38,10 @@ impl Cluster {
             let mut process = Process::start_program(program, "node", &id.to_string())?;
             nodes.push((id, process.address()?, process));
         }
-        let addresses: Vec<_> = nodes.iter().map(|(id, at, _)| (*id, *at)).collect();
+        let addresses: Vec<_> = nodes
+            .iter()
+            .map(|(id, address, _)| (*id, *address))
+            .collect();
         let epoch_ns = Clock::start().epoch_ns();
         for (id, _, process) in &mut nodes {
             let others = addresses.iter().filter(|(other, _)| other != id);
@@ -46,7 +51,9 @@ impl Cluster {
                 config: config.clone(),
                 id: *id,
                 life: 1,
-                links: others.map(|(to, at)| (*to, at.to_string())).collect(),
+                links: others
+                    .map(|(to, address)| (*to, address.to_string()))
+                    .collect(),
                 epoch_ns,
                 conditions: Default::default(),
                 reporting: None,
@@ -63,11 +70,11 @@ impl Cluster {
         }))?;
         let mut processes = nodes.into_iter().map(|(_, _, process)| process);
         let node = processes.next().context("there are nodes")?;
-        let straight = addresses[0].1;
+        let (_, node_address) = addresses[0];
         let link = |from: &str| Link {
             from: from.to_owned(),
             to: NODES[0].to_string(),
-            upstream: straight.to_string(),
+            upstream: node_address.to_string(),
             datagram: false,
             tcp: false,
             service: String::new(),
@@ -89,13 +96,13 @@ impl Cluster {
             node,
             proxy,
             _others: processes.collect(),
-            straight,
+            node_address,
             links: [attacker.parse()?, others.parse()?],
         })
     }
 }
 
-/// Reads a field of a process's status, in bytes, like `VmHWM`, its peak resident memory.
+/// Reads a memory size from a process's `/proc` status, in bytes. For example, the field `VmHWM` is its peak resident memory.
 pub(crate) fn memory(process: &Process, field: &str) -> anyhow::Result<u64> {
     let status = fs::read_to_string(format!("/proc/{}/status", process.id()))?;
     let line = status.lines().find_map(|line| line.strip_prefix(field));

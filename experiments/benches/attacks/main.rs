@@ -70,51 +70,55 @@ fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Runs one attack on a new cluster, and returns its line of the table.
 async fn line(options: &Options, attack: Attack, target: Target) -> anyhow::Result<String> {
     let program = options.program.as_deref();
     let program = program.unwrap_or(Path::new(env!("CARGO_BIN_EXE_tidemark")));
     let cluster = Cluster::start(program).await?;
-    let (aim, other) = match target {
-        Target::Node => (cluster.straight, cluster.straight),
+    let (attacked_address, other) = match target {
+        Target::Node => (cluster.node_address, cluster.node_address),
         Target::Proxy => cluster.links.into(),
     };
-    let client = Other::connect(other).await?;
+    let client = Bystander::connect(other).await?;
     let before = client.latencies(Duration::from_secs(1)).await;
     let sent = Arc::new(AtomicU64::new(0));
     let attackers = tokio::spawn({
         let sent = Arc::clone(&sent);
-        async move { attack.execute(aim, &sent).await }
+        async move { attack.execute(attacked_address, &sent).await }
     });
     let during = tokio::select! {
         during = client.latencies(Duration::from_secs_f64(options.seconds)) => Some(during),
-        () = grown(&cluster, options.most << 30) => None,
+        () = wait_until_memory_exceeds(&cluster, options.most << 30) => None,
     };
     attackers.abort();
     let [node, proxy] = [&cluster.node, &cluster.proxy]
         .map(|process| memory(process, "VmHWM").map_or("ended".to_owned(), mebibytes));
     let target = format!("{target:?}").to_lowercase();
-    let during = during.map_or("given up".to_owned(), |during| spread(&during));
-    let (name, sent) = (attack.name(), sent.load(Ordering::Relaxed) / 1_000);
-    let before = spread(&before);
+    let during = during.map_or("given up".to_owned(), |during| median_and_worst(&during));
+    let name = attack.name();
+    let sent = sent.load(Ordering::Relaxed) / 1_000;
+    let before = median_and_worst(&before);
     Ok(format!(
         "{name:<35}{target:<7}{sent:>6} kB{node:>11}{proxy:>11}{before:>20}{during:>20}"
     ))
 }
 
-async fn grown(cluster: &Cluster, most: u64) {
-    let is_small = |process| memory(process, "VmRSS").is_ok_and(|bytes| bytes <= most);
+/// Completes when the node or the proxy has more than `max_bytes` of resident memory, or has exited.
+async fn wait_until_memory_exceeds(cluster: &Cluster, max_bytes: u64) {
+    let is_small = |process| memory(process, "VmRSS").is_ok_and(|bytes| bytes <= max_bytes);
     while is_small(&cluster.node) && is_small(&cluster.proxy) {
         sleep(Duration::from_millis(20)).await;
     }
 }
 
-struct Other {
+/// An ordinary client, whose latency shows how much the attack slows others down.
+struct Bystander {
     client: Client,
     get: Call,
     put: Call,
 }
 
-impl Other {
+impl Bystander {
     /// Connects, and writes the value that attackers ask for.
     async fn connect(address: SocketAddr) -> anyhow::Result<Self> {
         let other = Self {
@@ -150,9 +154,10 @@ impl Other {
             .map(drop)
     }
 
-    /// Makes a call every few milliseconds, and returns the sorted latencies. A call that fails counts as the longest.
+    /// Writes and reads in turn for the time `during`, and returns the sorted latencies. A call that fails counts as `CALL_TIMEOUT`.
     async fn latencies(&self, during: Duration) -> Vec<Duration> {
-        let (began, mut latencies) = (Instant::now(), Vec::new());
+        let began = Instant::now();
+        let mut latencies = Vec::new();
         for turn in 0_usize.. {
             if began.elapsed() >= during {
                 break;
@@ -165,8 +170,12 @@ impl Other {
                     _ => self.read(&key).await,
                 }
             };
-            let answered = matches!(timeout(PATIENCE, call).await, Ok(Ok(())));
-            latencies.push(if answered { asked.elapsed() } else { PATIENCE });
+            let answered = matches!(timeout(CALL_TIMEOUT, call).await, Ok(Ok(())));
+            latencies.push(if answered {
+                asked.elapsed()
+            } else {
+                CALL_TIMEOUT
+            });
             sleep(Duration::from_millis(2)).await;
         }
         latencies.sort_unstable();
@@ -174,9 +183,12 @@ impl Other {
     }
 }
 
-fn spread(latencies: &[Duration]) -> String {
-    let ms = |latency: Option<&Duration>| latency.map_or(f64::NAN, |it| it.as_secs_f64() * 1e3);
-    let (median, worst) = (latencies.get(latencies.len() / 2), latencies.last());
+fn median_and_worst(latencies: &[Duration]) -> String {
+    let ms = |latency: Option<&Duration>| {
+        latency.map_or(f64::NAN, |latency| latency.as_secs_f64() * 1e3)
+    };
+    let median = latencies.get(latencies.len() / 2);
+    let worst = latencies.last();
     format!("{:.1} / {:.0} ms", ms(median), ms(worst))
 }
 
@@ -184,4 +196,4 @@ fn mebibytes(bytes: u64) -> String {
     format!("{} MiB", bytes >> 20)
 }
 
-const PATIENCE: Duration = Duration::from_secs(5);
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);

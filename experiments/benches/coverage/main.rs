@@ -13,27 +13,49 @@ use tidemark_results::record::sweep::SweepFolder;
 use tidemark_sweep::precision::{FEWEST_SEEDS, Precision, Target, Tolerance};
 use tidemark_sweep::{SweepFigures, estimate};
 
-/// For each row of a table, its coverage in each cell or plan, and the name of that.
-type Rows = BTreeMap<String, Vec<(Coverage, String)>>;
+/// The entries of each row of the table, by the row's title.
+type Rows = BTreeMap<String, Vec<Entry>>;
+
+/// The coverage of a figure in one cell or plan.
+struct Entry {
+    coverage: Coverage,
+    /// Says where the coverage was measured.
+    name: String,
+}
+
+impl Entry {
+    fn has_enough_intervals(&self) -> bool {
+        self.coverage.intervals >= MIN_INTERVALS
+    }
+
+    fn share(&self) -> f64 {
+        self.coverage.share()
+    }
+}
 
 fn main() -> anyhow::Result<()> {
     // Cargo adds `--bench` to the arguments.
-    let folder = std::env::args().skip(1).find(|it| !it.starts_with('-'));
+    let folder = std::env::args()
+        .skip(1)
+        .find(|argument| !argument.starts_with('-'));
     let folder = folder.map_or(
         Path::new(env!("CARGO_TARGET_TMPDIR")).join("coverage"),
         PathBuf::from,
     );
-    let (mut rows, mut every) = (Rows::new(), Vec::new());
+    let mut rows = Rows::new();
+    let mut all_figures = Vec::new();
     println!(
         "plan       fails against itself (worst gate)   stale reads, and how often a gate of +10% notices"
     );
     for plan in PLANS {
         let cells = runs(plan, &folder.join(plan))?;
-        let split = [0, 1].map(|cell| groups(&cells[cell], GROUP));
+        let split = [0, 1].map(|cell| groups(&cells[cell], GROUP_SIZE));
         for (index, (cell, split)) in cells.iter().zip(&split).enumerate() {
             let name = format!("{plan} {}", index + 1);
-            let mut add =
-                |row: String, found| rows.entry(row).or_default().push((found, name.clone()));
+            let mut add = |row: String, coverage| {
+                let name = name.clone();
+                rows.entry(row).or_default().push(Entry { coverage, name });
+            };
             for (kind, metric) in KINDS {
                 add(
                     format!("figure: {kind}"),
@@ -48,55 +70,69 @@ fn main() -> anyhow::Result<()> {
                         .collect();
                     add(
                         format!("over time: {}", metric.name),
-                        of_figure(&metric, &cell, &groups(&cell, GROUP)),
+                        of_figure(&metric, &cell, &groups(&cell, GROUP_SIZE)),
                     );
                 }
             }
             for metric in PRECISE {
                 add(format!("precision: {metric}"), of_precision(metric, cell));
             }
-            let all = FigureDefinition::known().filter(|it| it.percentile() != Some(1.0));
-            every.extend(
-                all.map(|it| (of_figure(it, cell, split), format!("{} in {name}", it.name))),
-            );
+            for definition in FigureDefinition::known() {
+                let is_maximum = definition.percentile() == Some(1.0);
+                if !is_maximum {
+                    all_figures.push(Entry {
+                        coverage: of_figure(definition, cell, split),
+                        name: format!("{} in {name}", definition.name),
+                    });
+                }
+            }
         }
         comparisons(plan, [&cells[0], &cells[1]], &split, &mut rows);
     }
+    print_table(&rows, &all_figures);
+    Ok(())
+}
+
+/// Prints the table, and then lists the entries of `all_figures` whose coverage is low.
+fn print_table(rows: &Rows, all_figures: &[Entry]) {
     println!("\n{:<40}   mean  lowest   open   width", "");
-    for (row, found) in &rows {
-        print(row, found);
+    for (row, entries) in rows {
+        print_row(row, entries);
     }
-    let points = rows
+    let points: Vec<&Entry> = rows
         .iter()
-        .filter(|it| it.0.starts_with("over time"))
-        .flat_map(|it| it.1);
-    let points = Vec::from_iter(
-        points
-            .filter(|it| it.0.intervals >= FEWEST_INTERVALS)
-            .map(|it| it.0.share()),
-    );
+        .filter(|(row, _)| row.starts_with("over time"))
+        .flat_map(|(_, entries)| entries)
+        .filter(|entry| entry.has_enough_intervals())
+        .collect();
     println!(
         "{} of {} points over time are under 88%",
-        points.iter().filter(|it| **it < 0.88).count(),
+        points
+            .iter()
+            .filter(|point| point.share() < LOW_COVERAGE)
+            .count(),
         points.len()
     );
-    print("every figure of every cell", &every);
-    every.retain(|(found, _)| found.intervals >= FEWEST_INTERVALS);
-    let (all, mut low) = (every.len(), every);
-    low.retain(|(found, _)| found.share() < 0.88);
-    low.sort_by(|one, other| one.0.share().total_cmp(&other.0.share()));
-    println!("\n{} of these {all} are under 88%:", low.len());
-    for (found, name) in low {
-        println!("{:5.1}%  {name}", 100.0 * found.share());
+    print_row("every figure of every cell", all_figures);
+
+    let mut entries: Vec<&Entry> = all_figures
+        .iter()
+        .filter(|entry| entry.has_enough_intervals())
+        .collect();
+    let total = entries.len();
+    entries.retain(|entry| entry.share() < LOW_COVERAGE);
+    entries.sort_by(|left, right| left.share().total_cmp(&right.share()));
+    println!("\n{} of these {total} are under 88%:", entries.len());
+    for entry in entries {
+        println!("{:5.1}%  {}", 100.0 * entry.share(), entry.name);
     }
-    Ok(())
 }
 
 fn figure(name: &str) -> FigureDefinition<'_> {
     FigureDefinition::named(name).expect("it is a figure")
 }
 
-/// The runs of a plan's two cells.
+/// The runs of a plan's two cells. The plan is run with 1,000 seeds, unless `out` already has its results.
 fn runs(plan: &str, out: &Path) -> anyhow::Result<Vec<Runs>> {
     if !out.join("latest/report.html").exists() {
         let file = format!(
@@ -118,49 +154,60 @@ fn runs(plan: &str, out: &Path) -> anyhow::Result<Vec<Runs>> {
     folder.stored(&record)
 }
 
-/// Adds the differences and ratios between the two cells to the table, and prints what gates decide.
+/// Adds the differences and ratios between the two cells to the table, and prints how often limits of `--fail-on` (gates) fail. `split` has
+/// the groups of seeds of each cell.
 fn comparisons(plan: &str, cells: [&Runs; 2], split: &[Vec<Runs>; 2], rows: &mut Rows) {
     let names = KINDS.map(|(_, name)| name);
     let truth = compared(cells, &names);
     let count = split[0].len();
     // A shift of one group gives the second side other seeds.
-    let each = |[first, second]: [usize; 2], shift: usize| -> Vec<SweepFigures> {
-        let pairs = (0..count).map(|it| [&split[first][it], &split[second][(it + shift) % count]]);
+    let compare_groups = |[first, second]: [usize; 2], shift: usize| -> Vec<SweepFigures> {
+        let pairs = (0..count).map(|group| {
+            [
+                &split[first][group],
+                &split[second][(group + shift) % count],
+            ]
+        });
         pairs.map(|sides| compared(sides, &names)).collect()
     };
     for (seeds, shift) in [("same seeds", 0), ("other seeds", 1)] {
-        let found = each([0, 1], shift);
+        let group_comparisons = compare_groups([0, 1], shift);
         for metric in names {
             let index = truth
                 .differences
                 .iter()
-                .position(|it| it.difference.metric == metric);
+                .position(|change| change.difference.metric == metric);
             let index = index.expect("it was compared");
-            let (truth, mut both) = (
-                &truth.differences[index],
-                [0, 1].map(|_| Coverage::default()),
-            );
-            for found in found.iter().map(|it| &it.differences[index]) {
-                both[0].add(Some(&found.difference), Some(&truth.difference));
-                both[1].add(found.ratio.as_ref(), truth.ratio.as_ref());
+            let truth = &truth.differences[index];
+            let mut differences = Coverage::default();
+            let mut ratios = Coverage::default();
+            for comparison in &group_comparisons {
+                let change = &comparison.differences[index];
+                differences.add(Some(&change.difference), Some(&truth.difference));
+                ratios.add(change.ratio.as_ref(), truth.ratio.as_ref());
             }
-            for (what, found) in ["difference", "ratio"].into_iter().zip(both) {
+            for (what, coverage) in [("difference", differences), ("ratio", ratios)] {
                 let row = rows.entry(format!("{what}, {seeds}")).or_default();
-                row.push((found, format!("{metric} in {plan}")));
+                row.push(Entry {
+                    coverage,
+                    name: format!("{metric} in {plan}"),
+                });
             }
         }
     }
-    let itself = each([0, 0], 1);
+    // A cell that is compared with itself has no real change, so every gate that fails is a false alarm.
+    let itself = compare_groups([0, 0], 1);
     let gates = names
         .into_iter()
         .flat_map(|name| ["> +0%", "< -0%"].map(|limit| format!("{name} {limit}")));
     let worst = gates.map(|gate| (failing(&gate, itself.clone()), gate));
     let (share, gate) = worst
-        .max_by(|one, other| one.0.total_cmp(&other.0))
+        .max_by(|(left, _), (right, _)| left.total_cmp(right))
         .expect("there are gates");
     let [first, second] = cells.map(|cell| estimate(&figure("stale"), cell).value.unwrap_or(0.0));
     let rising = if second > first { [0, 1] } else { [1, 0] };
-    let [paired, apart] = [0, 1].map(|shift| 100.0 * failing("stale > +10%", each(rising, shift)));
+    let [paired, apart] =
+        [0, 1].map(|shift| 100.0 * failing("stale > +10%", compare_groups(rising, shift)));
     println!(
         "{plan:<10} {:4.1}% ({gate})   {:.3}% and {:.3}%: {paired:.0}% with the same seeds, {apart:.0}% with others",
         100.0 * share,
@@ -169,7 +216,8 @@ fn comparisons(plan: &str, cells: [&Runs; 2], split: &[Vec<Runs>; 2], rows: &mut
     );
 }
 
-/// Stops as a sweep does that asks for 10%, each time with another order of the seeds.
+/// The coverage of the intervals at which a sweep stops if it adds seeds until `metric` is known within 10%. Each trial takes the seeds in
+/// another order.
 fn of_precision(metric: &str, cell: &Runs) -> Coverage {
     let precision = Precision {
         targets: vec![Target {
@@ -179,17 +227,18 @@ fn of_precision(metric: &str, cell: &Runs) -> Coverage {
         }],
         max_seeds: 100,
     };
-    let (all, truth): (Vec<_>, _) = (cell.values().collect(), estimate(&figure(metric), cell));
+    let all_runs: Vec<_> = cell.values().collect();
+    let truth = estimate(&figure(metric), cell);
     let mut coverage = Coverage::default();
-    for trial in 0..all.len() / GROUP {
+    for trial in 0..all_runs.len() / GROUP_SIZE {
         // The steps have no factor in common with 1,000, so no seed comes twice.
-        let mut order = (0..).map(|it| {
-            (
-                it as u64,
-                all[(trial * GROUP + it * (10 * trial + 3)) % all.len()].clone(),
-            )
+        let step = 10 * trial + 3;
+        let mut order = (0..).map(|position| {
+            let run = all_runs[(trial * GROUP_SIZE + position * step) % all_runs.len()];
+            (position as u64, run.clone())
         });
-        let (mut runs, mut wanted) = (Runs::new(), FEWEST_SEEDS);
+        let mut runs = Runs::new();
+        let mut wanted = FEWEST_SEEDS;
         while runs.len() < wanted {
             runs.extend(order.by_ref().take(wanted - runs.len()));
             wanted = precision.seeds_for(&runs);
@@ -199,26 +248,31 @@ fn of_precision(metric: &str, cell: &Runs) -> Coverage {
     coverage
 }
 
-fn print(row: &str, found: &[(Coverage, String)]) {
-    let found: Vec<_> = found
+/// Prints one row of the table: the coverage of its entries together, and the lowest coverage of any of them.
+fn print_row(row: &str, entries: &[Entry]) {
+    let entries: Vec<_> = entries
         .iter()
-        .filter(|it| it.0.intervals >= FEWEST_INTERVALS)
+        .filter(|entry| entry.has_enough_intervals())
         .collect();
-    let Some((lowest, name)) = found
+    let Some(lowest) = entries
         .iter()
-        .min_by(|one, other| one.0.share().total_cmp(&other.0.share()))
+        .min_by(|left, right| left.share().total_cmp(&right.share()))
     else {
         return;
     };
-    let mut all = Coverage::default();
-    found.iter().for_each(|it| all.merge(&it.0));
+    let name = &lowest.name;
+    let mut total = Coverage::default();
+    for entry in &entries {
+        total.merge(&entry.coverage);
+    }
     println!(
         "{row:<40} {:5.1}%  {:5.1}%  {:4.0}%  {:>6}  lowest: {name}",
-        100.0 * all.share(),
+        100.0 * total.share(),
         100.0 * lowest.share(),
-        100.0 * all.open(),
-        all.median_width()
-            .map_or(String::new(), |it| format!("{it:.2}"))
+        100.0 * total.open(),
+        total
+            .median_width()
+            .map_or(String::new(), |width| format!("{width:.2}"))
     );
 }
 
@@ -230,6 +284,7 @@ const PLANS: [&str; 6] = [
     "partition",
     "quorums",
 ];
+/// The figures whose intervals are also checked in single time bins.
 const OVER_TIME: [&str; 8] = [
     "stale",
     "availability",
@@ -240,7 +295,11 @@ const OVER_TIME: [&str; 8] = [
     "hints_waiting",
     "bytes_per_second",
 ];
+/// The figures whose intervals are also checked in sweeps that add seeds until a precision is reached.
 const PRECISE: [&str; 3] = ["stale", "t_staleness_p50_ms", "keys_diverged_at_heal"];
-const GROUP: usize = 5;
-/// A figure that fewer groups have says too little about its coverage.
-const FEWEST_INTERVALS: usize = 100;
+/// How many seeds make one interval.
+const GROUP_SIZE: usize = 5;
+/// A coverage that rests on fewer intervals is too uncertain, and is left out.
+const MIN_INTERVALS: usize = 100;
+/// A coverage below this share is reported as low.
+const LOW_COVERAGE: f64 = 0.88;

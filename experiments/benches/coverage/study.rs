@@ -10,31 +10,33 @@ use tidemark_sweep::{Axis, Cell, RunSummary, SweepFacts, SweepFigures, estimate}
 /// The runs of a cell, by seed.
 pub(crate) type Runs = BTreeMap<u64, RunSummary>;
 
-/// The intervals of one figure in many groups of seeds.
+/// Counts how many of a figure's intervals, each from one group of seeds, contain the true value.
 #[derive(Default)]
 pub(crate) struct Coverage {
     pub(crate) intervals: usize,
+    /// How many of the intervals contain the true value.
     covering: usize,
+    /// How many of the intervals have an infinite end.
     open: usize,
     /// The width of each closed interval, as a multiple of the true value.
     widths: Vec<f64>,
 }
 
 impl Coverage {
-    /// A group without an interval claims nothing, and does not count.
-    pub(crate) fn add(&mut self, found: Option<&Estimate>, truth: Option<&Estimate>) {
-        let ends = found.and_then(|found| found.low.zip(found.high));
-        let Some(((low, high), truth)) = ends.zip(truth.and_then(|it| it.value)) else {
+    /// Counts the interval of one group. A group without an interval claims nothing, and does not count.
+    pub(crate) fn add(&mut self, measured: Option<&Estimate>, truth: Option<&Estimate>) {
+        let ends = measured.and_then(|measured| measured.low.zip(measured.high));
+        let Some(((low, high), truth)) = ends.zip(truth.and_then(|truth| truth.value)) else {
             return;
         };
         let slack = 1e-9 * truth.abs();
         self.intervals += 1;
         self.covering += usize::from(low <= truth + slack && truth - slack <= high);
-        match (high - low).is_finite() {
-            true => self
-                .widths
-                .extend((truth != 0.0).then(|| (high - low) / truth.abs())),
-            false => self.open += 1,
+        let width = high - low;
+        if !width.is_finite() {
+            self.open += 1;
+        } else if truth != 0.0 {
+            self.widths.push(width / truth.abs());
         }
     }
 
@@ -45,10 +47,12 @@ impl Coverage {
         self.widths.extend(&other.widths);
     }
 
+    /// The share of intervals that contain the true value.
     pub(crate) fn share(&self) -> f64 {
         self.covering as f64 / self.intervals as f64
     }
 
+    /// The share of intervals that have an infinite end.
     pub(crate) fn open(&self) -> f64 {
         self.open as f64 / self.intervals as f64
     }
@@ -63,20 +67,25 @@ impl Coverage {
 /// Splits a cell into groups of consecutive seeds.
 pub(crate) fn groups(cell: &Runs, size: usize) -> Vec<Runs> {
     let runs: Vec<_> = cell.iter().collect();
-    let group =
-        |runs: &[(&u64, &RunSummary)]| runs.iter().map(|it| (*it.0, it.1.clone())).collect();
+    let group = |runs: &[(&u64, &RunSummary)]| {
+        runs.iter()
+            .map(|&(seed, run)| (*seed, run.clone()))
+            .collect()
+    };
     runs.chunks_exact(size).map(group).collect()
 }
 
+/// Counts how often the interval of a group contains the figure's value over the whole cell.
 pub(crate) fn of_figure(figure: &FigureDefinition<'_>, cell: &Runs, groups: &[Runs]) -> Coverage {
-    let (truth, mut coverage) = (estimate(figure, cell), Coverage::default());
+    let truth = estimate(figure, cell);
+    let mut coverage = Coverage::default();
     for group in groups {
         coverage.add(Some(&estimate(figure, group)), Some(&truth));
     }
     coverage
 }
 
-/// Compares the second side with the first, as `tidemark compare` does.
+/// Compares the second set of runs with the first, as `tidemark compare` does. `report` names the figures to compare.
 pub(crate) fn compared(sides: [&Runs; 2], report: &[&str]) -> SweepFigures {
     let labels = ["first", "second"].map(str::to_owned);
     let cells = labels.iter().enumerate().map(|(index, label)| Cell {
@@ -106,18 +115,20 @@ pub(crate) fn compared(sides: [&Runs; 2], report: &[&str]) -> SweepFigures {
 pub(crate) fn failing(limit: &str, comparisons: Vec<SweepFigures>) -> f64 {
     let limit: RegressionLimit = limit.parse().expect("it is a limit");
     let tries = comparisons.len() as f64;
-    let all = Comparison {
+    let comparison = Comparison {
         labels: Vec::new(),
         folders: Vec::new(),
         plans: BTreeMap::new(),
         is_identical: false,
         cells: comparisons,
     };
-    let broken = limit.check(&all).filter(|it| it.verdict == Verdict::Fails);
+    let broken = limit
+        .check(&comparison)
+        .filter(|result| result.verdict == Verdict::Fails);
     broken.count() as f64 / tries
 }
 
-/// One figure of each kind.
+/// One figure of each statistical kind: the kind, and the figure's name.
 pub(crate) const KINDS: [(&str, &str); 12] = [
     ("share", "stale"),
     ("share near 100%", "availability"),

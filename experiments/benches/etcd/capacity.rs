@@ -1,27 +1,30 @@
 //! Finds the highest rate at which 99% of a store's calls take less than a limit, and measures latency at half of that rate.
 
-use crate::load::{Load, Pace, Seen};
+use crate::load::{Load, Measurement, Pace};
 use crate::store::{Store, Work};
 use crate::system::System;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The highest rate at which a store met the latency limit.
 pub(crate) struct Capacity {
     pub(crate) rate: f64,
     /// Calls in flight at that rate.
     pub(crate) in_flight: usize,
-    /// Measured in an open loop at half of that rate; `None` if no rate met the limit.
-    pub(crate) at_half: Option<Seen>,
+    /// The measurement in an open loop at half of `rate`; `None` if no rate met the limit.
+    pub(crate) at_half: Option<Measurement>,
 }
 
 pub(crate) struct Search {
     /// The limit for the 99th percentile of latency.
     pub(crate) limit: Duration,
+    /// How long each step of the search drives the store.
     pub(crate) time: Duration,
 }
 
 impl Search {
-    /// Doubles the calls in flight until they take too long, then bisects. If even the first step is too much, it halves them.
+    /// Finds the store's capacity. The search doubles the number of calls in flight until latency exceeds the limit, and then bisects. If
+    /// even the first step exceeds the limit, it halves the number instead.
     pub(crate) async fn capacity(
         &self,
         work: Work,
@@ -33,27 +36,30 @@ impl Search {
             in_flight: 0,
             at_half: None,
         };
-        let (mut least_bad, mut most_good) = (usize::MAX, 0);
-        let mut in_flight = FIRST;
-        for _ in 0..MOST_STEPS {
-            let seen = self
+        let mut lowest_failing = usize::MAX;
+        let mut highest_passing = 0;
+        let mut in_flight = FIRST_IN_FLIGHT;
+        for _ in 0..MAX_STEPS {
+            let measurement = self
                 .step(work, Pace::InFlight(in_flight), store, system)
                 .await?;
-            let is_good = seen.p99 < self.limit;
-            if is_good && seen.rate > best.rate {
-                (best.rate, best.in_flight) = (seen.rate, in_flight);
+            let is_good = measurement.p99 < self.limit;
+            if is_good && measurement.rate > best.rate {
+                best.rate = measurement.rate;
+                best.in_flight = in_flight;
             }
             if is_good {
-                most_good = in_flight;
+                highest_passing = in_flight;
             } else {
-                least_bad = in_flight;
+                lowest_failing = in_flight;
             }
-            in_flight = match (most_good, least_bad) {
+            in_flight = match (highest_passing, lowest_failing) {
                 (good, usize::MAX) => good * 2,
                 (0, bad) => bad / 2,
                 (good, bad) => good.midpoint(bad),
             };
-            let is_close = least_bad.saturating_sub(most_good) <= most_good / CLOSE;
+            let is_close = lowest_failing.saturating_sub(highest_passing)
+                <= highest_passing / TOLERANCE_DIVISOR;
             if in_flight == 0 || in_flight > store.keys() || is_close {
                 break;
             }
@@ -65,24 +71,25 @@ impl Search {
         Ok(best)
     }
 
+    /// Drives the store at one pace. Fails only if no call succeeds.
     async fn step(
         &self,
         work: Work,
         pace: Pace,
         store: &Arc<Store>,
         system: &System,
-    ) -> anyhow::Result<Seen> {
+    ) -> anyhow::Result<Measurement> {
         let time = self.time;
         let load = Load { work, pace, time };
-        let seen = load.drive(store, system).await?;
-        match seen.error {
-            Some(error) if seen.rate == 0.0 => Err(error.context("no call succeeded")),
-            _ => Ok(seen),
+        let measurement = load.drive(store, system).await?;
+        match measurement.error {
+            Some(error) if measurement.rate == 0.0 => Err(error.context("no call succeeded")),
+            _ => Ok(measurement),
         }
     }
 }
 
-const FIRST: usize = 32;
-const MOST_STEPS: usize = 10;
+const FIRST_IN_FLIGHT: usize = 32;
+const MAX_STEPS: usize = 10;
 /// The search ends when its bounds are within an eighth of each other.
-const CLOSE: usize = 8;
+const TOLERANCE_DIVISOR: usize = 8;

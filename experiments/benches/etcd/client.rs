@@ -17,6 +17,7 @@ pub(crate) struct Client {
     connection: OnceCell<SendRequest<Bytes>>,
 }
 
+/// The URI of a gRPC method.
 #[derive(Clone)]
 pub(crate) struct Call(Uri);
 
@@ -34,6 +35,7 @@ impl Client {
         }
     }
 
+    /// Sends `message` to the method `call`, and returns the response.
     pub(crate) async fn call<A: Message + Default>(
         &self,
         call: &Call,
@@ -48,9 +50,9 @@ impl Client {
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
         let mut connection = connection.clone().ready().await?;
         let (response, mut body) = connection.send_request(request, false)?;
-        body.send_data(framed(message)?, true)?;
+        body.send_data(encode_frame(message)?, true)?;
         let (head, body) = response.await?.into_parts();
-        answered(&head.headers, body).await
+        read_response(&head.headers, body).await
     }
 
     async fn dial(&self) -> anyhow::Result<SendRequest<Bytes>> {
@@ -68,9 +70,9 @@ impl Client {
 }
 
 /// Frames a message for gRPC: a byte that says it is not compressed, then its length.
-fn framed(message: &impl Message) -> anyhow::Result<Bytes> {
+fn encode_frame(message: &impl Message) -> anyhow::Result<Bytes> {
     let length = message.encoded_len();
-    let mut frame = BytesMut::with_capacity(PREFIX + length);
+    let mut frame = BytesMut::with_capacity(FRAME_HEADER_BYTES + length);
     frame.put_u8(0);
     frame.put_u32(u32::try_from(length)?);
     message.encode(&mut frame)?;
@@ -78,7 +80,7 @@ fn framed(message: &impl Message) -> anyhow::Result<Bytes> {
 }
 
 /// Decodes the message of an answer; fails unless its status is OK.
-async fn answered<A: Message + Default>(
+async fn read_response<A: Message + Default>(
     head: &HeaderMap,
     mut body: RecvStream,
 ) -> anyhow::Result<A> {
@@ -88,24 +90,29 @@ async fn answered<A: Message + Default>(
         body.flow_control().release_capacity(part.len())?;
         frame.extend_from_slice(&part);
     }
-    let end = body.trailers().await?;
+    let trailers = body.trailers().await?;
+    // A response without a body has its status in the headers, and no trailers.
     let status = |name| {
-        end.as_ref()
-            .and_then(|end| end.get(name))
+        trailers
+            .as_ref()
+            .and_then(|trailers| trailers.get(name))
             .or(head.get(name))
     };
     let code = status("grpc-status").context("an answer has no status")?;
     if code != "0" {
-        let why = status("grpc-message").map(HeaderValue::as_bytes);
-        let why = String::from_utf8_lossy(why.unwrap_or_default());
-        bail!("status {code:?}: {why}");
+        let message = status("grpc-message").map(HeaderValue::as_bytes);
+        let message = String::from_utf8_lossy(message.unwrap_or_default());
+        bail!("status {code:?}: {message}");
     }
-    ensure!(frame.len() >= PREFIX, "an answer has no message");
-    frame.advance(PREFIX);
+    ensure!(
+        frame.len() >= FRAME_HEADER_BYTES,
+        "an answer has no message"
+    );
+    frame.advance(FRAME_HEADER_BYTES);
     Ok(A::decode(frame.freeze())?)
 }
 
 /// The length of the frame header before a message.
-const PREFIX: usize = 5;
+const FRAME_HEADER_BYTES: usize = 5;
 /// The flow-control window, which is larger than anything that is ever in flight.
 const WINDOW: u32 = 1 << 24;

@@ -22,7 +22,8 @@ pub(crate) enum Pace {
     PerSecond(f64),
 }
 
-pub(crate) struct Seen {
+/// The throughput and the latency of a store under one load.
+pub(crate) struct Measurement {
     /// Calls that succeeded, per second.
     pub(crate) rate: f64,
     /// Median latency; a failed call counts as infinitely slow.
@@ -30,70 +31,96 @@ pub(crate) struct Seen {
     /// The 99th percentile of latency.
     pub(crate) p99: Duration,
     /// Processor time of all the store's processes, per call.
-    pub(crate) used: Duration,
+    pub(crate) cpu_per_call: Duration,
     /// The error of the first call that failed.
     pub(crate) error: Option<anyhow::Error>,
 }
 
-type Took = (Vec<Duration>, Option<anyhow::Error>);
+/// The latencies of some calls, and the first error among them.
+#[derive(Default)]
+struct Timings {
+    latencies: Vec<Duration>,
+    error: Option<anyhow::Error>,
+}
+
+impl Timings {
+    /// Records a call that began at `start` and has just ended. A failed call counts as infinitely slow.
+    fn record(&mut self, start: Instant, result: anyhow::Result<()>) {
+        match result {
+            Ok(()) => self.latencies.push(start.elapsed()),
+            Err(error) => {
+                self.error.get_or_insert(error);
+                self.latencies.push(Duration::MAX);
+            }
+        }
+    }
+}
 
 impl Load {
-    /// Drives a store. Each client takes its own keys in turn, and the nodes too.
-    pub(crate) async fn drive(&self, store: &Arc<Store>, system: &System) -> anyhow::Result<Seen> {
-        let used = system.processor_time()?;
+    /// Puts this load on a store, and measures it. Each client goes through its own keys and through the nodes in turn.
+    pub(crate) async fn drive(
+        &self,
+        store: &Arc<Store>,
+        system: &System,
+    ) -> anyhow::Result<Measurement> {
+        let cpu_before = system.processor_time()?;
         let began = Instant::now();
         let mut calls = match self.pace {
-            Pace::InFlight(clients) => self.closed(store, clients, began),
-            Pace::PerSecond(rate) => self.open(store, rate, began).await,
+            Pace::InFlight(clients) => self.closed_loop(store, clients, began),
+            Pace::PerSecond(rate) => self.open_loop(store, rate, began).await,
         };
-        let (mut took, mut error) = (Vec::new(), None);
+        let mut latencies = Vec::new();
+        let mut error = None;
         while let Some(client) = calls.join_next().await {
-            let (times, failed) = client?;
-            took.extend(times);
-            error = error.or(failed);
+            let timings = client?;
+            latencies.extend(timings.latencies);
+            error = error.or(timings.error);
         }
         let wall = began.elapsed();
-        let used = system.processor_time()? - used;
-        took.sort_unstable();
-        let at_most = |share: f64| {
-            let index = (took.len() as f64 * share) as usize;
-            took.get(index.min(took.len() - 1)).copied()
+        let cpu_time = system.processor_time()? - cpu_before;
+        latencies.sort_unstable();
+        let quantile = |share: f64| {
+            let index = (latencies.len() as f64 * share) as usize;
+            latencies.get(index.min(latencies.len() - 1)).copied()
         };
-        let seen = "no call was made: is the time too short?";
-        let ok = took.partition_point(|time| *time < Duration::MAX);
-        Ok(Seen {
+        let no_calls = "no call was made: is the time too short?";
+        let ok = latencies.partition_point(|time| *time < Duration::MAX);
+        Ok(Measurement {
             rate: ok as f64 / wall.as_secs_f64(),
-            p50: at_most(0.5).context(seen)?,
-            p99: at_most(0.99).context(seen)?,
-            used: used.div_f64(took.len() as f64),
+            p50: quantile(0.5).context(no_calls)?,
+            p99: quantile(0.99).context(no_calls)?,
+            cpu_per_call: cpu_time.div_f64(latencies.len() as f64),
             error,
         })
     }
 
-    fn closed(&self, store: &Arc<Store>, clients: usize, began: Instant) -> JoinSet<Took> {
-        let (work, time) = (self.work, self.time);
+    /// Starts `clients` tasks, each of which begins a call as soon as its last one has ended.
+    fn closed_loop(&self, store: &Arc<Store>, clients: usize, began: Instant) -> JoinSet<Timings> {
+        let work = self.work;
+        let time = self.time;
         let clients = clients.clamp(1, store.keys());
         let mut calls = JoinSet::new();
         for client in 0..clients {
             let store = Arc::clone(store);
             calls.spawn(async move {
-                let (mut took, mut error) = (Vec::new(), None);
-                let own = (client..store.keys()).step_by(clients);
-                for (turn, key) in own.cycle().enumerate() {
+                let mut timings = Timings::default();
+                let own_keys = (client..store.keys()).step_by(clients);
+                for (turn, key) in own_keys.cycle().enumerate() {
                     let start = Instant::now();
                     if start - began > time {
                         break;
                     }
-                    let called = store.call(work, client + turn, key).await;
-                    took.push(timed(start, called, &mut error));
+                    let result = store.call(work, client + turn, key).await;
+                    timings.record(start, result);
                 }
-                (took, error)
+                timings
             });
         }
         calls
     }
 
-    async fn open(&self, store: &Arc<Store>, rate: f64, began: Instant) -> JoinSet<Took> {
+    /// Starts `rate` calls per second, each in its own task, without waiting for earlier ones.
+    async fn open_loop(&self, store: &Arc<Store>, rate: f64, began: Instant) -> JoinSet<Timings> {
         let work = self.work;
         let mut calls = JoinSet::new();
         let count = (rate * self.time.as_secs_f64()).max(1.0) as usize;
@@ -105,26 +132,17 @@ impl Load {
             }
             let store = Arc::clone(store);
             calls.spawn(async move {
-                let mut error = None;
-                let called = store.call(work, call, call % store.keys()).await;
-                (vec![timed(start, called, &mut error)], error)
+                // Room for just one latency, because an open loop keeps the timings of every call until it ends.
+                let mut timings = Timings {
+                    latencies: Vec::with_capacity(1),
+                    error: None,
+                };
+                let result = store.call(work, call, call % store.keys()).await;
+                timings.record(start, result);
+                timings
             });
         }
         calls
-    }
-}
-
-fn timed(
-    start: Instant,
-    called: anyhow::Result<()>,
-    error: &mut Option<anyhow::Error>,
-) -> Duration {
-    match called {
-        Ok(()) => start.elapsed(),
-        Err(failed) => {
-            error.get_or_insert(failed);
-            Duration::MAX
-        }
     }
 }
 
@@ -154,4 +172,5 @@ pub(crate) async fn fill(store: &Arc<Store>) -> anyhow::Result<()> {
 }
 
 const READY_WITHIN: Duration = Duration::from_secs(20);
+/// How many clients write the initial values.
 const FILLERS: usize = 32;

@@ -30,7 +30,7 @@ mod table;
 use anyhow::Context as _;
 use capacity::{Capacity, Search};
 use clap::{Parser, ValueEnum};
-use load::{Load, Pace, Seen};
+use load::{Load, Measurement, Pace};
 use mimalloc::MiMalloc;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -113,8 +113,15 @@ enum Table {
     Observed,
 }
 
-/// A row's number of nodes, kind of work, calls in flight, and index of its side.
-type Row = (u16, Work, usize, usize);
+/// Identifies a row of a table. Rows are printed in the order of these fields.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Row {
+    nodes: u16,
+    work: Work,
+    in_flight: usize,
+    /// The index of the side that was measured.
+    side: usize,
+}
 
 fn main() -> anyhow::Result<()> {
     let mut options = Options::parse();
@@ -143,27 +150,29 @@ fn main() -> anyhow::Result<()> {
     }
     if options.table.contains(&Table::Observed) {
         let sides = observed_sides(&options)?;
-        let seen = drive(&options, 3, &sides, &runtime)?;
-        table::print_observed(&names(&sides), &seen);
+        let results = drive(&options, 3, &sides, &runtime)?;
+        table::print_observed(&names(&sides), &results);
     }
     Ok(())
 }
 
+/// Prints the table `memory` for clusters of this size.
 fn compare(options: &Options, nodes: u16, runtime: &Runtime) -> anyhow::Result<()> {
     let sides = sides(options, nodes)?;
-    let seen = drive(options, nodes, &sides, runtime)?;
-    table::print(nodes, &names(&sides), &seen);
+    let results = drive(options, nodes, &sides, runtime)?;
+    table::print(nodes, &names(&sides), &results);
     Ok(())
 }
 
+/// Drives every side with every load in each round. Returns the measurements of each row, one per round.
 fn drive(
     options: &Options,
     nodes: u16,
     sides: &[Side],
     runtime: &Runtime,
-) -> anyhow::Result<BTreeMap<Row, Vec<Seen>>> {
+) -> anyhow::Result<BTreeMap<Row, Vec<Measurement>>> {
     fill(sides, runtime)?;
-    let mut seen: BTreeMap<Row, Vec<Seen>> = BTreeMap::new();
+    let mut results: BTreeMap<Row, Vec<Measurement>> = BTreeMap::new();
     for round in 0..options.rounds.get() {
         eprintln!("{nodes} nodes: round {} of {}", round + 1, options.rounds);
         for &in_flight in &options.in_flight {
@@ -177,19 +186,25 @@ fn drive(
                         pace: Pace::InFlight(in_flight),
                         time: Duration::from_secs_f64(options.seconds),
                     };
-                    let here = runtime.block_on(load.drive(&side.store, &side.system))?;
-                    if let Some(error) = here.error {
+                    let measurement = runtime.block_on(load.drive(&side.store, &side.system))?;
+                    if let Some(error) = measurement.error {
                         return Err(error.context(side.name));
                     }
-                    let row = (nodes, work, in_flight, index);
-                    seen.entry(row).or_default().push(here);
+                    let row = Row {
+                        nodes,
+                        work,
+                        in_flight,
+                        side: index,
+                    };
+                    results.entry(row).or_default().push(measurement);
                 }
             }
         }
     }
-    Ok(seen)
+    Ok(results)
 }
 
+/// Finds the capacity of every side in each round, and prints the table `disk` or `raft`.
 fn capacities(options: &Options, setup: Setup<'_>, runtime: &Runtime) -> anyhow::Result<()> {
     let sides = durable_sides(options, setup)?;
     let works = match setup {
@@ -201,25 +216,25 @@ fn capacities(options: &Options, setup: Setup<'_>, runtime: &Runtime) -> anyhow:
         limit: Duration::from_millis(options.p99_ms),
         time: Duration::from_secs_f64(options.seconds),
     };
-    let mut seen: BTreeMap<(Work, usize), Vec<Capacity>> = BTreeMap::new();
+    let mut results: BTreeMap<(Work, usize), Vec<Capacity>> = BTreeMap::new();
     for round in 0..options.rounds.get() {
         eprintln!("on disk: round {} of {}", round + 1, options.rounds);
         for &work in works {
             for (index, side) in in_turn(&sides, round) {
-                let found = search.capacity(work, &side.store, &side.system);
-                let found = runtime.block_on(found).context(side.name)?;
-                seen.entry((work, index)).or_default().push(found);
+                let capacity = search.capacity(work, &side.store, &side.system);
+                let capacity = runtime.block_on(capacity).context(side.name)?;
+                results.entry((work, index)).or_default().push(capacity);
             }
         }
     }
-    table::print_capacities(search.limit, &names(&sides), &seen);
+    table::print_capacities(search.limit, &names(&sides), &results);
     Ok(())
 }
 
-/// Sides with their indexes; each round starts with another side.
+/// The sides with their indexes, in the order of this round. Each round starts with another side.
 fn in_turn(sides: &[Side], round: usize) -> impl Iterator<Item = (usize, &Side)> {
-    let all = sides.iter().enumerate().cycle();
-    all.skip(round % sides.len()).take(sides.len())
+    let cycle = sides.iter().enumerate().cycle();
+    cycle.skip(round % sides.len()).take(sides.len())
 }
 
 fn names(sides: &[Side]) -> Vec<&'static str> {
@@ -234,6 +249,7 @@ fn fill(sides: &[Side], runtime: &Runtime) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// One of the stores that are compared: its running processes, and the client that calls them.
 struct Side {
     name: &'static str,
     store: Arc<Store>,
@@ -259,6 +275,7 @@ fn sides(options: &Options, nodes: u16) -> anyhow::Result<Vec<Side>> {
     Ok(sides)
 }
 
+/// Starts every store with three nodes and fresh data on disk.
 fn durable_sides(options: &Options, setup: Setup<'_>) -> anyhow::Result<Vec<Side>> {
     let mut sides = Vec::new();
     for (name, program) in programs(options) {
@@ -275,9 +292,10 @@ fn durable_sides(options: &Options, setup: Setup<'_>) -> anyhow::Result<Vec<Side
     Ok(sides)
 }
 
+/// Starts Tidemark without an observer, and once more for each level of detail that nodes can report.
 fn observed_sides(options: &Options) -> anyhow::Result<Vec<Side>> {
     let program = Path::new(env!("CARGO_BIN_EXE_tidemark"));
-    let below = options.disk.as_path();
+    let folder = options.disk.as_path();
     let details = [
         ("not observed", None),
         ("events = \"none\"", Some(DetailLevel::None)),
@@ -285,7 +303,7 @@ fn observed_sides(options: &Options) -> anyhow::Result<Vec<Side>> {
         ("events = \"all\"", Some(DetailLevel::All)),
     ];
     let sides = details.map(|(name, detail)| {
-        let observed = detail.map(|detail| (detail, below));
+        let observed = detail.map(|detail| (detail, folder));
         let (system, addresses) = System::tidemark(program, 3, Setup::Memory, observed)?;
         let dialect = Dialect::tidemark(options.keys.get());
         Side::new(name, system, &addresses, dialect, options)
@@ -293,10 +311,11 @@ fn observed_sides(options: &Options) -> anyhow::Result<Vec<Side>> {
     sides.into_iter().collect()
 }
 
+/// The builds of Tidemark to measure, each with its name: this one, and the baseline if there is one.
 fn programs(options: &Options) -> impl Iterator<Item = (&'static str, &Path)> {
-    let own = ("tidemark", Path::new(env!("CARGO_BIN_EXE_tidemark")));
+    let this_build = ("tidemark", Path::new(env!("CARGO_BIN_EXE_tidemark")));
     let baseline = options.baseline.as_deref();
-    std::iter::once(own).chain(baseline.map(|program| ("baseline", program)))
+    std::iter::once(this_build).chain(baseline.map(|program| ("baseline", program)))
 }
 
 fn tidemark(

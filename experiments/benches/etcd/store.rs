@@ -10,6 +10,7 @@ use std::sync::{Mutex, PoisonError};
 use tidemark_core::wire;
 use xxhash_rust::xxh3::xxh3_64;
 
+/// The kind of call that a load makes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Work {
     Put,
@@ -19,6 +20,7 @@ pub(crate) enum Work {
     LocalRead,
 }
 
+/// The client side of a store: its connections, and the keys and the value that calls use.
 pub(crate) struct Store {
     clients: Vec<Client>,
     value: Bytes,
@@ -28,6 +30,7 @@ pub(crate) struct Store {
     get: Call,
 }
 
+/// Which API a store has, with what the client keeps for that API.
 pub(crate) enum Dialect {
     Tidemark {
         /// The context of each key's last write, so that a write supersedes the one before it, as in etcd.
@@ -75,6 +78,7 @@ impl Store {
         })
     }
 
+    /// True if this kind of work is measured on this store.
     pub(crate) fn offers(&self, work: Work) -> bool {
         match &self.dialect {
             Dialect::Tidemark { .. } => true,
@@ -86,7 +90,8 @@ impl Store {
         self.keys.len()
     }
 
-    /// Carries out a client's `turn`-th call; clients take nodes in turn. Concurrent writes of a key are both kept.
+    /// Makes one call on the key with the index `key`. `turn` picks the connection, so that consecutive turns go to different nodes.
+    /// Tidemark keeps both of two concurrent writes of a key.
     pub(crate) async fn call(&self, work: Work, turn: usize, key: usize) -> anyhow::Result<()> {
         let client = &self.clients[turn % self.clients.len()];
         match &self.dialect {
@@ -140,19 +145,19 @@ impl Store {
     async fn call_etcd(&self, client: &Client, work: Work, key: usize) -> anyhow::Result<()> {
         let name = self.keys[key].clone().into_bytes();
         if work == Work::Put {
-            let put = Put {
+            let put = PutRequest {
                 key: name,
                 value: self.value.clone(),
             };
-            let Done {} = client.call(&self.put, &put).await?;
+            let PutResponse {} = client.call(&self.put, &put).await?;
             return Ok(());
         }
-        let range = Range {
+        let range = RangeRequest {
             key: name,
             serializable: work == Work::LocalRead,
         };
-        let found: Found = client.call(&self.get, &range).await?;
-        let pair = found.pairs.first().context("a key was not found")?;
+        let response: RangeResponse = client.call(&self.get, &range).await?;
+        let pair = response.pairs.first().context("a key was not found")?;
         ensure!(
             pair.value == self.value,
             "{} has another value",
@@ -164,7 +169,7 @@ impl Store {
 
 /// The fields of etcd's `RangeRequest` that are used here.
 #[derive(Clone, PartialEq, Message)]
-struct Range {
+struct RangeRequest {
     #[prost(bytes = "vec", tag = "1")]
     key: Vec<u8>,
     #[prost(bool, tag = "7")]
@@ -173,21 +178,21 @@ struct Range {
 
 /// The fields of etcd's `RangeResponse` that are used here.
 #[derive(Clone, PartialEq, Message)]
-struct Found {
+struct RangeResponse {
     #[prost(message, repeated, tag = "2")]
-    pairs: Vec<Pair>,
+    pairs: Vec<KeyValue>,
 }
 
 /// The fields of etcd's `KeyValue` that are used here.
 #[derive(Clone, PartialEq, Message)]
-struct Pair {
+struct KeyValue {
     #[prost(bytes = "bytes", tag = "5")]
     value: Bytes,
 }
 
 /// The fields of etcd's `PutRequest` that are used here.
 #[derive(Clone, PartialEq, Message)]
-struct Put {
+struct PutRequest {
     #[prost(bytes = "vec", tag = "1")]
     key: Vec<u8>,
     #[prost(bytes = "bytes", tag = "2")]
@@ -196,4 +201,4 @@ struct Put {
 
 /// etcd's `PutResponse`, without any fields.
 #[derive(Clone, PartialEq, Message)]
-struct Done {}
+struct PutResponse {}

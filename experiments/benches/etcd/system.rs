@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 use serde_json::json;
 use std::net::{SocketAddr, TcpListener};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use tempfile::TempDir;
@@ -40,8 +40,8 @@ pub(crate) enum Setup<'a> {
 }
 
 impl System {
-    /// Starts nodes. N is their number up to 3, R and W are majorities. If `observed`, nodes report events of that detail to an
-    /// observer, which writes them below that folder.
+    /// Starts Tidemark's nodes, and returns their addresses too. N is the number of nodes, but at most 3; R and W are majorities. With
+    /// `observed`, the nodes report events of that detail to an observer, which writes them below that folder.
     pub(crate) fn tidemark(
         program: &Path,
         nodes: u16,
@@ -50,7 +50,7 @@ impl System {
     ) -> anyhow::Result<(Self, Vec<SocketAddr>)> {
         let folder = match setup {
             Setup::Memory => None,
-            Setup::Disk(below) | Setup::Raft(below) => Some(fresh_folder(below)?),
+            Setup::Disk(parent) | Setup::Raft(parent) => Some(fresh_folder(parent)?),
         };
         let (storage, read_set) = match &folder {
             Some(_) => (json!({ "kind": "lsm", "sync": "batch" }), "quorum"),
@@ -81,7 +81,7 @@ impl System {
             started.push((*id, process.address()?, process));
         }
         let observer = match observed {
-            Some((detail, below)) => Some((detail, Observer::start(program, below)?)),
+            Some((detail, parent)) => Some((detail, Observer::start(program, parent)?)),
             None => None,
         };
         let addresses: Vec<_> = started
@@ -126,23 +126,35 @@ impl System {
         Ok((started, addresses))
     }
 
-    /// Starts etcd with fresh data in a new folder; it may not be ready yet.
+    /// Starts etcd with fresh data below `folder`, and returns its client addresses too. It may not be ready for calls yet.
     pub(crate) fn etcd(nodes: u16, folder: &Path) -> anyhow::Result<(Self, Vec<SocketAddr>)> {
         let folder = fresh_folder(folder)?;
         let mut members = Vec::new();
         for number in 1..=nodes {
             let name = format!("e{number}");
-            members.push((folder.path().join(&name), name, free_port()?, free_port()?));
+            members.push(EtcdMember {
+                data: folder.path().join(&name),
+                name,
+                clients: free_port()?,
+                peers: free_port()?,
+            });
         }
         let cluster = members
             .iter()
-            .map(|(_, name, _, peers)| format!("{name}=http://{peers}"));
+            .map(|EtcdMember { name, peers, .. }| format!("{name}=http://{peers}"));
         let cluster = cluster.collect::<Vec<_>>().join(",");
+        // The system exists before its processes do, so that dropping it ends them if a later one fails to start.
         let mut started = Self::Etcd {
             members: Vec::new(),
             _folder: folder,
         };
-        for (data, name, clients, peers) in &members {
+        for EtcdMember {
+            data,
+            name,
+            clients,
+            peers,
+        } in &members
+        {
             let [clients, peers] = [clients, peers].map(|address| format!("http://{address}"));
             let arguments = format!(
                 "--pdeathsig KILL etcd --logger zap --log-level error --name {name}
@@ -163,10 +175,11 @@ impl System {
         }
         Ok((
             started,
-            members.iter().map(|(_, _, clients, _)| *clients).collect(),
+            members.iter().map(|member| member.clients).collect(),
         ))
     }
 
+    /// The CPU time that all processes of the store have used so far.
     pub(crate) fn processor_time(&self) -> anyhow::Result<Duration> {
         let ids: Vec<u32> = match self {
             Self::Tidemark { processes, .. } => processes.iter().map(Process::id).collect(),
@@ -189,7 +202,7 @@ impl Drop for System {
     fn drop(&mut self) {
         if let Self::Etcd { members, .. } = self {
             for member in members {
-                // An error means that it is dead already.
+                // An error means that the process has already exited.
                 let _ = member.kill();
                 let _ = member.wait();
             }
@@ -197,6 +210,17 @@ impl Drop for System {
     }
 }
 
+/// The settings of one etcd process.
+struct EtcdMember {
+    data: PathBuf,
+    name: String,
+    /// The address on which the member listens for clients.
+    clients: SocketAddr,
+    /// The address on which the member listens for other members.
+    peers: SocketAddr,
+}
+
+/// An observer process, and the folder into which it writes events.
 struct Observer {
     process: Process,
     address: SocketAddr,
@@ -204,8 +228,8 @@ struct Observer {
 }
 
 impl Observer {
-    fn start(program: &Path, below: &Path) -> anyhow::Result<Self> {
-        let folder = fresh_folder(below)?;
+    fn start(program: &Path, parent: &Path) -> anyhow::Result<Self> {
+        let folder = fresh_folder(parent)?;
         // Any plan will do, because no figures are computed from it.
         let (name, plan) = load("quickstart", "real", &[])?;
         let out = folder.path();
@@ -223,10 +247,10 @@ impl Observer {
     }
 }
 
-fn fresh_folder(below: &Path) -> std::io::Result<TempDir> {
+fn fresh_folder(parent: &Path) -> std::io::Result<TempDir> {
     tempfile::Builder::new()
         .prefix("tidemark-etcd-")
-        .tempdir_in(below)
+        .tempdir_in(parent)
 }
 
 /// A port that was free just now. etcd does not say which port it got if it chooses one itself.

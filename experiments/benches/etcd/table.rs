@@ -2,50 +2,71 @@
 
 use crate::Row;
 use crate::capacity::Capacity;
-use crate::load::Seen;
+use crate::load::Measurement;
 use crate::store::Work;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Prints medians over all rounds, and how many times as fast the quorum operations of the first side were.
-pub(crate) fn print(nodes: u16, names: &[&str], seen: &BTreeMap<Row, Vec<Seen>>) {
+pub(crate) fn print(nodes: u16, names: &[&str], results: &BTreeMap<Row, Vec<Measurement>>) {
     let plural = if nodes == 1 { "" } else { "s" };
     println!("\n{nodes} node{plural}");
     println!(
         "{:<7}{:>9}  {:<28}{:>9} {:<19}{:>10}{:>10}{:>10}{:>16}",
         "", "in flight", "side", "calls/s", "", "p50", "p99", "CPU", "tidemark is"
     );
-    for ((_, work, in_flight, side), rounds) in seen {
-        let first = match work {
+    for (row, rounds) in results {
+        let Row {
+            work,
+            in_flight,
+            side,
+            ..
+        } = row;
+        // Both kinds of read are compared with the first side's quorum reads.
+        let first_work = match work {
             Work::Put => Work::Put,
             Work::QuorumRead | Work::LocalRead => Work::QuorumRead,
         };
-        let first = &seen[&(nodes, first, *in_flight, 0)];
-        let rates = spread(rounds.iter().map(|seen| seen.rate));
-        let ratio = spread(first.iter().zip(rounds).map(|(a, b)| a.rate / b.rate));
-        let time = |of: fn(&Seen) -> Duration| {
-            let (median, ..) = spread(rounds.iter().map(|seen| of(seen).as_secs_f64() * 1e6));
+        let first = &results[&Row {
+            work: first_work,
+            side: 0,
+            ..*row
+        }];
+        let rates = spread(rounds.iter().map(|round| round.rate));
+        let ratio = spread(
+            first
+                .iter()
+                .zip(rounds)
+                .map(|(first, this)| first.rate / this.rate),
+        );
+        let time = |time_of: fn(&Measurement) -> Duration| {
+            let Spread { median, .. } = spread(
+                rounds
+                    .iter()
+                    .map(|round| time_of(round).as_secs_f64() * 1e6),
+            );
             format!("{median:.0} µs")
         };
         println!(
             "{:<7}{in_flight:>9}  {:<28}{:>9.0} {:<19}{:>10}{:>10}{:>10}{:>16}",
             if *work == Work::Put { "puts" } else { "reads" },
-            format!("{}{}", names[*side], promise(*work, names[*side])),
-            rates.0,
-            format!("[{:.0}, {:.0}]", rates.1, rates.2),
-            time(|seen| seen.p50),
-            time(|seen| seen.p99),
-            time(|seen| seen.used),
-            format!("{:.2} × as fast", ratio.0),
+            format!("{}{}", names[*side], label_suffix(*work, names[*side])),
+            rates.median,
+            format!("[{:.0}, {:.0}]", rates.lowest, rates.highest),
+            time(|round| round.p50),
+            time(|round| round.p99),
+            time(|round| round.cpu_per_call),
+            format!("{:.2} × as fast", ratio.median),
         );
     }
 }
 
-/// Prints medians over all rounds, and how many times as much the first side carried.
+/// Prints medians over all rounds, and the first side's capacity as a multiple of each side's. `results` has the capacity in each round, by
+/// the kind of work and the index of the side.
 pub(crate) fn print_capacities(
     limit: Duration,
     names: &[&str],
-    seen: &BTreeMap<(Work, usize), Vec<Capacity>>,
+    results: &BTreeMap<(Work, usize), Vec<Capacity>>,
 ) {
     println!(
         "\n3 nodes, on disk, synced before an acknowledgement: the most calls/s of which 99% take less than {limit:?}"
@@ -54,75 +75,96 @@ pub(crate) fn print_capacities(
         "{:<7}{:<22}{:>9} {:<17}{:>10}{:>22}{:>17}  in each round",
         "", "side", "calls/s", "", "in flight", "p50 / p99 at half", "tidemark does"
     );
-    for ((work, side), rounds) in seen {
+    for ((work, side), rounds) in results {
         let rates = spread(rounds.iter().map(|round| round.rate));
         let in_flight = spread(rounds.iter().map(|round| round.in_flight as f64));
-        let first = &seen[&(*work, 0)];
-        let ratios = first.iter().zip(rounds).map(|(a, b)| a.rate / b.rate);
+        let first = &results[&(*work, 0)];
+        let ratios = first
+            .iter()
+            .zip(rounds)
+            .map(|(first, this)| first.rate / this.rate);
         let ratios: Vec<f64> = ratios.filter(|ratio| ratio.is_finite()).collect();
-        let half = |of: fn(&Seen) -> Duration| {
+        let half = |time_of: fn(&Measurement) -> Duration| {
             let halves = rounds.iter().filter_map(|round| round.at_half.as_ref());
-            let times: Vec<_> = halves.map(|seen| of(seen).as_secs_f64() * 1e3).collect();
+            let times: Vec<_> = halves
+                .map(|round| time_of(round).as_secs_f64() * 1e3)
+                .collect();
             median(&times).map_or_else(|| "–".to_owned(), |ms| format!("{ms:.1}"))
         };
         let side = names[*side];
-        let each: Vec<_> = ratios.iter().map(|ratio| format!("{ratio:.2}")).collect();
+        let ratio_texts: Vec<_> = ratios.iter().map(|ratio| format!("{ratio:.2}")).collect();
         println!(
             "{:<7}{:<22}{:>9.0} {:<17}{:>10.0}{:>22}{:>17}  {}",
             if *work == Work::Put { "puts" } else { "reads" },
-            format!("{side}{}", durable_promise(*work, side)),
-            rates.0,
-            format!("[{:.0}, {:.0}]", rates.1, rates.2),
-            in_flight.0,
-            format!("{} / {} ms", half(|seen| seen.p50), half(|seen| seen.p99)),
+            format!("{side}{}", durable_label_suffix(*work, side)),
+            rates.median,
+            format!("[{:.0}, {:.0}]", rates.lowest, rates.highest),
+            in_flight.median,
+            format!(
+                "{} / {} ms",
+                half(|round| round.p50),
+                half(|round| round.p99)
+            ),
             median(&ratios).map_or_else(|| "–".to_owned(), |ratio| format!("{ratio:.2} × as much")),
-            each.join(" "),
+            ratio_texts.join(" "),
         );
     }
 }
 
 /// Prints medians over all rounds, and throughput as a share of the first side's.
-pub(crate) fn print_observed(names: &[&str], seen: &BTreeMap<Row, Vec<Seen>>) {
+pub(crate) fn print_observed(names: &[&str], results: &BTreeMap<Row, Vec<Measurement>>) {
     println!("\n3 nodes in memory, observed on the same machine: what is left of the calls/s");
     println!(
         "{:<7}{:>9}  {:<36}{:>9} {:<19}{:>10}  share of the throughput",
         "", "in flight", "side", "calls/s", "", "CPU"
     );
-    for ((nodes, work, in_flight, side), rounds) in seen {
-        let first = &seen[&(*nodes, *work, *in_flight, 0)];
-        let rates = spread(rounds.iter().map(|seen| seen.rate));
-        let left = spread(
+    for (row, rounds) in results {
+        let Row {
+            work,
+            in_flight,
+            side,
+            ..
+        } = row;
+        let first = &results[&Row { side: 0, ..*row }];
+        let rates = spread(rounds.iter().map(|round| round.rate));
+        let share_left = spread(
             rounds
                 .iter()
                 .zip(first)
-                .map(|(here, off)| here.rate / off.rate),
+                .map(|(observed, unobserved)| observed.rate / unobserved.rate),
         );
-        let (used, ..) = spread(rounds.iter().map(|seen| seen.used.as_secs_f64() * 1e6));
+        let Spread { median: cpu_us, .. } = spread(
+            rounds
+                .iter()
+                .map(|round| round.cpu_per_call.as_secs_f64() * 1e6),
+        );
         println!(
             "{:<7}{in_flight:>9}  {:<36}{:>9.0} {:<19}{:>10}  {:.2} [{:.2}, {:.2}]",
             if *work == Work::Put { "puts" } else { "reads" },
-            format!("{}{}", names[*side], promise(*work, names[*side])),
-            rates.0,
-            format!("[{:.0}, {:.0}]", rates.1, rates.2),
-            format!("{used:.0} µs"),
-            left.0,
-            left.1,
-            left.2,
+            format!("{}{}", names[*side], label_suffix(*work, names[*side])),
+            rates.median,
+            format!("[{:.0}, {:.0}]", rates.lowest, rates.highest),
+            format!("{cpu_us:.0} µs"),
+            share_left.median,
+            share_left.lowest,
+            share_left.highest,
         );
     }
 }
 
-fn durable_promise(work: Work, side: &str) -> &'static str {
+/// Like [`label_suffix`], for the tables of stores on disk, which always have three nodes.
+fn durable_label_suffix(work: Work, side: &str) -> &'static str {
     match (work, side.starts_with("etcd") || side.starts_with("raft")) {
         (Work::Put, true) => "",
         (Work::QuorumRead, true) => ", linearizable",
         (Work::Put, false) => ", W = 2",
         (Work::QuorumRead, false) => ", R = 2",
-        (_, _) => promise(work, side),
+        (_, _) => label_suffix(work, side),
     }
 }
 
-fn promise(work: Work, side: &str) -> &'static str {
+/// The words after a side's name that say which guarantee this kind of work has there.
+fn label_suffix(work: Work, side: &str) -> &'static str {
     match (work, side.starts_with("etcd")) {
         (Work::Put, _) => "",
         (Work::QuorumRead, true) => ", linearizable",
@@ -133,16 +175,22 @@ fn promise(work: Work, side: &str) -> &'static str {
 }
 
 fn median(values: &[f64]) -> Option<f64> {
-    (!values.is_empty()).then(|| spread(values.iter().copied()).0)
+    (!values.is_empty()).then(|| spread(values.iter().copied()).median)
 }
 
-/// Median, lowest and highest.
-fn spread(values: impl Iterator<Item = f64>) -> (f64, f64, f64) {
+/// The median and the range of some values.
+struct Spread {
+    median: f64,
+    lowest: f64,
+    highest: f64,
+}
+
+fn spread(values: impl Iterator<Item = f64>) -> Spread {
     let mut values: Vec<f64> = values.collect();
     values.sort_by(f64::total_cmp);
-    (
-        values[values.len() / 2],
-        values[0],
-        values[values.len() - 1],
-    )
+    Spread {
+        median: values[values.len() / 2],
+        lowest: values[0],
+        highest: values[values.len() - 1],
+    }
 }

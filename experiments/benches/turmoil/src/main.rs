@@ -52,8 +52,8 @@ fn main() -> turmoil::Result {
     Ok(())
 }
 
-/// Coordinates with R = W = 1, and holds replicas. Like Tidemark's nodes, it sends no message to itself.
-async fn serve(own: usize) -> turmoil::Result {
+/// Runs one node, which coordinates requests with R = W = 1 and is a replica too. Like Tidemark's nodes, it sends no message to itself.
+async fn serve(own_index: usize) -> turmoil::Result {
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, PORT)).await?;
     let nodes: Vec<_> = (0..NODES).map(|node| turmoil::lookup(name(node))).collect();
     let mut store = [[0; VALUE_BYTES]; KEYS];
@@ -67,10 +67,10 @@ async fn serve(own: usize) -> turmoil::Result {
             message[KIND] = TO_REPLICA;
             let key = usize::from(message[KEY]);
             let replicas = (key..key + N).map(|place| place % NODES);
-            for replica in replicas.clone().filter(|replica| *replica != own) {
+            for replica in replicas.clone().filter(|replica| *replica != own_index) {
                 socket.send_to(&message, (nodes[replica], PORT)).await?;
             }
-            if !replicas.into_iter().any(|replica| replica == own) {
+            if !replicas.into_iter().any(|replica| replica == own_index) {
                 continue;
             }
             apply(&mut store, &mut message);
@@ -84,17 +84,18 @@ async fn serve(own: usize) -> turmoil::Result {
     }
 }
 
-/// Turns a message into a replica's reply. The greatest value wins, so a value of zeros only reads.
+/// Applies a request to the store, and turns the message into the replica's reply. The greatest value wins, so a request whose value is all
+/// zeros is a read.
 fn apply(store: &mut [[u8; VALUE_BYTES]], message: &mut [u8]) {
-    let held = &mut store[usize::from(message[KEY])];
-    if message[VALUE..] > held[..] {
-        held.copy_from_slice(&message[VALUE..]);
+    let stored = &mut store[usize::from(message[KEY])];
+    if message[VALUE..] > stored[..] {
+        stored.copy_from_slice(&message[VALUE..]);
     }
-    message[VALUE..].copy_from_slice(held);
+    message[VALUE..].copy_from_slice(stored);
     message[KIND] = REPLY;
 }
 
-/// Reads and writes in turn, at equal intervals, and always at the same node.
+/// Runs one client for the time `load`. It reads and writes in turn, at equal intervals, and always asks the same node.
 async fn call(client: u8, load: Duration, tally: Rc<Tally>) -> io::Result<()> {
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).await?;
     let node = turmoil::lookup(name(usize::from(client) % NODES));
@@ -131,9 +132,9 @@ const N: usize = 3;
 const CLIENTS: u8 = 15;
 const KEYS: usize = 100;
 const VALUE_BYTES: usize = 100;
-/// Between two operations of a client.
+/// The time between two operations of a client.
 const PERIOD: Duration = Duration::from_millis(20);
-/// Of every message. turmoil delivers only at ticks, so a tick that does not divide this makes messages late.
+/// The latency of every message. turmoil delivers only at ticks, so a tick that does not divide this latency makes messages late.
 const LATENCY: Duration = Duration::from_millis(4);
 const PORT: u16 = 1;
 
