@@ -35,12 +35,12 @@ async fn main() {
         "{:<10} {:<9} {:>7} {:>8} {:>7} {:>7} {:>7} {:>7} {:>8}",
         "delay", "messages", "count", "KS", "p50", "p90", "p99", "p99.9", "max"
     );
-    let hundred = json!({ "constant": "100ms" });
+    let long_delay = json!({ "constant": "100ms" });
     for (name, delay, streamed, rate) in [
         ("2 ms", json!({ "constant": "2ms" }), 20_000, 10_000),
         ("Exp(1 ms)", json!({ "exponential": "1ms" }), 20_000, 10_000),
         ("LNKD-SSD", linkedin_ssd(), 100_000, 10_000),
-        ("100 ms", hundred, 30_000, 1_000_000),
+        ("100 ms", long_delay, 30_000, 1_000_000),
     ] {
         proxy.load(rules(&delay), json!([])).await;
         let envelopes = UnboundedReceiverStream::new(paced(streamed, rate));
@@ -50,10 +50,10 @@ async fn main() {
         println!(
             "{:>20} {:>7} in flight at once",
             "",
-            most_in_flight(&message_records)
+            max_in_flight(&message_records)
         );
         // The proxy goes on counting messages, so these get new draws.
-        let mut due = paced(UNARY, 1_000);
+        let mut due = paced(UNARY_CALLS, 1_000);
         while due.recv().await.is_some() {
             let mut calls = calls.clone();
             tokio::spawn(async move { calls.put(PutRequest::default()).await });
@@ -62,7 +62,7 @@ async fn main() {
             name,
             "unary",
             &delay,
-            &proxy.message_records(2 * UNARY as usize).await,
+            &proxy.message_records(2 * UNARY_CALLS as usize).await,
         );
     }
 }
@@ -101,20 +101,19 @@ fn paced(count: u64, rate: u64) -> mpsc::UnboundedReceiver<Envelope> {
     receiver
 }
 
+/// Prints one line of the table: how far the intended delays of requests are from the distribution `delay`, and the percentiles of the
+/// error of the achieved delays.
 fn report(name: &str, messages: &str, delay: &Value, message_records: &[MessageRecord]) {
     let requests: Vec<_> = message_records
         .iter()
-        .filter(|message_record| message_record.direction == Direction::Request)
+        .filter(|record| record.direction == Direction::Request)
         .collect();
     let distribution: Distribution = serde_json::from_value(delay.clone()).unwrap();
-    let mut intended: Vec<_> = requests
-        .iter()
-        .map(|message_record| message_record.intended)
-        .collect();
+    let mut intended: Vec<_> = requests.iter().map(|record| record.intended).collect();
     intended.sort_unstable();
-    let error = |message_record: &&MessageRecord| {
-        let achieved = message_record.achieved.unwrap().as_secs_f64();
-        (achieved - message_record.intended.as_secs_f64()) * 1e6
+    let error = |record: &&MessageRecord| {
+        let achieved = record.achieved.unwrap().as_secs_f64();
+        (achieved - record.intended.as_secs_f64()) * 1e6
     };
     let mut errors: Vec<f64> = requests.iter().map(error).collect();
     errors.sort_unstable_by(f64::total_cmp);
@@ -143,17 +142,22 @@ fn kolmogorov_smirnov(theory: &Distribution, sorted: &[Duration]) -> f64 {
     sorted.iter().map(distance).fold(0.0, f64::max)
 }
 
-fn most_in_flight(message_records: &[MessageRecord]) -> i64 {
-    let begin_and_end = |message_record: &MessageRecord| {
-        let end = message_record.at + message_record.achieved.unwrap();
-        [(message_record.at, 1), (end, -1)]
+/// The largest number of messages that the proxy was delaying at the same time.
+fn max_in_flight(message_records: &[MessageRecord]) -> i64 {
+    let begin_and_end = |record: &MessageRecord| {
+        let end = record.at + record.achieved.unwrap();
+        [(record.at, 1), (end, -1)]
     };
-    let mut moves: Vec<_> = message_records.iter().flat_map(begin_and_end).collect();
-    moves.sort_unstable();
-    let (most, _) = moves.into_iter().fold((0, 0), |(most, now), (_, step)| {
-        (most.max(now + step), now + step)
-    });
-    most
+    let mut steps: Vec<_> = message_records.iter().flat_map(begin_and_end).collect();
+    steps.sort_unstable();
+    let mut in_flight = 0;
+    let mut max = 0;
+    for (_, step) in steps {
+        in_flight += step;
+        max = max.max(in_flight);
+    }
+    max
 }
 
-const UNARY: u64 = 2_000;
+/// How many unary calls are made with each delay.
+const UNARY_CALLS: u64 = 2_000;

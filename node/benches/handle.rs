@@ -35,12 +35,13 @@ fn main() {
                 rates.push(f64::from(NODES) * rate(|| measure(work, detail)));
                 bare.push(rate(|| measure_bare(work)));
             }
-            let (share, map) = (median(&mut rates), median(&mut bare));
+            let node_rate = median(&mut rates);
+            let map = median(&mut bare);
             println!(
                 "{work:?}, events = {detail}: {:.0} thousand/s for one node's share; a bare hash map: {:.0} thousand/s, {:.1} times as many",
-                share / 1e3,
+                node_rate / 1e3,
                 map / 1e3,
-                map / share
+                map / node_rate
             );
         }
     }
@@ -57,12 +58,13 @@ enum Work {
 /// Three nodes, and the messages between them.
 struct Cluster {
     replicas: Vec<Replica>,
+    /// The inputs that wait to be handled, each with the index of its node.
     inputs: VecDeque<(usize, Input)>,
     outputs: Vec<Output>,
     answered: u64,
     /// The context of each key's last answer.
     contexts: Vec<Bytes>,
-    /// The key of each open request, by its ticket.
+    /// The key of each open request, by its call id.
     keys: Vec<usize>,
 }
 
@@ -98,8 +100,8 @@ impl Cluster {
             self.replicas[node].handle(now, Duration::ZERO, input, &mut outputs);
             for output in outputs.drain(..) {
                 match output {
-                    Output::Send(to, message) => self.pass(from, to, message),
-                    Output::Reply(call_id, reply) => self.answered(call_id, reply),
+                    Output::Send(to, message) => self.deliver(from, to, message),
+                    Output::Reply(call_id, reply) => self.on_reply(call_id, reply),
                     Output::Enrolled(..) => {}
                     Output::Note(event) => drop(black_box(event)),
                 }
@@ -108,12 +110,12 @@ impl Cluster {
         self.outputs = outputs;
     }
 
-    fn pass(&mut self, from: NodeId, to: NodeId, message: Message) {
+    fn deliver(&mut self, from: NodeId, to: NodeId, message: Message) {
         let node = usize::from(to.number()) - 1;
         self.inputs.push_back((node, Input::Message(from, message)));
     }
 
-    fn answered(&mut self, CallId(call_id): CallId, reply: Reply) {
+    fn on_reply(&mut self, CallId(call_id): CallId, reply: Reply) {
         let key = self.keys[call_id as usize];
         match reply {
             Reply::Got(answer) | Reply::Written(answer) => self.contexts[key] = answer.context,
@@ -129,19 +131,20 @@ fn measure(work: Work, detail: &str) -> Duration {
     if let Work::Get = work {
         execute(&mut cluster, Work::Put, KEYS as u64);
     }
-    let start = on_processor();
+    let start = thread_cpu_time();
     execute(&mut cluster, work, OPERATIONS);
-    on_processor() - start
+    thread_cpu_time() - start
 }
 
+/// Issues this many operations on random keys, in batches of `IN_FLIGHT`. Each batch is answered before the next begins.
 fn execute(cluster: &mut Cluster, work: Work, operations: u64) {
-    let mut chance = Xoshiro256PlusPlus::seed_from_u64(7);
+    let mut rng = Xoshiro256PlusPlus::seed_from_u64(7);
     let before = cluster.answered;
     for batch in 0..operations / IN_FLIGHT as u64 {
         let now = Now::at(Timestamp(0), Duration::from_micros(batch));
         for call_id in 0..IN_FLIGHT {
             let sequence = batch * IN_FLIGHT as u64 + call_id as u64;
-            let key = (chance.next_u64() % KEYS as u64) as usize;
+            let key = (rng.next_u64() % KEYS as u64) as usize;
             cluster.keys[call_id] = key;
             let request = Request {
                 operation: OperationId::new(NodeId::client(1), sequence + 1),
@@ -178,28 +181,32 @@ fn execute(cluster: &mut Cluster, work: Work, operations: u64) {
 /// The baseline: the same workload on a bare hash map.
 fn measure_bare(work: Work) -> Duration {
     let mut map: HashMap<Bytes, Bytes, FixedState> = HashMap::default();
-    let mut chance = Xoshiro256PlusPlus::seed_from_u64(7);
+    let mut rng = Xoshiro256PlusPlus::seed_from_u64(7);
     for key in 0..KEYS {
         map.insert(name(key), value(key as u64));
     }
-    let start = on_processor();
+    let start = thread_cpu_time();
     for sequence in 0..OPERATIONS {
-        let key = name((chance.next_u64() % KEYS as u64) as usize);
+        let key = name((rng.next_u64() % KEYS as u64) as usize);
         match work {
             Work::Put => drop(black_box(map.insert(key, value(sequence)))),
             Work::Get => drop(black_box(map.get(&key).cloned())),
         }
     }
-    on_processor() - start
+    thread_cpu_time() - start
 }
 
 /// This thread's CPU time.
-fn on_processor() -> Duration {
-    let told = std::fs::read_to_string("/proc/thread-self/schedstat").expect("Linux tells it");
-    let nanoseconds = told.split(' ').next().and_then(|time| time.parse().ok());
+fn thread_cpu_time() -> Duration {
+    let schedstat = std::fs::read_to_string("/proc/thread-self/schedstat").expect("Linux tells it");
+    let nanoseconds = schedstat
+        .split(' ')
+        .next()
+        .and_then(|time| time.parse().ok());
     Duration::from_nanos(nanoseconds.expect("its first word is a number"))
 }
 
+/// The operations per second of CPU time, given a function that runs `OPERATIONS` of them and returns its CPU time.
 fn rate(measure: impl FnOnce() -> Duration) -> f64 {
     OPERATIONS as f64 / measure().as_secs_f64()
 }

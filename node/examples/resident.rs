@@ -16,7 +16,8 @@ use tidemark_replica::storage::{self, Storage};
 fn main() -> Result<(), Box<dyn Error>> {
     let mut arguments = std::env::args().skip(1);
     let mut number = |default| arguments.next().map_or(Ok(default), |text| text.parse());
-    let (keys, value_bytes) = (number(1_000_000)?, number(100)?);
+    let keys = number(1_000_000)?;
+    let value_bytes = number(100)?;
     let folder = tempfile::tempdir()?;
     let lsm = find("storage", storage::ENTRIES, "lsm")?;
     let open = || (lsm.build)(&Options::new(), NodeId::node(1), Some(folder.path()));
@@ -40,15 +41,16 @@ fn main() -> Result<(), Box<dyn Error>> {
 
     read(&*engine, keys)?;
     let began = Instant::now();
-    let (mut seen, mut last) = (0, None);
+    let mut listed = 0;
+    let mut last = None;
     loop {
         let page = engine.keys(0..=u64::MAX, last.as_ref(), 1_000);
         let Some(end) = page.last() else { break };
-        seen += page.len();
+        listed += page.len();
         last = Some(end.clone());
     }
-    assert_eq!(seen, keys, "keys are missing");
-    print("listed in the order of their places", seen, began)?;
+    assert_eq!(listed, keys, "keys are missing");
+    print("listed in the order of their places", listed, began)?;
 
     drop(engine);
     let began = Instant::now();
@@ -62,8 +64,8 @@ fn read(engine: &dyn Storage, keys: usize) -> Result<(), Box<dyn Error>> {
     let began = Instant::now();
     let reads = keys / 10;
     for read in 0..reads {
-        let held = engine.load(&name(read * 7_919 % keys))?;
-        assert_eq!(held.len(), 1, "a key is missing");
+        let versions = engine.load(&name(read * 7_919 % keys))?;
+        assert_eq!(versions.len(), 1, "a key is missing");
     }
     print("read at random", reads, began)
 }
@@ -72,16 +74,18 @@ fn name(key: usize) -> Bytes {
     Bytes::from(format!("key{key:012}"))
 }
 
+/// Prints how many items a step handled and at what rate, and the current and the peak resident memory of the process.
 fn print(what: &str, count: usize, began: Instant) -> Result<(), Box<dyn Error>> {
     let rate = count as f64 / began.elapsed().as_secs_f64();
     let status = std::fs::read_to_string("/proc/self/status")?;
     let line = |name: &str| status.lines().find_map(|line| line.strip_prefix(name));
-    let (now, most) = (line("VmRSS:"), line("VmHWM:"));
-    let of = |line: Option<&str>| line.unwrap_or_default().trim().to_owned();
+    let now = line("VmRSS:");
+    let peak = line("VmHWM:");
+    let trimmed = |line: Option<&str>| line.unwrap_or_default().trim().to_owned();
     println!(
         "{what}: {count}, {rate:.0}/s; resident {}, at most {}",
-        of(now),
-        of(most)
+        trimmed(now),
+        trimmed(peak)
     );
     Ok(())
 }

@@ -10,7 +10,8 @@ use std::error::Error;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let argument = |index, default: &str| std::env::args().nth(index).unwrap_or(default.to_owned());
-    let (count, seed) = (argument(1, "1000000").parse()?, argument(3, "1").parse()?);
+    let count = argument(1, "1000000").parse()?;
+    let seed = argument(3, "1").parse()?;
     let tally = subscription::run((&argument(2, "raft"), "hash"), seed, count);
     println!(
         "{} changes were delivered in order: all {} acknowledged writes, and {} of {} writes with an unknown outcome.",

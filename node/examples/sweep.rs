@@ -1,5 +1,5 @@
-//! Measures the cost of a sweep between two on-disk nodes. Writes many keys to both and overwrites some on one node only. Prints how many
-//! keys the sweep compares and sends, the formula's prediction, and the nodes' combined resident memory.
+//! Measures the cost of anti-entropy between two on-disk nodes. Writes many keys to both and overwrites some on one node only. Prints how
+//! many keys anti-entropy compares and sends, the formula's prediction, and the nodes' combined resident memory.
 //!
 //! `cargo run --release -p tidemark-node --example sweep [KEYS] [VALUE_BYTES] [DIFFERING]`; the default is a million keys with 100-byte
 //! values, of which 100 differ.
@@ -20,7 +20,9 @@ fn main() -> Result<(), Box<dyn Error>> {
             .next()
             .map_or(Ok(default), |text| text.parse::<u64>())
     };
-    let (keys, value_bytes, differing) = (number(1_000_000)?, number(100)?, number(100)?);
+    let keys = number(1_000_000)?;
+    let value_bytes = number(100)?;
+    let differing = number(100)?;
     let value_bytes = usize::try_from(value_bytes)?;
     let folder = tempfile::tempdir()?;
     for (leaves, life) in [(1 << 10, 1), (1 << 16, 2)] {
@@ -35,18 +37,18 @@ fn main() -> Result<(), Box<dyn Error>> {
             );
         }
         let differ: Vec<u64> = (0..differing)
-            .map(|place| place * (keys / differing.max(1)))
+            .map(|index| index * (keys / differing.max(1)))
             .collect();
         pair.differ(differ.iter().copied(), value_bytes);
         let began = Instant::now();
-        let swept = pair.sweep();
+        let exchange = pair.sweep();
         println!(
             "{leaves} leaves, {differing} keys differ: {} keys compared, {:.0} by the formula; {} values sent one way, {} the other: \
              {:.1?}; {}",
-            swept.compared,
+            exchange.compared,
             formula(keys, differing, leaves),
-            swept.values[0],
-            swept.values[1],
+            exchange.values[0],
+            exchange.values[1],
             began.elapsed(),
             resident()?
         );
@@ -60,7 +62,8 @@ fn main() -> Result<(), Box<dyn Error>> {
 fn resident() -> Result<String, Box<dyn Error>> {
     let status = std::fs::read_to_string("/proc/self/status")?;
     let line = |name: &str| status.lines().find_map(|line| line.strip_prefix(name));
-    let of = |line: Option<&str>| line.unwrap_or_default().trim().to_owned();
-    let (now, most) = (of(line("VmRSS:")), of(line("VmHWM:")));
-    Ok(format!("both resident {now}, at most {most}"))
+    let trimmed = |line: Option<&str>| line.unwrap_or_default().trim().to_owned();
+    let now = trimmed(line("VmRSS:"));
+    let peak = trimmed(line("VmHWM:"));
+    Ok(format!("both resident {now}, at most {peak}"))
 }

@@ -32,6 +32,7 @@ fn main() {
     }
 }
 
+/// Measures the check by zones, which judges registers whose written values are unique.
 fn zones() {
     for (keys, stale) in [(1_000, 0), (1_000, 100), (1, 0), (1, 100)] {
         let load = Load {
@@ -45,7 +46,7 @@ fn zones() {
     }
 }
 
-/// Loads that zones cannot judge, because values are not unique.
+/// Measures the search for a linearization, on loads that zones cannot judge because their values are not unique.
 fn searches() {
     for (keys, stale) in [(10, 0), (10, 10), (1, 0), (1, 10)] {
         let load = Load {
@@ -71,6 +72,7 @@ fn searches() {
     }
 }
 
+/// Describes a history to generate.
 #[derive(Clone, Copy)]
 struct Load {
     operations: usize,
@@ -89,6 +91,20 @@ enum Write {
     /// Writes use five values.
     Small,
     Append,
+}
+
+/// An operation before it has a value. Operations are sorted by `moment` first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct DrawnOperation {
+    /// When the operation takes effect, between `start` and `end`.
+    moment: u64,
+    client: usize,
+    start: u64,
+    end: u64,
+    key: u64,
+    is_read: bool,
+    /// A random number below 1,000 that decides whether a read is stale, or whether a write has an unknown outcome.
+    per_mille: u64,
 }
 
 impl Load {
@@ -111,10 +127,9 @@ impl Load {
 
     /// Simulates the load. Each client issues one operation at a time, on random keys.
     fn record(&self) -> Recording {
-        let mut chance = Xoshiro256PlusPlus::seed_from_u64(7);
-        let mut below = |limit: u64| chance.next_u64() % limit;
+        let mut rng = Xoshiro256PlusPlus::seed_from_u64(7);
+        let mut below = |limit: u64| rng.next_u64() % limit;
         let mut clocks: Vec<u64> = (0..self.clients as u64).collect();
-        // Each tuple starts with the moment at which the operation takes effect.
         let mut operations = Vec::new();
         for index in 0..self.operations {
             let client = index % self.clients;
@@ -122,15 +137,15 @@ impl Load {
             let end = start + 1 + below(10_000);
             clocks[client] = end;
             let moment = start + below(end - start + 1);
-            operations.push((
+            operations.push(DrawnOperation {
                 moment,
                 client,
                 start,
                 end,
-                below(self.keys),
-                below(2) == 0,
-                below(1_000),
-            ));
+                key: below(self.keys),
+                is_read: below(2) == 0,
+                per_mille: below(1_000),
+            });
         }
         operations.sort_unstable();
         let initial = match self.write {
@@ -138,16 +153,26 @@ impl Load {
             Write::Unique | Write::Small => Value::Integer(0),
         };
         let names: Vec<Arc<str>> = (0..self.keys).map(|key| key.to_string().into()).collect();
-        let mut held: Vec<Vec<Value>> = vec![vec![initial]; self.keys as usize];
+        // All values that each key has had, oldest first.
+        let mut values: Vec<Vec<Value>> = vec![vec![initial]; self.keys as usize];
         let mut recorded = Vec::new();
-        for (number, (_, client, start, end, key, is_read, dice)) in (1..).zip(operations) {
-            let held = &mut held[key as usize];
-            let last = held[held.len() - 1].clone();
-            let is_unknown = !is_read && dice < self.unknown;
+        for (number, operation) in (1..).zip(operations) {
+            let DrawnOperation {
+                client,
+                start,
+                end,
+                key,
+                is_read,
+                per_mille,
+                ..
+            } = operation;
+            let values = &mut values[key as usize];
+            let last = values[values.len() - 1].clone();
+            let is_unknown = !is_read && per_mille < self.unknown;
             let call = match self.write {
                 _ if is_read => {
-                    let age = if dice < self.stale { 10 } else { 0 };
-                    Call::Read(Some(held[held.len().saturating_sub(1 + age)].clone()))
+                    let age = if per_mille < self.stale { 10 } else { 0 };
+                    Call::Read(Some(values[values.len().saturating_sub(1 + age)].clone()))
                 }
                 Write::Unique => Call::Write(Value::Integer(number)),
                 Write::Small => Call::Write(Value::Integer(number % 5)),
@@ -155,9 +180,9 @@ impl Load {
             };
             match (&call, last) {
                 (Call::Append(Value::Text(piece)), Value::Text(text)) => {
-                    held.push(Value::Text(format!("{text}{piece}").into()));
+                    values.push(Value::Text(format!("{text}{piece}").into()));
                 }
-                (Call::Write(value), _) => held.push(value.clone()),
+                (Call::Write(value), _) => values.push(value.clone()),
                 _ => {}
             }
             recorded.push(RecordedOperation {
@@ -183,6 +208,7 @@ impl Load {
     }
 }
 
+/// Checks the history of `load` against the model `name`, and prints how long that takes. `what` begins the line.
 fn report(what: &str, name: &str, load: &Load) {
     let recording = load.record();
     let initial = match load.write {
@@ -191,13 +217,13 @@ fn report(what: &str, name: &str, load: &Load) {
     };
     let model = Model::new(name, initial).expect("it is in the list");
     let mut verdict = None;
-    let checked = median(|| verdict = Some(checked(&recording, &model)));
+    let check_time = median_cpu_time(|| verdict = Some(run_check(&recording, &model)));
     let report = verdict.expect("it was checked");
-    let sorted = median(|| {
+    let sort_time = median_cpu_time(|| {
         let mut ends: Vec<_> = recording
             .operations
             .iter()
-            .map(|one| (one.end, one.line))
+            .map(|operation| (operation.end, operation.line))
             .collect();
         ends.sort_unstable();
         black_box(ends);
@@ -210,59 +236,62 @@ fn report(what: &str, name: &str, load: &Load) {
         load.stale,
         load.unknown,
         report.valid,
-        checked.as_secs_f64() * 1e3,
-        checked.as_secs_f64() * 1e9 / load.operations as f64,
-        checked.as_secs_f64() / sorted.as_secs_f64(),
-        longest_deaf(&recording, &model).as_secs_f64() * 1e3,
+        check_time.as_secs_f64() * 1e3,
+        check_time.as_secs_f64() * 1e9 / load.operations as f64,
+        check_time.as_secs_f64() / sort_time.as_secs_f64(),
+        longest_uninterruptible(&recording, &model).as_secs_f64() * 1e3,
     );
 }
 
-fn checked(recording: &Recording, model: &Model) -> Report {
-    let mut never = || false;
-    let mut budget = Budget::new(2 << 30, &mut never);
+fn run_check(recording: &Recording, model: &Model) -> Report {
+    let mut never_stop = || false;
+    let mut budget = Budget::new(2 << 30, &mut never_stop);
     check(recording, model, &mut budget).expect("the model knows its calls")
 }
 
 /// The longest time for which a check does not ask its budget whether to stop.
-fn longest_deaf(recording: &Recording, model: &Model) -> Duration {
-    let (mut asked, mut longest) = (on_processor(), Duration::ZERO);
-    let mut never = || {
-        let now = on_processor();
+fn longest_uninterruptible(recording: &Recording, model: &Model) -> Duration {
+    let mut asked = thread_cpu_time();
+    let mut longest = Duration::ZERO;
+    let mut never_stop = || {
+        let now = thread_cpu_time();
         longest = longest.max(now - asked);
         asked = now;
         false
     };
-    let mut budget = Budget::new(2 << 30, &mut never);
+    let mut budget = Budget::new(2 << 30, &mut never_stop);
     black_box(check(recording, model, &mut budget)).expect("the model knows its calls");
     longest
 }
 
+/// Measures the checks for causal consistency.
 fn causal() {
     for (processes, stale) in [(10, 0), (100, 0), (10, 1)] {
         let recording = replicated(100_000, processes, stale);
-        let mut found = None;
-        let checked = median(|| {
-            let mut never = || false;
-            let mut budget = Budget::new(2 << 30, &mut never);
-            found = Some(causal::check(&recording, &Value::Integer(0), &mut budget));
+        let mut report = None;
+        let check_time = median_cpu_time(|| {
+            let mut never_stop = || false;
+            let mut budget = Budget::new(2 << 30, &mut never_stop);
+            report = Some(causal::check(&recording, &Value::Integer(0), &mut budget));
         });
-        let found = found.expect("it was checked");
+        let report = report.expect("it was checked");
         println!(
             "causal: {} operations of {processes} processes, {stale} ‰ older than was read before: CC {:?}, CCv {:?}, CM {:?}: {:.0} ms, {:.0} ns an operation",
             recording.operations.len(),
-            found.cc.verdict,
-            found.ccv.verdict,
-            found.cm.verdict,
-            checked.as_secs_f64() * 1e3,
-            checked.as_secs_f64() * 1e9 / recording.operations.len() as f64,
+            report.cc.verdict,
+            report.ccv.verdict,
+            report.cm.verdict,
+            check_time.as_secs_f64() * 1e3,
+            check_time.as_secs_f64() * 1e9 / recording.operations.len() as f64,
         );
     }
 }
 
-/// Simulates processes that each use a replica of their own.
+/// Simulates processes that each use a replica of their own. Replicas apply all writes in the same order, but lag behind. Of 1,000 reads,
+/// `stale` see their replica as it was 1,000 writes earlier.
 fn replicated(operations: u64, processes: u64, stale: u64) -> Recording {
-    let mut chance = Xoshiro256PlusPlus::seed_from_u64(7);
-    let mut below = |limit: u64| chance.next_u64() % limit;
+    let mut rng = Xoshiro256PlusPlus::seed_from_u64(7);
+    let mut below = |limit: u64| rng.next_u64() % limit;
     let keys: Vec<Arc<str>> = (0..100_u64).map(|key| key.to_string().into()).collect();
     // The writes of each key, and how many of all writes each process has applied.
     let mut writes: Vec<Vec<i64>> = vec![Vec::new(); keys.len()];
@@ -303,6 +332,7 @@ fn replicated(operations: u64, processes: u64, stale: u64) -> Recording {
     }
 }
 
+/// Measures the online scorer: the time to feed it an operation, the time to compute its scores, and its memory.
 fn stream() {
     let load = Load {
         operations: 10_000_000,
@@ -310,27 +340,28 @@ fn stream() {
         clients: 100,
         ..Load::UNIQUE
     };
-    let mut chance = Xoshiro256PlusPlus::seed_from_u64(7);
+    let mut rng = Xoshiro256PlusPlus::seed_from_u64(7);
     let mut streams = vec![OnlineScorer::default(); load.keys as usize];
     let mut latest = vec![None; load.keys as usize];
-    let start = on_processor();
+    let start = thread_cpu_time();
     for number in 0..load.operations as u64 {
-        let key = (chance.next_u64() % load.keys) as usize;
-        if chance.next_u64() % 2 == 0 {
+        let key = (rng.next_u64() % load.keys) as usize;
+        if rng.next_u64() % 2 == 0 {
             streams[key].write(number, 10 * number, Some(10 * number + 50));
             latest[key] = Some(number);
         } else {
-            let (start, end) = (10 * number + 20, 10 * number + 60);
+            let start = 10 * number + 20;
+            let end = 10 * number + 60;
             match latest[key] {
                 Some(value) => streams[key].read(value, start, end),
                 None => streams[key].read_nothing(start, end),
             }
         }
     }
-    let fed = on_processor() - start;
-    let mut never = || false;
-    let mut budget = Budget::new(usize::MAX, &mut never);
-    let start = on_processor();
+    let feed_time = thread_cpu_time() - start;
+    let mut never_stop = || false;
+    let mut budget = Budget::new(usize::MAX, &mut never_stop);
+    let start = thread_cpu_time();
     for stream in &streams {
         black_box(stream.scores(&mut budget)).expect("there is time");
     }
@@ -338,19 +369,19 @@ fn stream() {
         "stream: {} operations on {} keys: {:.0} ns to feed one, {:.0} ns of the scores, {} MB for {} values",
         load.operations,
         load.keys,
-        fed.as_secs_f64() * 1e9 / load.operations as f64,
-        (on_processor() - start).as_secs_f64() * 1e9 / load.operations as f64,
+        feed_time.as_secs_f64() * 1e9 / load.operations as f64,
+        (thread_cpu_time() - start).as_secs_f64() * 1e9 / load.operations as f64,
         streams.iter().map(OnlineScorer::bytes).sum::<usize>() / 1_000_000,
         load.operations / 2,
     );
 }
 
-fn median(mut measured: impl FnMut()) -> Duration {
+fn median_cpu_time(mut measured: impl FnMut()) -> Duration {
     let mut rounds: Vec<Duration> = (0..ROUNDS)
         .map(|_| {
-            let start = on_processor();
+            let start = thread_cpu_time();
             measured();
-            on_processor() - start
+            thread_cpu_time() - start
         })
         .collect();
     rounds.sort_unstable();
@@ -358,10 +389,13 @@ fn median(mut measured: impl FnMut()) -> Duration {
 }
 
 /// CPU time of this thread. Linux updates it when the thread yields.
-fn on_processor() -> Duration {
+fn thread_cpu_time() -> Duration {
     std::thread::yield_now();
-    let told = std::fs::read_to_string("/proc/thread-self/schedstat").expect("Linux tells it");
-    let nanoseconds = told.split(' ').next().and_then(|time| time.parse().ok());
+    let schedstat = std::fs::read_to_string("/proc/thread-self/schedstat").expect("Linux tells it");
+    let nanoseconds = schedstat
+        .split(' ')
+        .next()
+        .and_then(|time| time.parse().ok());
     Duration::from_nanos(nanoseconds.expect("its first word is a number"))
 }
 

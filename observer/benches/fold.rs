@@ -51,7 +51,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     }
     let read = begun.elapsed();
 
-    let (begun, used_before) = (Instant::now(), processor_seconds()?);
+    let begun = Instant::now();
+    let cpu_before_s = processor_seconds()?;
     let mut files: Vec<Box<dyn Read>> = Vec::new();
     for path in &paths {
         files.push(Box::new(File::open(path)?));
@@ -67,7 +68,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     };
     let figures = observe_files(&facts, files)?.figures;
     let took = begun.elapsed();
-    let used = processor_seconds()? - used_before;
+    let cpu_s = processor_seconds()? - cpu_before_s;
 
     println!(
         "{} operations of {} keys by {} clients, {} MB",
@@ -77,21 +78,21 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         size / 1_000_000
     );
     println!(
-        "{:.1} s, {used:.1} s of a processor: {:.0} operations a second of it; reading the {bytes} bytes alone takes {:.3} s",
+        "{:.1} s, {cpu_s:.1} s of a processor: {:.0} operations a second of it; reading the {bytes} bytes alone takes {:.3} s",
         took.as_secs_f64(),
-        figures.run.operations as f64 / used,
+        figures.run.operations as f64 / cpu_s,
         read.as_secs_f64()
     );
     println!(
         "peak resident memory: {} MB",
         peak_resident_kilobytes()? / 1_000
     );
-    tell(&figures);
+    print_sample_figures(&figures);
     Ok(())
 }
 
 /// Prints a few figures, to check that two versions of the fold compute the same.
-fn tell(figures: &Figures) {
+fn print_sample_figures(figures: &Figures) {
     let whole = &figures.whole;
     println!(
         "stale {} of {}, in the single-value view {}; siblings {}; seen then gone {}",
@@ -156,6 +157,7 @@ impl Options {
     }
 }
 
+/// Simulates a run, and writes its history to `files`.
 fn generate<W: Write>(options: &Options, files: [W; FILES.len()]) -> io::Result<()> {
     let mut tables = TableWriter::new(files)?;
     let mut store = Store::new(options);
@@ -172,32 +174,49 @@ fn generate<W: Write>(options: &Options, files: [W; FILES.len()]) -> io::Result<
     tables.flush()
 }
 
+/// The simulated store and its clients. All times are in nanoseconds.
 struct Store {
-    chance: Xoshiro256PlusPlus,
+    rng: Xoshiro256PlusPlus,
     keys: Vec<Key>,
     blind: u64,
     clients: Vec<Client>,
+    /// The time of each client's next operation, and the client's index; the earliest comes first.
     turns: BinaryHeap<Reverse<(u64, u16)>>,
 }
 
 #[derive(Default)]
 struct Key {
     replicas: [Vec<OperationId>; 3],
-    /// Writes on their way to each replica: when they arrive, their id, and the versions that they supersede.
-    under_way: [VecDeque<(u64, OperationId, Vec<OperationId>)>; 3],
+    /// The writes on their way to each replica, in the order of their arrival.
+    under_way: [VecDeque<PendingWrite>; 3],
+}
+
+/// A write that has not reached a replica yet.
+struct PendingWrite {
+    arrives_ns: u64,
+    id: OperationId,
+    superseded: Vec<OperationId>,
+}
+
+/// The write that a client makes after a read.
+struct Update {
+    key: usize,
+    /// The read whose context the write carries; `OperationId::NONE` for a blind write.
+    context_from: OperationId,
+    superseded: Vec<OperationId>,
 }
 
 #[derive(Default)]
 struct Client {
     operations: u64,
-    /// The write that follows the client's last read: its key, context and superseded versions.
-    update: Option<(usize, OperationId, Vec<OperationId>)>,
+    /// The write that follows the client's last read, if any.
+    update: Option<Update>,
 }
 
 impl Store {
     fn new(options: &Options) -> Self {
         Self {
-            chance: Xoshiro256PlusPlus::seed_from_u64(options.seed),
+            rng: Xoshiro256PlusPlus::seed_from_u64(options.seed),
             keys: (0..options.keys).map(|_| Key::default()).collect(),
             blind: options.blind,
             clients: (0..options.clients).map(|_| Client::default()).collect(),
@@ -208,15 +227,16 @@ impl Store {
     }
 
     fn below(&mut self, bound: u64) -> u64 {
-        self.chance.next_u64() % bound
+        self.rng.next_u64() % bound
     }
 
     /// Draws an exponentially distributed time in nanoseconds.
     fn exponential(&mut self, mean: f64) -> u64 {
-        let uniform = ((self.chance.next_u64() >> 11) as f64 + 0.5) / (1_u64 << 53) as f64;
+        let uniform = ((self.rng.next_u64() >> 11) as f64 + 0.5) / (1_u64 << 53) as f64;
         (-uniform.ln() * mean) as u64
     }
 
+    /// Carries out the operation of the client whose turn is next: its pending write if it has one, or else a read.
     fn next_operation(&mut self) -> Operation {
         let Reverse((now, number)) = self.turns.pop().expect("every client has a next turn");
         let latency = 200_000 + self.exponential(2e6);
@@ -227,22 +247,31 @@ impl Store {
         let id = OperationId::new(NodeId::client(number + 1), client.operations);
         let update = client.update.take();
         let (key, versions, context_from) = match &update {
-            Some((key, context, told)) => {
-                self.write(*key, id, told, now + latency);
-                let carried = Some(*context).filter(|context| !context.is_none());
-                (*key, Vec::new(), carried)
+            Some(update) => {
+                self.write(update.key, id, &update.superseded, now + latency);
+                let carried = Some(update.context_from).filter(|context| !context.is_none());
+                (update.key, Vec::new(), carried)
             }
             None => {
                 let key = self.below(self.keys.len() as u64) as usize;
                 let replica = self.below(3) as usize;
-                self.keys[key].arrive(now);
+                self.keys[key].deliver_due_writes(now);
                 let versions = self.keys[key].replicas[replica].clone();
+                // Nine of ten reads are followed by a write of the same key.
                 if self.below(10) > 0 {
                     let is_blind = self.below(100) < self.blind;
                     let update = if is_blind {
-                        (key, OperationId::NONE, Vec::new())
+                        Update {
+                            key,
+                            context_from: OperationId::NONE,
+                            superseded: Vec::new(),
+                        }
                     } else {
-                        (key, id, versions.clone())
+                        Update {
+                            key,
+                            context_from: id,
+                            superseded: versions.clone(),
+                        }
                     };
                     self.clients[usize::from(number)].update = Some(update);
                 }
@@ -278,7 +307,9 @@ impl Store {
         }
     }
 
-    fn write(&mut self, key: usize, id: OperationId, told: &[OperationId], returned: u64) {
+    /// Sends a write to all three replicas. One of them has it at the time `returned`, and the others later, but no write overtakes an
+    /// earlier one.
+    fn write(&mut self, key: usize, id: OperationId, superseded: &[OperationId], returned: u64) {
         let first = self.below(3) as usize;
         for replica in 0..3 {
             let lag = if replica == first {
@@ -287,21 +318,29 @@ impl Store {
                 self.exponential(5e6)
             };
             let queue = &mut self.keys[key].under_way[replica];
-            let after = queue.back().map_or(0, |last| last.0);
-            queue.push_back((after.max(returned + lag), id, told.to_vec()));
+            let after = queue.back().map_or(0, |last| last.arrives_ns);
+            queue.push_back(PendingWrite {
+                arrives_ns: after.max(returned + lag),
+                id,
+                superseded: superseded.to_vec(),
+            });
         }
     }
 }
 
 impl Key {
-    fn arrive(&mut self, now: u64) {
-        for (held, under_way) in self.replicas.iter_mut().zip(&mut self.under_way) {
-            while under_way.front().is_some_and(|first| first.0 <= now) {
-                let Some((_, id, told)) = under_way.pop_front() else {
+    /// Applies the writes that have reached each replica by `now`.
+    fn deliver_due_writes(&mut self, now: u64) {
+        for (versions, under_way) in self.replicas.iter_mut().zip(&mut self.under_way) {
+            while under_way
+                .front()
+                .is_some_and(|first| first.arrives_ns <= now)
+            {
+                let Some(PendingWrite { id, superseded, .. }) = under_way.pop_front() else {
                     break;
                 };
-                held.retain(|version| !told.contains(version));
-                held.push(id);
+                versions.retain(|version| !superseded.contains(version));
+                versions.push(id);
             }
         }
     }
@@ -313,7 +352,7 @@ fn processor_seconds() -> Result<f64, Box<dyn std::error::Error>> {
     let (_, fields) = stat.rsplit_once(')').ok_or("/proc/self/stat has no name")?;
     let fields: Vec<&str> = fields.split_whitespace().collect();
     let ticks = |index: usize| fields.get(index).unwrap_or(&"").parse::<u64>();
-    Ok((ticks(11)? + ticks(12)?) as f64 / TICKS_A_SECOND)
+    Ok((ticks(11)? + ticks(12)?) as f64 / TICKS_PER_SECOND)
 }
 
 fn peak_resident_kilobytes() -> Result<u64, Box<dyn std::error::Error>> {
@@ -329,4 +368,4 @@ fn peak_resident_kilobytes() -> Result<u64, Box<dyn std::error::Error>> {
 }
 
 /// The unit of CPU times in `/proc/self/stat`.
-const TICKS_A_SECOND: f64 = 100.0;
+const TICKS_PER_SECOND: f64 = 100.0;

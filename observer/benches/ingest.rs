@@ -31,7 +31,7 @@ use tokio_stream::wrappers::TcpListenerStream;
     reason = "a bench measures how long something takes"
 )]
 fn main() -> Result<(), Box<dyn Error>> {
-    let events = events(read(std::env::args().skip(1))?);
+    let events = events(parse_event_count(std::env::args().skip(1))?);
     let folder = tempfile::tempdir()?;
 
     let begun = Instant::now();
@@ -44,34 +44,43 @@ fn main() -> Result<(), Box<dyn Error>> {
 
     let address = serve(Direct::create(&folder.path().join("streamed"))?)?;
     let runtime = one_thread()?;
-    let taken = runtime.block_on(async {
-        let share = events.len() / SOURCES;
+    let elapsed = runtime.block_on(async {
+        let events_per_source = events.len() / SOURCES;
         let begun = Instant::now();
-        let sources = events.chunks(share).enumerate().map(|(number, events)| {
-            // The limit is high enough that no source drops events.
-            let reporter = Reporter::with_limit(address, &format!("n{number}~1"), share + 1);
-            let events = events.to_vec();
-            tokio::task::spawn_blocking(move || {
-                events.into_iter().for_each(|event| reporter.report(event));
-                reporter
-            })
-        });
-        let mut left = 0;
+        let sources = events
+            .chunks(events_per_source)
+            .enumerate()
+            .map(|(number, events)| {
+                // The limit is high enough that no source drops events.
+                let reporter =
+                    Reporter::with_limit(address, &format!("n{number}~1"), events_per_source + 1);
+                let events = events.to_vec();
+                tokio::task::spawn_blocking(move || {
+                    for event in events {
+                        reporter.report(event);
+                    }
+                    reporter
+                })
+            });
+        let mut unconfirmed = 0;
         for source in sources.collect::<Vec<_>>() {
-            left += source.await?.close(PATIENCE).await;
+            unconfirmed += source.await?.close(RECEIPT_TIMEOUT).await;
         }
-        let taken = begun.elapsed();
-        if left > 0 {
-            return Err(format!("{left} events have no receipt after {PATIENCE:?}").into());
+        let elapsed = begun.elapsed();
+        if unconfirmed > 0 {
+            return Err(
+                format!("{unconfirmed} events have no receipt after {RECEIPT_TIMEOUT:?}").into(),
+            );
         }
-        Ok::<_, Box<dyn Error>>(taken)
+        Ok::<_, Box<dyn Error>>(elapsed)
     })?;
     runtime.shutdown_background();
-    let [size, same] = ["streamed", "direct"].map(|name| size(&folder.path().join(name)));
-    if size? != same? {
+    let [streamed_size, direct_size] =
+        ["streamed", "direct"].map(|name| size(&folder.path().join(name)));
+    if streamed_size? != direct_size? {
         return Err("the service did not write what was reported".into());
     }
-    let streamed = rate(events.len(), taken);
+    let streamed = rate(events.len(), elapsed);
     println!("{} events of {SOURCES} sources", events.len());
     println!("straight into the tables   {baseline:>9.0} events/s");
     println!(
@@ -137,16 +146,14 @@ impl EventSink for Direct {
 }
 
 fn events(count: usize) -> Vec<Event> {
-    (1..).flat_map(write).take(count).collect()
+    (1..).flat_map(events_of_write).take(count).collect()
 }
 
 /// All events of one write that n1 coordinates and three replicas store.
-fn write(number: u64) -> Vec<Event> {
+fn events_of_write(number: u64) -> Vec<Event> {
     let client = NodeId::client(1 + (number % 16) as u16);
-    let (id, key) = (
-        OperationId::new(client, number),
-        Bytes::from(format!("key-{}", number % 1000)),
-    );
+    let id = OperationId::new(client, number);
+    let key = Bytes::from(format!("key-{}", number % 1000));
     let at = |step: u64| Duration::from_micros(100 * number + step);
     let [n1, n2, n3] = [1, 2, 3].map(NodeId::node);
     let mut events = vec![Event::Invoked(Box::new(Invocation {
@@ -231,17 +238,18 @@ fn write(number: u64) -> Vec<Event> {
     events
 }
 
-fn rate(events: usize, taken: Duration) -> f64 {
-    events as f64 / taken.as_secs_f64()
+fn rate(events: usize, elapsed: Duration) -> f64 {
+    events as f64 / elapsed.as_secs_f64()
 }
 
+/// The total size of the tables in a folder, in bytes.
 fn size(folder: &Path) -> io::Result<u64> {
     let sizes = FILES.map(|name| Ok(std::fs::metadata(folder.join(name))?.len()));
     sizes.into_iter().sum()
 }
 
 /// Parses the number of events. Cargo adds `--bench`, which is ignored.
-fn read(mut words: impl Iterator<Item = String>) -> Result<usize, Box<dyn Error>> {
+fn parse_event_count(mut words: impl Iterator<Item = String>) -> Result<usize, Box<dyn Error>> {
     let mut events = 1_000_000;
     while let Some(word) = words.next() {
         match word.as_str() {
@@ -257,4 +265,4 @@ fn read(mut words: impl Iterator<Item = String>) -> Result<usize, Box<dyn Error>
 }
 
 const SOURCES: usize = 4;
-const PATIENCE: Duration = Duration::from_secs(120);
+const RECEIPT_TIMEOUT: Duration = Duration::from_secs(120);

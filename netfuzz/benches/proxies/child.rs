@@ -41,6 +41,8 @@ impl Journalling {
 pub(crate) struct Child(std::process::Child);
 
 impl Child {
+    /// Starts this executable with the arguments `role`. Returns the child and the address on which it listens, which is the first line
+    /// that it prints.
     pub(crate) fn start(role: &[&str]) -> (Self, SocketAddr) {
         let mut child = Command::new(std::env::current_exe().unwrap())
             .args(role)
@@ -49,8 +51,8 @@ impl Child {
             .spawn()
             .unwrap();
         let mut line = String::new();
-        let mut words = BufReader::new(child.stdout.take().unwrap());
-        words.read_line(&mut line).unwrap();
+        let mut output = BufReader::new(child.stdout.take().unwrap());
+        output.read_line(&mut line).unwrap();
         (Self(child), line.trim().parse().unwrap())
     }
 
@@ -61,7 +63,7 @@ impl Child {
 
 impl Drop for Child {
     fn drop(&mut self) {
-        // It may have exited already.
+        // An error means that the process has already exited.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
@@ -83,28 +85,29 @@ pub(crate) async fn server(listen: SocketAddr) {
         );
     tokio::select! {
         served = tokio::spawn(served) => served.unwrap().unwrap(),
-        () = abandoned() => {}
+        () = parent_exit() => {}
     }
 }
 
+/// Runs the fault proxy until the parent exits. Prints the address of its control service first.
 pub(crate) async fn proxy(journalling: Journalling) {
     let control = TcpListener::bind("127.0.0.1:0").await.unwrap();
     println!("{}", control.local_addr().unwrap());
-    let seen = AtomicU64::new(0);
+    let fates = AtomicU64::new(0);
     let journal = proxy::FateJournal {
         keep: match journalling {
             Journalling::Counted => DetailLevel::All,
             Journalling::Off => DetailLevel::None,
         },
         note: Arc::new(move |_| {
-            seen.fetch_add(1, Ordering::Relaxed);
+            fates.fetch_add(1, Ordering::Relaxed);
         }),
     };
-    proxy::serve(control, journal, abandoned()).await.unwrap();
+    proxy::serve(control, journal, parent_exit()).await.unwrap();
 }
 
 /// Completes when the parent closes this process's standard input or exits.
-async fn abandoned() {
+async fn parent_exit() {
     // An error also means that the parent is gone.
     let _ = tokio::io::stdin().read_to_end(&mut Vec::new()).await;
 }

@@ -19,6 +19,7 @@ pub(crate) enum Load {
     Stream,
 }
 
+/// What one side achieved in one turn.
 pub(crate) struct Sample {
     pub(crate) count: u64,
     pub(crate) elapsed: Duration,
@@ -29,6 +30,7 @@ pub(crate) struct Sample {
 }
 
 impl Load {
+    /// Puts this load on a side for the time `turn`.
     pub(crate) async fn run(self, side: &Side, turn: Duration) -> Sample {
         let address = match self {
             Self::Calls(_) => side.calls,
@@ -41,15 +43,16 @@ impl Load {
             .connect()
             .await
             .unwrap();
-        let (used, start) = (side.processor(), now());
+        let cpu_before = side.processor();
+        let start = now();
         let (count, latency) = match self {
-            Self::Calls(open) => calls(channel, open, start + turn).await,
-            Self::Stream => (stream(channel, start + turn).await, empty()),
+            Self::Calls(in_flight) => calls(channel, in_flight, start + turn).await,
+            Self::Stream => (stream(channel, start + turn).await, empty_histogram()),
         };
         let elapsed = now() - start;
         let processor = side
             .processor()
-            .zip(used)
+            .zip(cpu_before)
             .map(|(after, before)| after - before);
         Sample {
             count,
@@ -60,12 +63,13 @@ impl Load {
     }
 }
 
-async fn calls(channel: Channel, open: usize, until: Duration) -> (u64, Histogram<u64>) {
+/// Keeps `in_flight` calls going until the time `until`. Returns the number of calls and their latencies.
+async fn calls(channel: Channel, in_flight: usize, until: Duration) -> (u64, Histogram<u64>) {
     let mut callers = JoinSet::new();
-    for _ in 0..open {
+    for _ in 0..in_flight {
         let mut client = KvClient::new(channel.clone());
         callers.spawn(async move {
-            let mut latency = empty();
+            let mut latency = empty_histogram();
             let mut start = now();
             while start < until {
                 let value = Bytes::from_static(&PAYLOAD);
@@ -81,18 +85,19 @@ async fn calls(channel: Channel, open: usize, until: Duration) -> (u64, Histogra
             latency
         });
     }
-    let mut all = empty();
-    while let Some(one) = callers.join_next().await {
-        all.add(one.unwrap()).unwrap();
+    let mut total = empty_histogram();
+    while let Some(latencies) = callers.join_next().await {
+        total.add(latencies.unwrap()).unwrap();
     }
-    (all.len(), all)
+    (total.len(), total)
 }
 
+/// Sends messages on one stream until the time `until`, and returns their number.
 async fn stream(channel: Channel, until: Duration) -> u64 {
     let (sender, count) = std::sync::mpsc::channel();
     let mut sent = 0u64;
     let messages = std::iter::from_fn(move || {
-        if sent.is_multiple_of(LOOK) && now() >= until {
+        if sent.is_multiple_of(CLOCK_CHECK_INTERVAL) && now() >= until {
             sender.send(sent).unwrap();
             return None;
         }
@@ -106,10 +111,10 @@ async fn stream(channel: Channel, until: Duration) -> u64 {
     count.recv().unwrap()
 }
 
-fn empty() -> Histogram<u64> {
+fn empty_histogram() -> Histogram<u64> {
     Histogram::new(3).unwrap()
 }
 
 const PAYLOAD: [u8; 100] = [7; 100];
-/// Messages sent between two looks at the clock.
-const LOOK: u64 = 64;
+/// A stream reads the clock only once per this many messages.
+const CLOCK_CHECK_INTERVAL: u64 = 64;

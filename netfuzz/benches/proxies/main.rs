@@ -71,12 +71,16 @@ fn main() {
     runtime.shutdown_background();
 }
 
+/// Prints a table for each load. In every round, each side gets one turn under that load.
 async fn measure(options: Options) {
     let (_server, mut sides) = Side::all(options.server, options.rival).await;
     if !options.only.is_empty() {
         sides.retain(|side| side.name == "direct" || options.only.contains(&side.name));
     }
-    let loads = options.calls.iter().map(|open| Load::Calls(*open));
+    let loads = options
+        .calls
+        .iter()
+        .map(|in_flight| Load::Calls(*in_flight));
     let loads: Vec<_> = loads.chain([Load::Stream]).collect();
     let turn = Duration::from_secs_f64(options.seconds);
     println!(

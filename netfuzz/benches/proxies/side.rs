@@ -10,7 +10,7 @@ use tidemark_core::clock::Clock;
 use tidemark_core::wire::netfuzz_client::NetfuzzClient;
 use tidemark_core::wire::{Link, LoadRequest, OpenRequest};
 
-/// A proxy that is already running.
+/// Another proxy, such as nginx, that is already running.
 #[derive(Clone)]
 pub(crate) struct Rival {
     name: String,
@@ -35,17 +35,21 @@ impl FromStr for Rival {
     }
 }
 
+/// One way to reach the echo server: directly, or through one of the proxies.
 pub(crate) struct Side {
     pub(crate) name: String,
+    /// The address for unary calls.
     pub(crate) calls: SocketAddr,
-    /// `None` if the side is measured with calls only.
+    /// The address for streams; `None` if the side is measured with calls only.
     pub(crate) streams: Option<SocketAddr>,
-    /// The proxy's process; its children count too.
+    /// The id of the proxy's process; `None` for the direct connection. The CPU time of its children counts too.
     pid: Option<u32>,
     _child: Option<Child>,
 }
 
 impl Side {
+    /// Starts the echo server and the variants of the fault proxy. Returns the server's process and all sides, with the direct connection
+    /// first.
     pub(crate) async fn all(server: SocketAddr, rivals: Vec<Rival>) -> (Child, Vec<Self>) {
         let (child, server) = Child::start(&["server", &server.to_string()]);
         let mut sides = vec![Self {
@@ -96,16 +100,16 @@ impl Side {
             .await
             .unwrap();
         let listeners = opened.into_inner().listeners;
-        let later =
+        let future_rule =
             json!({ "at": "1h", "for": "1s", "links": "all", "latency": { "constant": "1ms" } });
-        let rules = json!({ "participants": ["c1", "n1", "n2"], "fault": [later] });
+        let rules = json!({ "participants": ["c1", "n1", "n2"], "fault": [future_rule] });
         let request = LoadRequest {
             rules_json: rules.to_string(),
             seed: 7,
             epoch_ns: Clock::start().epoch_ns(),
         };
         control.load(request).await.unwrap();
-        let address = |place: usize| listeners[place].parse().unwrap();
+        let address = |index: usize| listeners[index].parse().unwrap();
         Self {
             name: match (journalling, tcp) {
                 (_, true) => "netfuzz, TCP".to_owned(),
@@ -119,7 +123,7 @@ impl Side {
         }
     }
 
-    /// Whether it is somebody else's proxy.
+    /// True if this side is another proxy than Tidemark's.
     pub(crate) fn is_rival(&self) -> bool {
         self.pid.is_some() && self._child.is_none()
     }
@@ -133,20 +137,22 @@ impl Side {
 
     /// Returns the CPU time that the proxy and its children have used, over all threads.
     pub(crate) fn processor(&self) -> Option<Duration> {
-        self.pid.map(|pid| family(pid).into_iter().map(used).sum())
+        self.pid
+            .map(|pid| process_tree(pid).into_iter().map(cpu_time).sum())
     }
 }
 
-fn family(pid: u32) -> Vec<u32> {
+/// The ids of a process and of all its descendants.
+fn process_tree(pid: u32) -> Vec<u32> {
     let children = std::fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap();
     let children = children
         .split_whitespace()
-        .flat_map(|child| family(child.parse().unwrap()));
+        .flat_map(|child| process_tree(child.parse().unwrap()));
     [pid].into_iter().chain(children).collect()
 }
 
 /// Returns a process's user and system time: fields 14 and 15, in the kernel's ticks of 10 ms.
-fn used(pid: u32) -> Duration {
+fn cpu_time(pid: u32) -> Duration {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
     let (_, after_name) = stat.rsplit_once(')').unwrap();
     let ticks = after_name.split_whitespace().skip(11).take(2);
