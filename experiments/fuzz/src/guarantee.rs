@@ -314,6 +314,44 @@ mod tests {
         }
     }
 
+    /// The names of the variants of an enum, read from its source. Rust cannot list them, and `LevelPromise` allows no exhaustive match.
+    fn variant_names<'a>(source: &'a str, enum_name: &str) -> Vec<&'a str> {
+        let (_, body) = source
+            .split_once(&format!("pub enum {enum_name} {{"))
+            .unwrap();
+        let lines = body.lines().take_while(|line| *line != "}").map(str::trim);
+        lines
+            .filter(|line| line.starts_with(char::is_uppercase))
+            .filter_map(|line| line.split(['(', ',']).next())
+            .collect()
+    }
+
+    /// If this fails, a new promise is missing from `ALL`, and cannot be read back from a corpus.
+    #[test]
+    fn every_promise_is_listed() {
+        let listed: Vec<_> = ALL.iter().map(|promise| format!("{promise:?}")).collect();
+        let crate_folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
+        for (file, enum_name, wrapper) in [
+            ("src/guarantee.rs", "Guarantee", ""),
+            ("src/guarantee.rs", "MergeLaw", "OfMerge("),
+            ("../../proto/core/src/registry.rs", "Promise", "OfStrategy("),
+            (
+                "../../node/replica/src/promises.rs",
+                "LevelPromise",
+                "OfLevel(",
+            ),
+        ] {
+            let source = std::fs::read_to_string(crate_folder.join(file)).unwrap();
+            for variant in variant_names(&source, enum_name) {
+                let is_variant = |promise: &String| {
+                    let inner = promise.strip_prefix(wrapper);
+                    inner.and_then(|inner| inner.split(['(', ')']).next()) == Some(variant)
+                };
+                assert!(listed.iter().any(is_variant), "{enum_name}::{variant}");
+            }
+        }
+    }
+
     /// If this fails, a corpus from another release loses promises, or lists them in another order.
     #[test]
     fn stored_sentences_are_written_back_as_they_were_read() {
