@@ -10,7 +10,7 @@ use tidemark_core::event::{DeliveryOutcome, Event};
 use tidemark_core::skew::{Offset, Skew};
 use tidemark_core::span::Span;
 use tidemark_plan::Plan;
-use tidemark_plan::machine::{FaultEffect, injections};
+use tidemark_plan::machine::{FaultEffect, FaultKind, injections};
 use tidemark_replica::declaration::Assumption;
 use tidemark_verdict::NotJudgedReason;
 
@@ -28,9 +28,8 @@ pub(super) fn impose(assumption: Assumption, plan: &mut Value) {
         Assumption::NoRetries => plan["client"]["retries"] = 0.into(),
         Assumption::NoDuplicates => retain_faults(plan, |fault| fault.get("duplicate").is_none()),
         Assumption::NoCrashes => retain_faults(plan, |fault| {
-            ["crash", "power_loss", "wipe"]
-                .iter()
-                .all(|kind| fault.get(kind).is_none())
+            let mut kinds = FaultKind::KINDS.into_iter();
+            !kinds.any(|kind| FaultKind::is_killing(kind) && fault.get(kind).is_some())
         }),
         Assumption::MaxDrift(max_drift) => {
             retain_faults(plan, |fault| limit_drift(fault, max_drift))

@@ -20,7 +20,7 @@ use tidemark_core::id::OperationId;
 use tidemark_core::span::Span;
 use tidemark_metrics::judge::{ConflictModel, GuaranteeResult, StalenessJudge, Verdict};
 use tidemark_replica::promises::LevelPromise;
-use tidemark_replica::refusals::is_site_behind_session;
+use tidemark_replica::refusals::RefusalReason;
 use tidemark_replica::sites::Sites;
 use tidemark_verdict::{NotJudgedReason, ReasonKind};
 
@@ -242,7 +242,9 @@ fn check_availability(trial: &TrialRun<'_>) -> CheckResult {
     let broken = trial.events.iter().find_map(|event| match event {
         Event::Refused {
             operation, reason, ..
-        } if is_site_behind_session(reason) => Some(format!("{operation} failed: {reason}")),
+        } if RefusalReason::from_text(reason) == RefusalReason::SiteBehindSession => {
+            Some(format!("{operation} failed: {reason}"))
+        }
         _ => None,
     });
     CheckResult {

@@ -5,7 +5,7 @@ use super::trial_run::TrialRun;
 use std::collections::BTreeSet;
 use tidemark_core::event::Event;
 use tidemark_core::id::NodeId;
-use tidemark_replica::refusals::{damaged_copy, is_damaged_copy};
+use tidemark_replica::refusals::{RefusalReason, damaged_copy};
 use tidemark_verdict::{NotJudgedReason, ReasonKind};
 
 /// The copies of keys that are damaged on disk. Each is identified by the message with which its node refuses it, which names node and key.
@@ -18,7 +18,9 @@ impl DamagedCopies {
         let mut damaged = BTreeSet::new();
         for event in &trial.events {
             match event {
-                Event::Refused { reason, .. } if is_damaged_copy(reason) => {
+                Event::Refused { reason, .. }
+                    if RefusalReason::from_text(reason) == RefusalReason::DamagedCopy =>
+                {
                     damaged.insert(reason.to_string());
                 }
                 Event::Stored(stored) if !damaged.is_empty() => {

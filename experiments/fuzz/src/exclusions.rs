@@ -18,13 +18,13 @@ use super::trial_run::TrialRun;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Event, MachineChange, Operation};
+use tidemark_core::event::{Event, FaultType, MachineChange, Operation};
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_metrics::judge::ConflictModel;
 use tidemark_plan::machine::{ClockFault, FaultKind};
 use tidemark_plan::{Fault, workload};
-use tidemark_replica::refusals::SESSION_FORGOT_KEY;
+use tidemark_replica::refusals::RefusalReason;
 use tidemark_replica::replication::log::ReadMode;
 use tidemark_verdict::{NotJudgedReason, ReasonKind};
 
@@ -138,7 +138,7 @@ pub(super) fn lost_writes(trial: &TrialRun<'_>) -> Option<Exclusion> {
 /// Excludes the run from the time when bits first flipped on a disk.
 pub(super) fn bit_rot(trial: &TrialRun<'_>) -> Option<Exclusion> {
     let cause = "bits flipped on a disk";
-    let planned = first_fault(trial, "bit_rot", cause)?;
+    let planned = first_fault(trial, FaultType::BitRot, cause)?;
     // The simulator knows when the fault first hit any data. Without it, the start of the fault is taken.
     match &trial.final_state {
         Some(disks) => Some(Exclusion::from(disks.first_damage?, planned.obstacle)),
@@ -148,13 +148,17 @@ pub(super) fn bit_rot(trial: &TrialRun<'_>) -> Option<Exclusion> {
 
 /// The exclusions for the three ways in which a replica can lose data: lost writes, flipped bits, and replacement by an empty node.
 pub(super) fn lost_storage(trial: &TrialRun<'_>) -> [Option<Exclusion>; 3] {
-    let replacement = first_fault(trial, "replace", "a node was replaced by an empty one");
+    let replacement = first_fault(
+        trial,
+        FaultType::Replace,
+        "a node was replaced by an empty one",
+    );
     [lost_writes(trial), bit_rot(trial), replacement]
 }
 
 /// Excludes the run from the start of its first clock fault.
 pub(super) fn wrong_clock(trial: &TrialRun<'_>) -> Option<Exclusion> {
-    first_fault(trial, "clock", "a clock went wrong")
+    first_fault(trial, FaultType::Clock, "a clock went wrong")
 }
 
 /// Excludes the run from the start of the first fault of a wall clock. A `steady_drift` does not count, because it affects only timers.
@@ -224,7 +228,9 @@ pub(super) fn own_quorums(trial: &TrialRun<'_>) -> Option<Exclusion> {
 /// Excludes the run from the time when a session token first had to drop a key, because the token was full.
 pub(super) fn full_token(trial: &TrialRun<'_>) -> Option<Exclusion> {
     trial.events.iter().find_map(|event| match event {
-        Event::Refused { at, reason, .. } if reason == SESSION_FORGOT_KEY => {
+        Event::Refused { at, reason, .. }
+            if RefusalReason::from_text(reason) == RefusalReason::SessionForgotKey =>
+        {
             let cause = "a client used more keys than its token holds";
             let obstacle = outside_conditions(cause, "raise `replication.session_keys`");
             Some(Exclusion::from(*at, obstacle))
@@ -332,8 +338,8 @@ fn has_left(trial: &TrialRun<'_>, node: NodeId, at: Duration) -> bool {
 }
 
 /// Excludes the run from the start of its first fault of this kind. `cause` describes that fault to the user.
-fn first_fault(trial: &TrialRun<'_>, kind: &str, cause: &str) -> Option<Exclusion> {
-    let obstacle = outside_conditions(cause, format!("leave out the fault `{kind}`"));
+fn first_fault(trial: &TrialRun<'_>, kind: FaultType, cause: &str) -> Option<Exclusion> {
+    let obstacle = outside_conditions(cause, format!("leave out the fault `{}`", kind.name()));
     Some(Exclusion::from(
         first_fault_start(trial, kind, Duration::ZERO)?,
         obstacle,
@@ -351,13 +357,17 @@ fn first_clock_fault(
         }
         Fault::Machine(_) | Fault::Members(_) | Fault::Rule(_) | Fault::ByRole(_) => None,
     });
-    first_fault_start(trial, "clock", planned.min()?)
+    first_fault_start(trial, FaultType::Clock, planned.min()?)
 }
 
 /// The start of the first fault of this kind that began at or after `earliest`.
-fn first_fault_start(trial: &TrialRun<'_>, kind: &str, earliest: Duration) -> Option<Duration> {
+fn first_fault_start(
+    trial: &TrialRun<'_>,
+    kind: FaultType,
+    earliest: Duration,
+) -> Option<Duration> {
     let times = trial.events.iter().filter_map(|event| match event {
-        Event::Fault(span) if span.kind == kind && span.from >= earliest => Some(span.from),
+        Event::Fault(span) if span.fault_type() == kind && span.from >= earliest => Some(span.from),
         _ => None,
     });
     times.min()

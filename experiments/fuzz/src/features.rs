@@ -2,7 +2,7 @@
 
 use super::trial_run::TrialRun;
 use std::time::Duration;
-use tidemark_core::event::{Event, FaultSpan, MachineChange, OperationKind};
+use tidemark_core::event::{Event, FaultSpan, FaultType, MachineChange, OperationKind};
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::Promise;
 use tidemark_core::span::Span;
@@ -31,7 +31,7 @@ pub(super) fn completed_leaves<'a>(
 ) -> impl Iterator<Item = CompletedLeave<'a>> {
     trial.events.iter().filter_map(|event| match event {
         Event::Fault(span)
-            if span.kind == "leave"
+            if span.fault_type() == FaultType::Leave
                 && span.until != FaultSpan::OPEN
                 && !span.targets.has_failed =>
         {
@@ -54,7 +54,7 @@ pub(super) fn may_lose_hints(plan: &Plan, change: MachineChange) -> bool {
 
 /// True if syncing a disk takes time in this plan. A node may then report a write as stored before that write is synced.
 pub(super) fn syncs_late(plan: &Plan) -> bool {
-    plan.sim.sync_latency.is_some() || has_machine_fault(plan, &["slow_sync"])
+    plan.sim.sync_latency.is_some() || has_machine_fault(plan, |kind| kind == FaultType::SlowSync)
 }
 
 /// The machine faults after which a node lacks some writes that it had counted as durable.
@@ -70,10 +70,10 @@ pub(super) fn destructive_changes(plan: &Plan) -> Vec<MachineChange> {
     destructive
 }
 
-/// True if the plan has a machine fault of one of these kinds.
-pub(super) fn has_machine_fault(plan: &Plan, kinds: &[&str]) -> bool {
+/// True if the plan has a machine fault of a kind for which `is_wanted` is true.
+pub(super) fn has_machine_fault(plan: &Plan, is_wanted: impl Fn(FaultType) -> bool) -> bool {
     plan.fault.iter().any(|fault| match fault {
-        Fault::Machine(fault) => kinds.contains(&fault.kind.name()),
+        Fault::Machine(fault) => is_wanted(fault.kind.fault_type()),
         Fault::Members(_) | Fault::Rule(_) | Fault::ByRole(_) => false,
     })
 }

@@ -14,7 +14,7 @@ use super::replica_checks::ReplicaContents;
 use super::trial_run::TrialRun;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::{Event, Operation, OperationKind};
+use tidemark_core::event::{Event, Operation, OperationKind, OperationStatus};
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_replica::session::CatchUpPolicy;
 use tidemark_replica::sites::Sites;
@@ -163,7 +163,7 @@ fn small_site(
 ) -> Option<NotJudgedReason> {
     let plan = trial.plan;
     let options = plan.replication.quorums()?;
-    if !options.is_by_site() || failure.status != REFUSED {
+    if !options.is_by_site() || failure.status_code() != REFUSED {
         return None;
     }
     let quorums = options.quorums;
@@ -197,7 +197,7 @@ fn small_site(
 fn stale_context(trial: &TrialRun<'_>, failure: &Operation) -> Option<NotJudgedReason> {
     let plan = trial.plan;
     let is_refused = failure.kind != OperationKind::Get
-        && failure.status == REFUSED
+        && failure.status_code() == REFUSED
         && has_option(&plan.versioning, "context_check", "reject-stale");
     let cause = "a write is refused if its read missed a version, and no repair brings the replicas up to date";
     (is_refused
@@ -276,4 +276,4 @@ fn rare_heartbeats(trial: &TrialRun<'_>) -> Option<NotJudgedReason> {
 }
 
 /// The status of a request that the store refused.
-const REFUSED: &str = "FAILED_PRECONDITION";
+const REFUSED: OperationStatus = OperationStatus::FailedPrecondition;

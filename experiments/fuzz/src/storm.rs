@@ -6,6 +6,7 @@ use super::random::{RandomChoices, round_down, time_text};
 use super::triggers::{self, Moment, QUICK_RESTART, Trigger, TriggerTimes};
 use serde_json::{Value, json};
 use std::time::Duration;
+use tidemark_core::event::FaultType;
 use tidemark_core::id::NodeId;
 use tidemark_core::span::Span;
 use tidemark_plan::{Plan, workload};
@@ -441,7 +442,10 @@ impl Storm<'_> {
 
     /// Draws the length of a fault of this kind. Most crashes and power losses are followed by a very quick restart.
     fn draw_outage_length(&mut self, kind: &str) -> Duration {
-        let kills_node = ["crash", "power_loss"].contains(&kind);
+        let kills_node = matches!(
+            FaultType::from_name(kind),
+            FaultType::Crash | FaultType::PowerLoss
+        );
         if kills_node && self.rng.with_probability(0.6) {
             QUICK_RESTART
         } else {

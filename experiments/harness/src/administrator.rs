@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
-use tidemark_core::event::{FaultSpan, FaultTargets};
+use tidemark_core::event::{FaultSpan, FaultTargets, FaultType};
 use tidemark_core::id::NodeId;
 use tidemark_core::wire::RollReply;
 use tidemark_plan::Plan;
@@ -301,9 +301,9 @@ fn change_span(
     failure: Option<&str>,
 ) -> FaultSpan {
     let (kind, nodes) = match step.change {
-        MembershipChange::Join(node) => ("join", vec![node]),
-        MembershipChange::Leave(node) => ("leave", vec![node]),
-        MembershipChange::Replace { old, new } => ("replace", vec![old, new]),
+        MembershipChange::Join(node) => (FaultType::Join, vec![node]),
+        MembershipChange::Leave(node) => (FaultType::Leave, vec![node]),
+        MembershipChange::Replace { old, new } => (FaultType::Replace, vec![old, new]),
     };
     let words = nodes
         .iter()
@@ -311,7 +311,7 @@ fn change_span(
         .chain(failure.map(str::to_owned));
     FaultSpan {
         name: step.name.clone(),
-        kind: kind.to_owned(),
+        kind: kind.name().to_owned(),
         from,
         until,
         about: Vec::from_iter(words).join(", "),

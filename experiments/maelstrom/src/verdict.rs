@@ -11,6 +11,7 @@ use crate::suite::WorkloadSuite;
 use crate::world::World;
 use std::path::Path;
 use std::time::Duration;
+use tidemark_core::event::FaultType;
 use tidemark_real::programs::journal::Journal;
 use tidemark_stats::words::number;
 use tidemark_verdict::{
@@ -265,7 +266,7 @@ fn notes(world: &World<'_>, suite: &WorkloadSuite<'_>, figures: &TestMetrics) ->
     notes
 }
 
-const PARTITION: &str = "partition";
+const PARTITION: &str = FaultType::Partition.name();
 const SERVED: &str = "requests are served";
 /// The report notes a rate below this share of the requested rate.
 const LOW_RATE_SHARE: f64 = 0.8;

@@ -4,6 +4,7 @@ use super::Plan;
 use super::machine::injections;
 use super::members::steps;
 use std::collections::BTreeMap;
+use tidemark_core::event::FaultType;
 use tidemark_core::span::Span;
 use tidemark_network::Network;
 use tidemark_stats::words::counted;
@@ -95,7 +96,7 @@ fn machine_fault_phrases(plan: &Plan) -> Vec<String> {
         let length = span.until.min(plan.duration.0).saturating_sub(span.from);
         // The seed may decide how often a fault repeats.
         let lengths = lengths_by_kind
-            .entry((span.kind.replace('_', " "), span.series.is_some()))
+            .entry((span.kind.clone(), span.series.is_some()))
             .or_default();
         lengths.extend(injection.nodes.iter().map(|_| length));
     }
@@ -104,9 +105,11 @@ fn machine_fault_phrases(plan: &Plan) -> Vec<String> {
         .map(|((kind, repeats), mut lengths)| {
             let count = lengths.len();
             lengths.dedup();
-            let what = match &*kind {
-                "crash" | "power loss" if count > 1 => format!("{count} {kind}es"),
-                "crash" | "power loss" | "pause" | "wipe" => {
+            let fault_type = FaultType::from_name(&kind);
+            let kind = kind.replace('_', " ");
+            let what = match fault_type {
+                FaultType::Crash | FaultType::PowerLoss if count > 1 => format!("{count} {kind}es"),
+                FaultType::Crash | FaultType::PowerLoss | FaultType::Pause | FaultType::Wipe => {
                     counted(count as u64, &format!("{kind}s"))
                 }
                 _ => counted(count as u64, &format!("{kind} faults")),

@@ -75,7 +75,17 @@ fn machine_fault_mistake(
         Some((String::new(), reason))
     };
     let ForeignNodes::Servers(system) = &store.nodes else {
-        let is_supported = ["crash", "power_loss", "wipe", "pause"].contains(&kind.name());
+        let is_supported = match kind {
+            FaultKind::Crash(_)
+            | FaultKind::PowerLoss(_)
+            | FaultKind::Wipe(_)
+            | FaultKind::Pause(_) => true,
+            FaultKind::Clock(_)
+            | FaultKind::SlowSync(_)
+            | FaultKind::DiskFull(_)
+            | FaultKind::BitRot(_)
+            | FaultKind::Command(_) => false,
+        };
         return if is_supported {
             None
         } else {

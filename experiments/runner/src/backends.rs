@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
-use tidemark_core::event::Milestone;
+use tidemark_core::event::{FaultType, Milestone};
 use tidemark_core::registry::{Entry, Options, resolve, schema};
 use tidemark_harness::backend::{LiveFaultInjector, RunContext};
 use tidemark_harness::run_dir::RunManifest;
@@ -99,7 +99,7 @@ pub(crate) fn monitored<T>(
     let has_pauses = run
         .plan
         .machine_faults()
-        .any(|fault| fault.kind.name() == "pause");
+        .any(|fault| fault.kind.fault_type() == FaultType::Pause);
     let progress = Arc::clone(&run.progress);
     let warmup = run.plan.warmup.0;
     let is_loaded = move || {

@@ -2,6 +2,35 @@
 
 use tidemark_core::id::NodeId;
 
+/// Why a node refused a request or warned of it, as far as checks tell reasons apart. A history stores the reason as text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RefusalReason {
+    /// The node's stored copy of the key is damaged. [`damaged_copy`] makes the text.
+    DamagedCopy,
+    /// Writes that the session has seen had not reached this site. [`site_behind_session`] makes the text.
+    SiteBehindSession,
+    /// A session token was full, and dropped a key. The text is [`SESSION_FORGOT_KEY`].
+    SessionForgotKey,
+    /// Any reason that no check depends on.
+    Other,
+}
+
+impl RefusalReason {
+    /// Parses the reason of an `Event::Refused`.
+    #[must_use]
+    pub fn from_text(text: &str) -> Self {
+        if text.ends_with(DAMAGED_SUFFIX) {
+            Self::DamagedCopy
+        } else if text.starts_with(SESSION_AHEAD_PREFIX) {
+            Self::SiteBehindSession
+        } else if text == SESSION_FORGOT_KEY {
+            Self::SessionForgotKey
+        } else {
+            Self::Other
+        }
+    }
+}
+
 /// The warning that a session token was full, and dropped a key.
 pub const SESSION_FORGOT_KEY: &str =
     "warning: the request succeeded, but its session forgot a key; raise replication.session_keys";
@@ -13,23 +42,33 @@ pub fn damaged_copy(node: NodeId, key: &[u8]) -> String {
     format!("{node}'s copy of {key:?}{DAMAGED_SUFFIX}")
 }
 
-/// True if `reason` was made by [`damaged_copy`].
-#[must_use]
-pub fn is_damaged_copy(reason: &str) -> bool {
-    reason.ends_with(DAMAGED_SUFFIX)
-}
-
 /// The reason for a request that timed out because writes of `writer`, which its session has seen, had not reached this site.
 #[must_use]
 pub fn site_behind_session(writer: NodeId) -> String {
     format!("{SESSION_AHEAD_PREFIX} {writer} that have not reached every node of this site")
 }
 
-/// True if `reason` was made by [`site_behind_session`].
-#[must_use]
-pub fn is_site_behind_session(reason: &str) -> bool {
-    reason.starts_with(SESSION_AHEAD_PREFIX)
-}
-
 const DAMAGED_SUFFIX: &str = " is damaged";
 const SESSION_AHEAD_PREFIX: &str = "the session has seen writes of";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, checks overlook a refusal that a node has recorded.
+    #[test]
+    fn every_reason_is_parsed_from_its_text() {
+        let node = NodeId::node(1);
+        for (text, reason) in [
+            (damaged_copy(node, b"x"), RefusalReason::DamagedCopy),
+            (site_behind_session(node), RefusalReason::SiteBehindSession),
+            (
+                SESSION_FORGOT_KEY.to_owned(),
+                RefusalReason::SessionForgotKey,
+            ),
+            ("the disk is full".to_owned(), RefusalReason::Other),
+        ] {
+            assert_eq!(RefusalReason::from_text(&text), reason);
+        }
+    }
+}

@@ -12,7 +12,7 @@ use crate::replica_contents::restarted;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_core::event::{
-    Event, FaultSpan, Operation, OperationKind, Outcome, Purpose, SET_PREFIX,
+    Event, FaultSpan, FaultType, Operation, OperationKind, Outcome, Purpose, SET_PREFIX,
 };
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
@@ -238,7 +238,9 @@ impl ChanceCounter {
             }
             self.service[class].fail(operation.invoked);
         }
-        if !in_force.any(|it| it.kind == "partition" || !it.targets.nodes.is_empty()) {
+        if !in_force.any(|fault| {
+            fault.fault_type() == FaultType::Partition || !fault.targets.nodes.is_empty()
+        }) {
             node.service[class].fail(operation.invoked);
         }
     }
@@ -382,13 +384,7 @@ fn is_acknowledged_write(operation: &Operation) -> bool {
 }
 
 fn destroys_data(span: &FaultSpan) -> bool {
-    can_destroy_data(&span.kind)
-}
-
-/// True if a fault of this kind can destroy data that a node already has.
-#[must_use]
-pub fn can_destroy_data(fault_kind: &str) -> bool {
-    ["crash", "power_loss", "wipe", "bit_rot"].contains(&fault_kind)
+    span.fault_type().can_destroy_data()
 }
 
 /// The index of reads in a pair of [`Service`]s.

@@ -32,7 +32,7 @@ pub use writes::{Divergence, LossEpisode, WriteLifecycle};
 use crate::oracle::OracleResult;
 use serde::{Deserialize, Serialize};
 use std::num::NonZero;
-use tidemark_core::event::{DetailLevel, FaultSpan, Milestone, OperationKind, Outcome};
+use tidemark_core::event::{DetailLevel, FaultSpan, FaultType, Milestone, OperationKind, Outcome};
 use tidemark_history::ClockFigures;
 use tidemark_stats::rate::{DistributionSummary, OneWayDelay, Rate};
 use tidemark_verdict::{Coverage, Incident};
@@ -240,6 +240,15 @@ pub struct FaultFigures {
     pub machines: u64,
     /// Whether the fault touched nothing, in which case the run says nothing about it.
     pub vacuous: MaybeMeasured<bool>,
+}
+
+impl FaultFigures {
+    /// Returns the fault's kind as an enum.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn fault_type(&self) -> FaultType {
+        FaultType::from_name(&self.kind)
+    }
 }
 
 impl FaultFigures {

@@ -4,7 +4,7 @@ use crate::goals::{self, DataSource, GoalRuns};
 use crate::replicas::{FEWEST_WRITES, MeasuredServers, ProblemKind};
 use crate::{coverage, losses};
 use std::collections::BTreeMap;
-use tidemark_core::event::MachineChange;
+use tidemark_core::event::FaultType;
 use tidemark_metrics::figure::{DURING, FigureDefinition};
 use tidemark_metrics::figures::Figures;
 use tidemark_metrics::observe::oracles::is_incomplete;
@@ -234,7 +234,7 @@ pub fn property(metric: &str, is_never: bool) -> ClaimKind {
 /// The claim that servers recover from a fault, if `incident` shows a server that exited or hung after one. A server may refuse to go on
 /// with a full disk or with damaged files, but must recover from a crash and from a power loss.
 fn recovery_claim(incident: &Incident) -> Option<Claim> {
-    let is = |kind: &str, change: MachineChange| Some(kind) == change.fault();
+    let is = |kind: &str, fault_type: FaultType| FaultType::from_name(kind) == fault_type;
     let cause = incident.obstacle().cause;
     let (fault, property, status) = match incident {
         Incident::ExitAfterFault {
@@ -244,7 +244,7 @@ fn recovery_claim(incident: &Incident) -> Option<Claim> {
             ..
         } => {
             let quote = last_lines.iter().map(|line| format!("\n  {line}"));
-            let status = if is(kind, MachineChange::LostPower) {
+            let status = if is(kind, FaultType::PowerLoss) {
                 Status::broken(cause + &String::from_iter(quote))
             } else {
                 Status::not_judged(
@@ -255,10 +255,10 @@ fn recovery_claim(incident: &Incident) -> Option<Claim> {
             };
             ("power loss", ClaimKind::Safety, status)
         }
-        Incident::HangAfterFault { kind, .. } if is(kind, MachineChange::LostPower) => {
+        Incident::HangAfterFault { kind, .. } if is(kind, FaultType::PowerLoss) => {
             ("power loss", ClaimKind::Liveness, Status::broken(cause))
         }
-        Incident::HangAfterFault { kind, .. } if is(kind, MachineChange::Crashed) => {
+        Incident::HangAfterFault { kind, .. } if is(kind, FaultType::Crash) => {
             ("crash", ClaimKind::Liveness, Status::broken(cause))
         }
         _ => return None,

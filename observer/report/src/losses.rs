@@ -1,6 +1,5 @@
 //! Names the writes that a store has lost or may have lost, and the faults around them.
 
-use tidemark_metrics::coverage::can_destroy_data;
 use tidemark_metrics::figures::{Figures, LossEpisode};
 use tidemark_stats::words::{count, counted, seconds};
 use tidemark_verdict::{Chance, MissingValue, ObservationKind};
@@ -43,7 +42,7 @@ pub(crate) fn hidden(figures: &Figures) -> Option<String> {
     let is_foreign = figures.store.is_some_and(|store| !store.has_own_nodes);
     let checked = coverage.of(Chance::ReadBackWrite).faults;
     let unchecked = figures.faults.iter().find(|fault| {
-        is_foreign && can_destroy_data(&fault.kind) && checked.get(&fault.name) == Some(&0)
+        is_foreign && fault.fault_type().can_destroy_data() && checked.get(&fault.name) == Some(&0)
     })?;
     Some(format!(
         "No write from before “{}” was found after it, so the fault may have destroyed writes that later ones replaced.",

@@ -4,12 +4,16 @@
 //! every message, and the runner reports faults and milestones. All times are since the run's epoch.
 
 mod fault;
+mod fault_type;
 mod moments;
 mod operation;
+mod status;
 
 pub use crate::detail::DetailLevel;
 pub use fault::{FaultSpan, FaultTargets};
+pub use fault_type::FaultType;
 pub use operation::{ManualCall, Operation, RecordedValue, VantagePoint};
+pub use status::OperationStatus;
 
 use crate::id::{NodeId, OperationId};
 use crate::maintenance::MaintenanceEvent;
@@ -374,15 +378,21 @@ impl MachineChange {
     /// Returns the kind of machine fault that causes this change; `None` if there is none.
     #[must_use]
     pub fn fault(self) -> Option<&'static str> {
+        self.fault_type().map(FaultType::name)
+    }
+
+    /// Like [`Self::fault`], but returns the kind as an enum.
+    #[must_use]
+    pub fn fault_type(self) -> Option<FaultType> {
         match self {
-            Self::Crashed => Some("crash"),
-            Self::LostPower => Some("power_loss"),
-            Self::Wiped => Some("wipe"),
-            Self::Paused => Some("pause"),
-            Self::ClockSkewed => Some("clock"),
-            Self::SyncSlowed => Some("slow_sync"),
-            Self::DiskFilled => Some("disk_full"),
-            Self::BitsFlipped => Some("bit_rot"),
+            Self::Crashed => Some(FaultType::Crash),
+            Self::LostPower => Some(FaultType::PowerLoss),
+            Self::Wiped => Some(FaultType::Wipe),
+            Self::Paused => Some(FaultType::Pause),
+            Self::ClockSkewed => Some(FaultType::Clock),
+            Self::SyncSlowed => Some(FaultType::SlowSync),
+            Self::DiskFilled => Some(FaultType::DiskFull),
+            Self::BitsFlipped => Some(FaultType::BitRot),
             Self::Started
             | Self::Restarted
             | Self::RestartedEmpty

@@ -4,7 +4,7 @@ use super::value::{value_of, writer_of};
 use bytes::Bytes;
 use std::borrow::Cow;
 use std::time::Duration;
-use tidemark_core::event::{Operation, OperationKind, Outcome, Purpose};
+use tidemark_core::event::{Operation, OperationKind, OperationStatus, Outcome, Purpose};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_plan::workload::ConditionalWrite;
 use tidemark_replica::request::{
@@ -185,7 +185,7 @@ impl PendingOperation {
     /// Records a refused attempt. If an earlier attempt of a write may have taken effect, the outcome stays unknown.
     pub(super) fn refused(&mut self, refusal: &Refusal) {
         let operation = &mut self.operation;
-        let was_refused_before = operation.status != "OK";
+        let was_refused_before = operation.status_code() != OperationStatus::Ok;
         let may_have_happened = refusal.code.leaves_unknown()
             || (was_refused_before && operation.outcome == Outcome::Unknown);
         operation.status = Cow::Borrowed(refusal.code.name());

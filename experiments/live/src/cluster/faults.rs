@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::{Event, FaultSpan};
+use tidemark_core::event::{Event, FaultSpan, FaultType};
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::Options;
 use tidemark_core::span::Span;
@@ -240,8 +240,12 @@ impl FaultTable {
         match fault {
             Fault::Machine(fault) => {
                 let kind = fault.kind.name();
+                let needs_no_preparation = matches!(
+                    fault.kind.fault_type(),
+                    FaultType::Crash | FaultType::Wipe | FaultType::Pause
+                );
                 ensure!(
-                    self.plan.system.kind == OWN || ["crash", "wipe", "pause"].contains(&kind),
+                    self.plan.system.kind == OWN || needs_no_preparation,
                     "{kind} must be in the plan when the servers of another store start; by hand, choose one of: crash, wipe, pause"
                 );
                 let members = self.plan.members();

@@ -4,7 +4,7 @@ use crate::control::status_at;
 use anyhow::Context as _;
 use serde::Deserialize;
 use std::path::Path;
-use tidemark_core::event::FaultSpan;
+use tidemark_core::event::{FaultSpan, FaultTargets, FaultType};
 use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::time::nanoseconds;
@@ -100,20 +100,17 @@ struct MembershipRow {
 }
 
 impl MembershipRow {
-    /// The membership change in this row, if it is complete. The `about` of a failed change also gives the reason, and so does not parse.
+    /// The membership change in this row, if it is complete.
     fn change(&self) -> Option<MembershipChange> {
-        let about = &self.about;
-        let change = match &*self.kind {
-            "join" => format!("+{about}"),
-            "leave" => format!("-{about}"),
-            "replace" => about.replace(", ", ">"),
-            _ => return None,
-        };
-        let is_complete = self.until_ns < nanoseconds(FaultSpan::OPEN);
-        if is_complete {
-            change.parse().ok()
-        } else {
-            None
+        let targets = FaultTargets::of_words(&self.kind, &self.about);
+        if targets.has_failed || self.until_ns >= nanoseconds(FaultSpan::OPEN) {
+            return None;
+        }
+        match (FaultType::from_name(&self.kind), &targets.nodes[..]) {
+            (FaultType::Join, &[node]) => Some(MembershipChange::Join(node)),
+            (FaultType::Leave, &[node]) => Some(MembershipChange::Leave(node)),
+            (FaultType::Replace, &[old, new]) => Some(MembershipChange::Replace { old, new }),
+            _ => None,
         }
     }
 }

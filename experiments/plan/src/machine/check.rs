@@ -78,7 +78,7 @@ pub(crate) struct FaultExtent {
 impl MachineFault {
     /// When the fault begins and ends. A repeating fault has an end only if it sets `until`.
     pub(crate) fn extent(&self) -> FaultExtent {
-        let length_key = if FaultKind::is_killing(self.kind.name()) {
+        let length_key = if self.kind.fault_type().kills_process() {
             "restart_after"
         } else {
             "for"

@@ -14,7 +14,7 @@ use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::time::Duration;
-use tidemark_core::event::FaultSpan;
+use tidemark_core::event::FaultType;
 use tidemark_core::registry::{Options, schema};
 use tidemark_core::skew::{Offset, Skew};
 use tidemark_core::span::Span;
@@ -195,15 +195,15 @@ impl MachineFault {
 impl FaultKind {
     /// The plan's key for each kind, in the order of the variants.
     pub const KINDS: [&str; 9] = [
-        "crash",
-        "power_loss",
-        "wipe",
-        "pause",
-        "clock",
-        "slow_sync",
-        "disk_full",
-        "bit_rot",
-        FaultSpan::COMMAND,
+        FaultType::Crash.name(),
+        FaultType::PowerLoss.name(),
+        FaultType::Wipe.name(),
+        FaultType::Pause.name(),
+        FaultType::Clock.name(),
+        FaultType::SlowSync.name(),
+        FaultType::DiskFull.name(),
+        FaultType::BitRot.name(),
+        FaultType::Command.name(),
     ];
 
     /// A description of each kind, in the order of [`Self::KINDS`].
@@ -222,17 +222,23 @@ impl FaultKind {
     /// The fault's key in a plan, which is also its kind in results.
     #[must_use]
     pub fn name(&self) -> &'static str {
-        Self::KINDS[match self {
-            Self::Crash(_) => 0,
-            Self::PowerLoss(_) => 1,
-            Self::Wipe(_) => 2,
-            Self::Pause(_) => 3,
-            Self::Clock(_) => 4,
-            Self::SlowSync(_) => 5,
-            Self::DiskFull(_) => 6,
-            Self::BitRot(_) => 7,
-            Self::Command(_) => 8,
-        }]
+        self.fault_type().name()
+    }
+
+    /// The kind of the fault, without its settings.
+    #[must_use]
+    pub fn fault_type(&self) -> FaultType {
+        match self {
+            Self::Crash(_) => FaultType::Crash,
+            Self::PowerLoss(_) => FaultType::PowerLoss,
+            Self::Wipe(_) => FaultType::Wipe,
+            Self::Pause(_) => FaultType::Pause,
+            Self::Clock(_) => FaultType::Clock,
+            Self::SlowSync(_) => FaultType::SlowSync,
+            Self::DiskFull(_) => FaultType::DiskFull,
+            Self::BitRot(_) => FaultType::BitRot,
+            Self::Command(_) => FaultType::Command,
+        }
     }
 
     /// The machines that the fault affects.
@@ -269,7 +275,7 @@ impl FaultKind {
     /// Whether this kind of fault kills processes, which are then restarted.
     #[must_use]
     pub fn is_killing(kind: &str) -> bool {
-        ["crash", "power_loss", "wipe"].contains(&kind)
+        FaultType::from_name(kind).kills_process()
     }
 
     /// The path in the fault's table that names the machines.
@@ -390,7 +396,7 @@ impl TryFrom<FaultTable> for MachineFault {
 
 impl From<MachineFault> for FaultTable {
     fn from(fault: MachineFault) -> Self {
-        let (length, restart_after) = if FaultKind::is_killing(fault.kind.name()) {
+        let (length, restart_after) = if fault.kind.fault_type().kills_process() {
             (None, fault.length)
         } else {
             (fault.length, None)
@@ -411,3 +417,18 @@ impl From<MachineFault> for FaultTable {
 
 /// The keys that all machine faults share, for error messages.
 const KEYS: &str = "name, at, for, restart_after, every, until, jitter";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, a stored fault is taken for a network rule, because `FaultType::from_name` lacks its name.
+    #[test]
+    fn every_machine_fault_is_parsed_from_its_name() {
+        for name in FaultKind::KINDS {
+            let fault_type = FaultType::from_name(name);
+            assert!(fault_type.is_machine_fault(), "{name}");
+            assert_eq!(fault_type.name(), name);
+        }
+    }
+}

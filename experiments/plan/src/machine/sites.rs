@@ -6,6 +6,7 @@ use super::{FaultKind, RandomTargets, is_role};
 use crate::errors::at;
 use serde::Deserialize as _;
 use serde_json::Value;
+use tidemark_core::event::FaultType;
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::registry::Options;
 use tidemark_network::NetworkSpec;
@@ -114,7 +115,7 @@ fn replace_machines(
     let is_list = targets.is_array();
     let written = (targets.as_array().cloned()).unwrap_or_else(|| vec![targets.clone()]);
     // Gateways have no disk.
-    let has_gateways = !["slow_sync", "disk_full", "bit_rot"].contains(&kind);
+    let has_gateways = !FaultType::from_name(kind).affects_only_disk();
     let is_affected = |id: &NodeId| match id.role() {
         Role::Node => true,
         Role::Gateway => has_gateways,

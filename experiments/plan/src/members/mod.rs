@@ -8,6 +8,7 @@ pub use schedule::{ScheduledChange, steps};
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use tidemark_core::event::FaultType;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::{Options, schema};
 use tidemark_core::span::Span;
@@ -75,7 +76,11 @@ pub struct Replacement {
 
 impl MemberChange {
     /// The plan's key for each kind of membership change.
-    pub const KINDS: [&str; 3] = ["join", "leave", "replace"];
+    pub const KINDS: [&str; 3] = [
+        FaultType::Join.name(),
+        FaultType::Leave.name(),
+        FaultType::Replace.name(),
+    ];
 
     /// A description of each kind of change, in the order of [`Self::KINDS`].
     pub const ABOUT: [&str; 3] = [

@@ -3,7 +3,7 @@
 use super::RunFolder;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Event, FaultSpan, MachineChange};
+use tidemark_core::event::{Event, FaultSpan, FaultType, MachineChange};
 use tidemark_core::id::NodeId;
 use tidemark_harness::run_dir::logs::last_lines;
 use tidemark_harness::run_dir::{HANGS, RunManifest};
@@ -102,8 +102,8 @@ impl FaultHistory {
             } => {
                 self.deaths.push((node, at));
                 if self
-                    .last_of(node, &KILLING_FAULTS)
-                    .is_some_and(|fault| fault.kind == "wipe")
+                    .last_of(node, FaultType::kills_process)
+                    .is_some_and(|fault| fault.fault_type() == FaultType::Wipe)
                 {
                     self.died_empty.insert(node);
                 }
@@ -123,9 +123,9 @@ impl FaultHistory {
     /// The fault that best explains a death. A power loss is to blame only if nothing else can be.
     fn cause(&self, node: NodeId, at: Duration) -> Option<&FaultSpan> {
         let last_wipe = self.wiped.get(&node).copied().unwrap_or_default();
-        let last = |kinds: &[&str], is_relevant: &dyn Fn(&FaultSpan) -> bool| {
+        let last = |kinds: &[FaultType], is_relevant: &dyn Fn(&FaultSpan) -> bool| {
             let mut before = self.faults.iter().filter(|fault| fault.from <= at);
-            before.rfind(|fault| kinds.contains(&fault.kind.as_str()) && is_relevant(fault))
+            before.rfind(|fault| kinds.contains(&fault.fault_type()) && is_relevant(fault))
         };
         // What has ended a server once may keep it from starting again.
         let has_caused_a_death = |span: &FaultSpan| {
@@ -138,15 +138,20 @@ impl FaultHistory {
                     (span.from..=span.until.saturating_add(NOTICED_WITHIN)).contains(when)
                 })
         };
-        last(&["bit_rot"], &|span| {
+        last(&[FaultType::BitRot], &|span| {
             span.concerns(node) && span.from >= last_wipe
         })
-        .or_else(|| last(&["disk_full", "clock", "slow_sync"], &has_caused_a_death))
+        .or_else(|| {
+            last(
+                &[FaultType::DiskFull, FaultType::Clock, FaultType::SlowSync],
+                &has_caused_a_death,
+            )
+        })
         // A command can do anything to any node.
-        .or_else(|| last(&[FaultSpan::COMMAND], &|_| true))
+        .or_else(|| last(&[FaultType::Command], &|_| true))
         .or_else(|| {
             if self.died_empty.contains(&node) {
-                self.last_of(node, &["wipe"])
+                self.last_of(node, |kind| kind == FaultType::Wipe)
             } else {
                 None
             }
@@ -159,17 +164,17 @@ impl FaultHistory {
         // Damage or a command may also have come after the restart.
         let excuse = self
             .cause(node, Duration::MAX)
-            .filter(|fault| fault.kind != "power_loss");
+            .filter(|fault| fault.fault_type() != FaultType::PowerLoss);
         excuse
-            .or_else(|| self.last_of(node, &["wipe"]))
+            .or_else(|| self.last_of(node, |kind| kind == FaultType::Wipe))
             .or_else(|| self.power_loss(node, at))
-            .or_else(|| self.last_of(node, &KILLING_FAULTS))
+            .or_else(|| self.last_of(node, FaultType::kills_process))
     }
 
-    /// The latest fault of one of these `kinds` that concerns `node`.
-    fn last_of(&self, node: NodeId, kinds: &[&str]) -> Option<&FaultSpan> {
+    /// The latest fault that concerns `node`, of a kind for which `is_wanted` is true.
+    fn last_of(&self, node: NodeId, is_wanted: impl Fn(FaultType) -> bool) -> Option<&FaultSpan> {
         let mut faults = self.faults.iter().filter(|fault| fault.concerns(node));
-        faults.rfind(|fault| kinds.contains(&fault.kind.as_str()))
+        faults.rfind(|fault| is_wanted(fault.fault_type()))
     }
 
     /// The power loss from which a node has had to recover, unless another fault has killed it since.
@@ -180,13 +185,12 @@ impl FaultHistory {
             .iter()
             .filter(|fault| fault.from <= at && fault.concerns(node));
         faults.rfind(|fault| {
-            fault.kind == "power_loss"
+            fault.fault_type() == FaultType::PowerLoss
                 && (*change == MachineChange::LostPower || fault.from >= *killed)
         })
     }
 }
 
-const KILLING_FAULTS: [&str; 3] = ["crash", "power_loss", "wipe"];
 /// How long after the end of a fault a server may still end because of it.
 const NOTICED_WITHIN: Duration = Duration::from_secs(2);
 

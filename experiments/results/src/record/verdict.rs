@@ -4,6 +4,7 @@ use super::RunFolder;
 use crate::prediction::ignored_rule;
 use std::collections::BTreeSet;
 use std::mem::discriminant;
+use tidemark_core::event::FaultType;
 use tidemark_core::span::Span;
 use tidemark_harness::run_dir::{INCIDENTS, RunManifest};
 use tidemark_metrics::figures::Figures;
@@ -177,9 +178,21 @@ fn idle_disk_fault(figures: &Figures, plan: &Plan) -> Option<MissingObservations
     let fault = figures
         .faults
         .iter()
-        .find(|fault| match fault.kind.as_str() {
-            "slow_sync" => !has_writes || plan.storage.kind == "memory",
-            kind => kind == "disk_full" && !has_writes,
+        .find(|fault| match fault.fault_type() {
+            FaultType::SlowSync => !has_writes || plan.storage.kind == "memory",
+            FaultType::DiskFull => !has_writes,
+            FaultType::Crash
+            | FaultType::PowerLoss
+            | FaultType::Wipe
+            | FaultType::Pause
+            | FaultType::Clock
+            | FaultType::BitRot
+            | FaultType::Command
+            | FaultType::Join
+            | FaultType::Leave
+            | FaultType::Replace
+            | FaultType::Partition
+            | FaultType::OtherRule => false,
         })?;
     Some(MissingObservations::uncounted(
         ObservationKind::Any,

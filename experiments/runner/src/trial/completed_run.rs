@@ -4,7 +4,7 @@ use super::promise::{Failure, Promise};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_checker::recording::{Call, RecordedOperation, Recording};
-use tidemark_core::event::{Event, FaultSpan, MachineChange};
+use tidemark_core::event::{Event, FaultSpan, FaultType, MachineChange};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_history::EventReader;
@@ -71,7 +71,9 @@ impl CompletedRun {
                         .or_default();
                     nodes.insert(stored.node, stored.versions.first().copied());
                 }
-                Event::Fault(span) if span.kind != "crash" => run.faults.push(*span),
+                Event::Fault(span) if span.fault_type() != FaultType::Crash => {
+                    run.faults.push(*span)
+                }
                 Event::Machine { at, node, change } if change.is_death() => {
                     run.crashes.push(Crash {
                         node,

@@ -2,7 +2,7 @@
 //!
 //! Throughout, `asked` is the time at which the replica looked at its copy of the key for the read.
 
-use super::evidence::{Evidence, PARTITION};
+use super::evidence::Evidence;
 use super::fate::MessageFate;
 use super::period::Period;
 use super::write::{WriteAtNode, WriteTrace};
@@ -10,7 +10,7 @@ use super::{Attribution, Cause};
 use bytes::Bytes;
 use std::cmp::Reverse;
 use std::time::Duration;
-use tidemark_core::event::{MachineChange, Operation};
+use tidemark_core::event::{FaultType, MachineChange, Operation};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_stats::packed::PackedDuration;
 
@@ -225,7 +225,7 @@ impl Evidence {
         };
 
         let Some(arrives) = fate.arrives.map(PackedDuration::time) else {
-            let is_cut = fault.is_some_and(|fault| fault.kind == PARTITION);
+            let is_cut = fault.is_some_and(|fault| fault.fault_type() == FaultType::Partition);
             return Some(blame_network(if is_cut {
                 Cause::Cut
             } else {

@@ -339,8 +339,6 @@ impl Evidence {
     }
 }
 
-/// The kind of a fault that cuts links.
-pub(super) const PARTITION: &str = "partition";
 /// A write that has reached every node is remembered for `memory` divided by this number.
 const RETENTION_DIVISOR: u32 = 6;
 /// With fewer writes than this, none are cleaned up.

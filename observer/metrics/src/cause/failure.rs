@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use tidemark_core::event::Operation;
+use tidemark_core::event::{Operation, OperationStatus};
 use tidemark_history::VariantName;
 
 /// Why an operation did not succeed.
@@ -109,5 +109,8 @@ impl fmt::Display for FailureReason {
 
 /// Whether an operation ended because its client or its coordinator stopped waiting.
 pub(crate) fn is_timeout(operation: &Operation) -> bool {
-    ["DEADLINE_EXCEEDED", "CANCELLED"].contains(&&*operation.status)
+    matches!(
+        operation.status_code(),
+        OperationStatus::DeadlineExceeded | OperationStatus::Cancelled
+    )
 }

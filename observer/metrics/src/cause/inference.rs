@@ -5,12 +5,12 @@
 //! replicas of the key, and any other that got one of its messages. If the replicas are not known, every node may be one.
 
 use super::attempt::{Attempt, Disturbance};
-use super::evidence::{Evidence, PARTITION};
+use super::evidence::Evidence;
 use super::failure::{FailureCause, FailureReason, is_timeout};
 use super::layout::link;
 use super::period::Period;
 use std::collections::BTreeMap;
-use tidemark_core::event::{FaultSpan, Operation, OperationKind};
+use tidemark_core::event::{FaultSpan, FaultType, Operation, OperationKind};
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::message::Method;
 
@@ -144,7 +144,7 @@ impl<'a> OperationScope<'a> {
             }
             let mut faults = self.cluster.faults_during(self.period);
             let is_unplaced = |cut: &&FaultSpan| {
-                cut.kind == PARTITION
+                cut.fault_type() == FaultType::Partition
                     && self
                         .cluster
                         .affects_by_plan(cut, self.asked, self.asked)

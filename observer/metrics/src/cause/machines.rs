@@ -85,7 +85,7 @@ impl Evidence {
         change: MachineChange,
     ) -> Attribution {
         let mut faults = self.faults.iter().filter(|fault| {
-            Some(fault.kind.as_str()) == change.fault() && fault.from <= at && at <= fault.until
+            Some(fault.fault_type()) == change.fault_type() && fault.from <= at && at <= fault.until
         });
 
         // Prefer a fault that names this node to one that names no nodes.

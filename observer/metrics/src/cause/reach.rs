@@ -2,10 +2,10 @@
 //!
 //! The plan tells both, whatever events are recorded. Where it does not, they are learned from placements and from lost messages.
 
-use super::evidence::{Evidence, PARTITION};
+use super::evidence::Evidence;
 use super::period::Period;
 use std::collections::BTreeSet;
-use tidemark_core::event::FaultSpan;
+use tidemark_core::event::{FaultSpan, FaultType};
 use tidemark_core::id::{NodeId, Role};
 
 impl Evidence {
@@ -79,7 +79,7 @@ impl Evidence {
             let is_cut = |first: NodeId, second: NodeId| {
                 first != second && self.affects(cut, first, second) == Some(true)
             };
-            cut.kind == PARTITION
+            cut.fault_type() == FaultType::Partition
                 && these
                     .iter()
                     .any(|first| others.iter().any(|second| is_cut(*first, *second)))

@@ -16,7 +16,7 @@ use crate::metric::{ObservedEvent, RunContext};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Event, FaultSpan, Operation, StoreEvent};
+use tidemark_core::event::{Event, FaultSpan, FaultType, Operation, StoreEvent};
 use tidemark_core::id::OperationId;
 use tidemark_core::message::Method;
 use tidemark_verdict::{AVOID_OVERWRITES, MissingObservations, MissingValue, ObservationKind};
@@ -148,7 +148,9 @@ impl HiddenLosses {
         let missed: BTreeSet<_> = seen.judge.missed().iter().map(|(id, _)| *id).collect();
         for lost in unheld.iter().filter(|lost| missed.contains(&lost.write)) {
             // After a milder fault, the write may still be on its way, and a replica that ignores it as outdated reports nothing.
-            let can_destroy = |fault: &FaultSpan| destroys_data(fault) || fault.kind == "partition";
+            let can_destroy = |fault: &FaultSpan| {
+                destroys_data(fault) || fault.fault_type() == FaultType::Partition
+            };
             let is_proof = faults_between(seen, lost.begun, read.returned).any(can_destroy);
             if is_proof && let Some(write) = self.note_unheld(seen, lost, &read.key, read.returned)
             {

@@ -2,14 +2,14 @@
 
 use super::ChanceCounter;
 use super::hidden_losses::HiddenLosses;
-use super::timeouts::{CUT_OFF, Timeouts};
+use super::timeouts::Timeouts;
 use crate::figures::StoreTraits;
 use crate::judge::ConflictModel;
 use crate::metric::{Metric, ObservedEvent, RunContext};
 use crate::phases::Window;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Event, MachineChange, Operation, Purpose};
+use tidemark_core::event::{Event, MachineChange, Operation, OperationStatus, Purpose};
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::message::Method;
 use tidemark_verdict::{
@@ -144,7 +144,7 @@ impl RunCoverage {
             return;
         }
         self.failures += 1;
-        self.cut_off_operations += u64::from(operation.status == CUT_OFF);
+        self.cut_off_operations += u64::from(operation.status_code() == OperationStatus::Cancelled);
         if at > client.last_success {
             let outage = client.outage.get_or_insert(OpenOutage {
                 first_failure: at,

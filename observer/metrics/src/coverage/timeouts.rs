@@ -8,7 +8,7 @@ use crate::metric::{ObservedEvent, RunContext};
 use crate::phases::Window;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::OperationKind;
+use tidemark_core::event::{OperationKind, OperationStatus};
 use tidemark_verdict::{MissingObservations, MissingValue, ObservationKind};
 
 /// The timeouts of the load, in groups that the same figures lack.
@@ -59,7 +59,7 @@ impl Timeouts {
         let site = seen.sites.of(operation.id.issuer());
         let group = TimeoutGroup {
             kind: operation.kind,
-            is_cut_off: operation.status == CUT_OFF,
+            is_cut_off: operation.status_code() == OperationStatus::Cancelled,
             phase: place.phase,
             windows: windows.collect(),
             site: site.map(|index| seen.sites.names()[index].clone()),
@@ -117,7 +117,5 @@ impl Timeouts {
     }
 }
 
-/// The status of an operation that was still open when the run ended.
-pub(super) const CUT_OFF: &str = "CANCELLED";
 const LONGER_SETTLE: &str = "make `settle` longer than `client.timeout`";
 const LONGER_TIMEOUT: &str = "set the goal on a lower percentile, or make `client.timeout` and the store's own timeout longer than the goal's limit";

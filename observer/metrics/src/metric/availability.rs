@@ -2,7 +2,7 @@
 
 use super::{Metric, ObservedEvent, PerPhase, RunContext};
 use crate::tally::{BlockCounts, shares};
-use tidemark_core::event::{Operation, OperationKind, Outcome};
+use tidemark_core::event::{Operation, OperationKind, OperationStatus, Outcome};
 use tidemark_stats::rate::Rate;
 
 #[derive(Default)]
@@ -107,5 +107,5 @@ impl Metric for Availability {
 
 /// False for a request that no node could ever accept. Such a request says nothing about the store's availability.
 pub(super) fn is_valid(operation: &Operation) -> bool {
-    operation.status != "INVALID_ARGUMENT"
+    operation.status_code() != OperationStatus::InvalidArgument
 }

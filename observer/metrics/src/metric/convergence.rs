@@ -8,7 +8,7 @@ use super::{Metric, ObservedEvent, RunContext};
 use crate::figures::{Convergence as Figures, MaybeMeasured, NamedValue, ReplicaComparison};
 use crate::replica_contents::{ReplicaContents, restarted};
 use std::time::Duration;
-use tidemark_core::event::{Event, FaultSpan, Milestone, StoreEvent};
+use tidemark_core::event::{Event, FaultSpan, FaultType, Milestone, StoreEvent};
 use tidemark_core::id::NodeId;
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::FastSet;
@@ -55,7 +55,7 @@ impl Metric for Convergence {
         let was_diverged = !self.diverged.is_empty();
         self.end_partitions(seen.event.at());
         match seen.event {
-            Event::Fault(span) if span.kind == "partition" => {
+            Event::Fault(span) if span.fault_type() == FaultType::Partition => {
                 self.partitions.retain(|other| !other.is_same(span));
                 self.partitions.push((**span).clone());
             }

@@ -8,7 +8,7 @@ use crate::figures::{FaultFigures, MaybeMeasured};
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Event, FaultSpan, MachineChange, MessageRecord};
+use tidemark_core::event::{DetailLevel, Event, FaultSpan, FaultType, MessageRecord};
 use tidemark_core::id::OperationId;
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_stats::by_operation::RecentOperations;
@@ -96,10 +96,12 @@ impl Metric for FaultExposure {
                 }
             }
             Event::Machine { at, node, change } => {
-                let Some(kind) = change.fault() else { return };
+                let Some(kind) = change.fault_type() else {
+                    return;
+                };
                 let spans = seen.phases.spans().iter();
                 let injections = |span: &&FaultSpan| {
-                    span.kind == kind && in_force(span, *at) && span.concerns(*node)
+                    span.fault_type() == kind && in_force(span, *at) && span.concerns(*node)
                 };
                 for span in spans.filter(injections) {
                     self.fault(span).machines += 1;
@@ -155,10 +157,10 @@ impl FaultExposure {
         let nothing = AffectedCounts::default();
         let affected = self.faults.get(&FaultId::of(span)).unwrap_or(&nothing);
         let messages = if_recorded(run, DetailLevel::Faults, affected.messages);
-        let vacuous = if span.kind == FaultSpan::COMMAND {
+        let vacuous = if span.fault_type() == FaultType::Command {
             // The effect of a command cannot be observed here. The runner says if one has failed.
             MaybeMeasured::Known(false)
-        } else if is_machine_fault(span) || span.is_change_of_members() {
+        } else if span.fault_type().is_machine_fault() || span.is_change_of_members() {
             MaybeMeasured::Known(affected.machines == 0)
         } else {
             messages.map(|count| *count == 0)
@@ -226,14 +228,6 @@ impl FaultExposure {
     fn fault(&mut self, span: &FaultSpan) -> &mut AffectedCounts {
         self.faults.entry(FaultId::of(span)).or_default()
     }
-}
-
-/// True if the fault acts on machines, as a crash does, and not on messages.
-fn is_machine_fault(span: &FaultSpan) -> bool {
-    let mut kinds = MachineChange::ALL
-        .into_iter()
-        .filter_map(MachineChange::fault);
-    kinds.any(|kind| kind == span.kind)
 }
 
 fn in_force(span: &FaultSpan, at: Duration) -> bool {

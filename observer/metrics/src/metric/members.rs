@@ -13,7 +13,7 @@ use crate::tally::deflated;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Event, FaultSpan, FaultTargets};
+use tidemark_core::event::{DetailLevel, Event, FaultSpan, FaultTargets, FaultType};
 use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_core::message::Method;
@@ -125,7 +125,7 @@ impl Metric for MembershipChanges {
         let change = |Change { span, is_complete }: Change<'_>| {
             let count = members.len() as u64;
 
-            let holders = if span.kind == "join" {
+            let holders = if span.fault_type() == FaultType::Join {
                 count + 1
             } else {
                 count
@@ -230,13 +230,13 @@ impl MembershipChanges {
 fn unplanned_change(upkeep: &MaintenanceEvent) -> Option<FaultSpan> {
     let node = upkeep.peer?;
     let (kind, name) = match upkeep.kind {
-        MaintenanceKind::RemovalBegan => ("leave", format!("removal of {node}")),
-        MaintenanceKind::RejoinBegan => ("join", format!("return of {node}")),
+        MaintenanceKind::RemovalBegan => (FaultType::Leave, format!("removal of {node}")),
+        MaintenanceKind::RejoinBegan => (FaultType::Join, format!("return of {node}")),
         _ => return None,
     };
     Some(FaultSpan {
         name,
-        kind: kind.to_owned(),
+        kind: kind.name().to_owned(),
         from: upkeep.at,
         until: upkeep.at,
         about: node.to_string(),

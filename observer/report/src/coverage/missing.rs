@@ -1,6 +1,5 @@
 //! The missing observations that the figures of a run reveal by themselves. The metrics have noted those that only events show.
 
-use tidemark_metrics::coverage::can_destroy_data;
 use tidemark_metrics::figures::{FaultFigures, Figures};
 use tidemark_verdict::{MissingObservations, ObservationKind};
 
@@ -26,7 +25,7 @@ pub(super) fn of_figures(figures: &Figures) -> Vec<MissingObservations> {
 /// begins while the initial keys are written.
 pub(super) fn threatens_old_writes(fault: &FaultFigures, figures: &Figures) -> bool {
     let moves_data = (figures.member_changes.iter()).any(|change| change.name == fault.name);
-    can_destroy_data(&fault.kind) || moves_data || fault.from_s < figures.run.from_s
+    fault.fault_type().can_destroy_data() || moves_data || fault.from_s < figures.run.from_s
 }
 
 /// If replicas still differ at the end, the times until they converge are missing.

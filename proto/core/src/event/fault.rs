@@ -1,5 +1,6 @@
 //! The period of a fault, and the nodes that it affected.
 
+use super::FaultType;
 use crate::id::NodeId;
 use serde::{Deserialize, Serialize};
 use std::hash::{Hash, Hasher};
@@ -33,7 +34,14 @@ impl FaultSpan {
     #[doc(hidden)]
     pub const CLOSES: &str = ", connections closed";
     /// The kind of a fault that runs a command of the user's.
-    pub const COMMAND: &str = "command";
+    pub const COMMAND: &str = FaultType::Command.name();
+
+    /// Returns the fault's kind as an enum.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn fault_type(&self) -> FaultType {
+        FaultType::from_name(&self.kind)
+    }
 
     /// Returns `true` if this node is one of the fault's targets.
     pub fn concerns(&self, node: NodeId) -> bool {
@@ -49,7 +57,7 @@ impl FaultSpan {
     /// Returns `true` for a membership change, which is not undone at its end.
     #[must_use]
     pub fn is_change_of_members(&self) -> bool {
-        CHANGES_OF_MEMBERS.contains(&self.kind.as_str())
+        self.fault_type().is_membership_change()
     }
 
     /// Returns the start and end of the fault, or of the series that it is part of.
@@ -87,12 +95,9 @@ impl FaultTargets {
 
     /// Parses the targets from a fault's description, like `n1, n3, 5s ahead`. Earlier releases recorded only that description.
     pub fn of_words(kind: &str, about: &str) -> Self {
-        let is_membership_change = CHANGES_OF_MEMBERS.contains(&kind);
-        let is_machine_fault = kind == FaultSpan::COMMAND
-            || super::MachineChange::ALL
-                .iter()
-                .any(|change| change.fault() == Some(kind));
-        if !is_membership_change && !is_machine_fault {
+        let fault_type = FaultType::from_name(kind);
+        let is_membership_change = fault_type.is_membership_change();
+        if !is_membership_change && !fault_type.is_machine_fault() {
             return Self::default();
         }
 
@@ -105,9 +110,6 @@ impl FaultTargets {
         }
     }
 }
-
-/// The values of [`FaultSpan::kind`] that are membership changes.
-const CHANGES_OF_MEMBERS: [&str; 3] = ["join", "leave", "replace"];
 
 #[cfg(test)]
 mod tests {

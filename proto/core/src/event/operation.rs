@@ -1,5 +1,6 @@
 //! A client's operation, as the history records it.
 
+use super::OperationStatus;
 use super::{Invocation, OperationKind, Outcome, Purpose};
 use crate::id::{Actor, NodeId, OperationId, Role};
 use bytes::Bytes;
@@ -63,6 +64,14 @@ impl Operation {
     pub const NOT_APPLIED: &str = "NOT_APPLIED";
     /// The status of a successful `local` read at a node that is not a replica of the key.
     pub const NOT_A_REPLICA: &str = "NOT_A_REPLICA";
+
+    /// Returns the operation's status as an enum.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn status_code(&self) -> OperationStatus {
+        OperationStatus::from_name(&self.status)
+    }
 
     /// Returns `true` if the store gave a valid answer. An update that did not apply was served, although it failed as a write.
     #[must_use]

@@ -3,12 +3,13 @@
 
 use super::FailureEvidence;
 use crate::cause::attempt::{Attempt, Disturbance, Hop, Transit};
-use crate::cause::evidence::PARTITION;
 use crate::cause::failure::{FailureCause, FailureReason, is_timeout};
 use crate::cause::inference::{OperationScope, likely};
 use crate::cause::layout::link;
 use crate::cause::period::Period;
-use tidemark_core::event::{DeliveryOutcome, FaultSpan, MachineChange, Operation};
+use tidemark_core::event::{
+    DeliveryOutcome, FaultSpan, FaultType, MachineChange, Operation, OperationStatus,
+};
 use tidemark_core::id::{NodeId, Role};
 
 impl FailureEvidence {
@@ -43,7 +44,7 @@ impl FailureEvidence {
         }
 
         let is_update = operation.context_from == Some(operation.id);
-        if REFUSALS.contains(&&*operation.status)
+        if REFUSALS.contains(&operation.status_code())
             || (is_failed_precondition(operation) && is_update)
         {
             return Some(FailureReason::new(FailureCause::Refused, None));
@@ -213,7 +214,7 @@ impl FailureEvidence {
     /// The name of a fault that is killing one of these nodes. A crash breaks the node's connections at once, so its calls may end
     /// before the machine's change is recorded.
     fn crashing(&self, operation: &Operation, nodes: &[NodeId], period: Period) -> Option<String> {
-        if operation.status != "UNAVAILABLE" {
+        if operation.status_code() != OperationStatus::Unavailable {
             return None;
         }
         let is_about_to_die = |fault: &FaultSpan, node: NodeId| {
@@ -224,7 +225,9 @@ impl FailureEvidence {
         let kills_a_node = |fault: &&FaultSpan| {
             let mut changes = MachineChange::ALL.iter();
             (period.from..=period.until).contains(&fault.from)
-                && changes.any(|change| change.is_death() && change.fault() == Some(&fault.kind))
+                && changes.any(|change| {
+                    change.is_death() && change.fault_type() == Some(fault.fault_type())
+                })
                 && nodes.iter().any(|node| is_about_to_die(fault, *node))
         };
         Some(self.cluster.faults.iter().rfind(kills_a_node)?.name.clone())
@@ -238,7 +241,9 @@ impl FailureEvidence {
             .map(|index| &self.cluster.faults[index as usize]);
         let cause = match message.verdict {
             DeliveryOutcome::Delivered | DeliveryOutcome::Duplicated => FailureCause::TooSlow,
-            _ if fault.is_some_and(|fault| fault.kind == PARTITION) => message.hop.out_of_reach(),
+            _ if fault.is_some_and(|fault| fault.fault_type() == FaultType::Partition) => {
+                message.hop.out_of_reach()
+            }
             DeliveryOutcome::Lost => FailureCause::MessageLost,
             DeliveryOutcome::Answered | DeliveryOutcome::Reset => FailureCause::CallRejected,
         };
@@ -283,7 +288,7 @@ fn client_of(operation: &Operation) -> NodeId {
 
 /// True if the operation was refused either because too few replicas were available, or because an update did not fit the value.
 fn is_failed_precondition(operation: &Operation) -> bool {
-    operation.status == "FAILED_PRECONDITION"
+    operation.status_code() == OperationStatus::FailedPrecondition
 }
 
 /// The longest chain of messages in an attempt: the request, a forward, and two rounds with the replicas, each with its reply. If the
@@ -291,9 +296,9 @@ fn is_failed_precondition(operation: &Operation) -> bool {
 const MAX_SEQUENTIAL_MESSAGES: u32 = 8;
 
 /// The statuses with which a node refuses a request by itself, whatever the state of the other nodes.
-const REFUSALS: [&str; 4] = [
-    "ABORTED",
-    "RESOURCE_EXHAUSTED",
-    "DATA_LOSS",
-    "INVALID_ARGUMENT",
+const REFUSALS: [OperationStatus; 4] = [
+    OperationStatus::Aborted,
+    OperationStatus::ResourceExhausted,
+    OperationStatus::DataLoss,
+    OperationStatus::InvalidArgument,
 ];
