@@ -33,7 +33,7 @@ pub trait FaultTarget {
     fn note(&mut self, event: Event);
 
     /// Asks each node and gateway for its membership configuration, hints and partitions. Only Tidemark's own nodes answer.
-    fn rolls(&self) -> BTreeMap<NodeId, RollReply> {
+    fn membership_replies(&self) -> BTreeMap<NodeId, RollReply> {
         BTreeMap::new()
     }
 

@@ -60,7 +60,7 @@ pub trait Workload: Send {
     }
 
     /// What the next arrival asks; `None` if there are no arrivals, but a script.
-    fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation>;
+    fn next(&mut self, rng: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation>;
 
     /// What the same client asks next, once an operation of the load has succeeded on this key.
     fn sequel(&self, _kind: OperationKind, _key: &[u8]) -> Option<PlannedOperation> {
@@ -107,8 +107,8 @@ impl Workload for BuiltInWorkload {
         self.0.preload()
     }
 
-    fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
-        self.0.next(chance)
+    fn next(&mut self, rng: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
+        self.0.next(rng)
     }
 
     fn sequel(&self, kind: OperationKind, key: &[u8]) -> Option<PlannedOperation> {
@@ -149,8 +149,8 @@ impl Workload for Script {
         open::Workload::preload(&self.open)
     }
 
-    fn next(&mut self, chance: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
-        open::Workload::next(&mut self.open, chance)
+    fn next(&mut self, rng: &mut Xoshiro256PlusPlus) -> Option<PlannedOperation> {
+        open::Workload::next(&mut self.open, rng)
     }
 
     fn sequel(&self, kind: OperationKind, key: &[u8]) -> Option<PlannedOperation> {

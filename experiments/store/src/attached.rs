@@ -195,7 +195,7 @@ impl AttachedState {
             let server = &*server.client;
             // If every server takes writes, any of them can do the cleanup that has failed so far.
             if primary.is_symmetric() && result.is_err() {
-                result = tried(&surveyed.address, server.sweep(self.mark)).await;
+                result = tried(&surveyed.address, server.remove_measurement(self.mark)).await;
             }
             let status = timeout(QUERY_TIMEOUT, server.facts(ConnectionChoice::Any)).await;
             let is_primary_now = matches!(status, Ok(Ok(status)) if status.role == Role::Primary);
@@ -314,7 +314,7 @@ impl WritableCluster for AttachedServers {
         })
     }
 
-    fn sweep(&self) -> BoxFuture<()> {
+    fn clean_up_leftovers(&self) -> BoxFuture<()> {
         let shared = Arc::clone(&self.0);
         Box::pin(async move {
             let primary = shared.primary();
@@ -331,10 +331,12 @@ impl WritableCluster for AttachedServers {
                         break;
                     }
                     let what = format!("an earlier measurement has left ({})", leftover.mark);
-                    shared.note(match tried(address, primary.sweep(leftover.mark)).await {
-                        Ok(()) => format!("Removed what {what}."),
-                        Err(error) => format!("Could not remove what {what}: {error}."),
-                    });
+                    shared.note(
+                        match tried(address, primary.remove_measurement(leftover.mark)).await {
+                            Ok(()) => format!("Removed what {what}."),
+                            Err(error) => format!("Could not remove what {what}: {error}."),
+                        },
+                    );
                 }
             }
         })

@@ -40,7 +40,7 @@ pub trait WritableCluster: AttachedStore {
     /// repetition.
     fn pause(&self) -> BoxFuture<anyhow::Result<()>>;
     /// Removes the data left behind by earlier measurements that have ended.
-    fn sweep(&self) -> BoxFuture<()>;
+    fn clean_up_leftovers(&self) -> BoxFuture<()>;
     /// Returns the messages for the user about data that was removed or left behind since the last call.
     fn take_notes(&self) -> Vec<String>;
 }
@@ -241,7 +241,7 @@ pub trait MonitoredServer: RegisterServer {
         None
     }
     /// Removes what a measurement wrote, without knowing its keys.
-    async fn sweep(&self, _: MeasurementName) -> Result<(), Refusal> {
+    async fn remove_measurement(&self, _: MeasurementName) -> Result<(), Refusal> {
         Ok(())
     }
 }

@@ -129,11 +129,11 @@ impl Writer {
     }
 
     async fn work(mut self, is_over: Arc<AtomicBool>) -> Self {
-        let mut chance = random::stream(self.number, "writer", NodeId::client(1));
+        let mut rng = random::stream(self.number, "writer", NodeId::client(1));
         while !is_over.load(Ordering::Relaxed) {
-            let node = chance.next_u64() as usize % self.nodes.len();
-            let key = format!("w{}-{}", self.number, chance.next_u64() % KEYS);
-            if chance.next_u64().is_multiple_of(2) {
+            let node = rng.next_u64() as usize % self.nodes.len();
+            let key = format!("w{}-{}", self.number, rng.next_u64() % KEYS);
+            if rng.next_u64().is_multiple_of(2) {
                 self.put(node, &key).await;
             } else if let Ok(read) = self.get(node, &key, None).await {
                 let (context, acknowledged) = self.keys.get_mut(&key).expect("its own");
@@ -237,7 +237,7 @@ impl Up {
 
     /// Kills a random number of nodes from outside and restarts them, until the time is over. Returns how many were killed.
     fn kill_for(&self, length: Duration) -> u64 {
-        let mut chance = random::stream(9, "kills", NodeId::client(1));
+        let mut rng = random::stream(9, "kills", NodeId::client(1));
         let end = Instant::now() + length;
         let mut kills = 0;
         while Instant::now() < end {
@@ -245,9 +245,9 @@ impl Up {
                 status.nodes.iter().all(|node| node.pid.is_some())
             });
             let mut pids: Vec<_> = all.nodes.iter().filter_map(|node| node.pid).collect();
-            let count = 1 + chance.next_u64() as usize % pids.len();
+            let count = 1 + rng.next_u64() as usize % pids.len();
             for _ in 0..count {
-                let pid = pids.swap_remove(chance.next_u64() as usize % pids.len());
+                let pid = pids.swap_remove(rng.next_u64() as usize % pids.len());
                 let pid = Pid::from_raw(pid.cast_signed()).expect("a process");
                 kill_process(pid, Signal::KILL).expect("it lives");
             }

@@ -318,9 +318,9 @@ impl Nodes {
         let names: Vec<_> = nodes.iter().map(|node| format!("n{node}")).collect();
         let agrees = async |node: u16| {
             let mut client = MembershipClient::connect(self.url(node)).await.ok()?;
-            let mut roll = client.roll(RollRequest {}).await.ok()?.into_inner();
-            roll.members.sort();
-            (roll.members == names && roll.change.is_empty()).then_some(())
+            let mut reply = client.roll(RollRequest {}).await.ok()?.into_inner();
+            reply.members.sort();
+            (reply.members == names && reply.change.is_empty()).then_some(())
         };
         let all = || (nodes.iter()).try_for_each(|node| self.runtime.block_on(agrees(*node)));
         wait_for(&format!("the members are {names:?}"), all);

@@ -27,9 +27,8 @@ use tidemark_testing::missing::skipped;
 
 #[test]
 fn whoever_is_killed_nothing_is_left_behind_but_what_was_seen() {
-    let mut chance = random::stream(20, "moments", NodeId::client(1));
-    let mut moment =
-        |most: Duration| most.mul_f64((chance.next_u64() >> 11) as f64 / 2f64.powi(53));
+    let mut rng = random::stream(20, "moments", NodeId::client(1));
+    let mut moment = |most: Duration| most.mul_f64((rng.next_u64() >> 11) as f64 / 2f64.powi(53));
     let mut trials = Vec::new();
     for number in 0..TRIALS_OF_A_KIND {
         for victim in VICTIMS {

@@ -49,7 +49,7 @@ fn a_join_whose_node_dies_is_cancelled() {
         let mut cluster = Cluster::with_dead("n3", replication);
         cluster.destroy("n7");
         cluster.begin("+n7", &[]);
-        cluster.until("n7 is known to be down", |roll| roll.down == ["n3", "n7"]);
+        cluster.until("n7 is known to be down", |reply| reply.down == ["n3", "n7"]);
         cluster.until_blocked_by(&["n7"]);
         cluster.order(OrderAction::Cancel, &[]);
         cluster.until_at_rest();
@@ -68,7 +68,7 @@ fn a_change_is_cancelled_in_every_step() {
     for change in ["+n7", "-n2"] {
         for step in ["announced", "moving", "settling", "closing"] {
             cluster.begin(change, &[]);
-            cluster.until(step, |roll| roll.step == step);
+            cluster.until(step, |reply| reply.step == step);
             cluster.order(OrderAction::Cancel, &[]);
             cluster.until_at_rest();
         }
@@ -83,7 +83,7 @@ fn without_a_detector_an_operator_goes_on_without_the_dead_member() {
     for (dead, others) in [("n3", ["n1", "n2"]), ("n1", ["n2", "n3"])] {
         let mut cluster = Cluster::start(&["handover.rate=50", "handover.batch=5"]);
         cluster.begin("-n4", &[]);
-        cluster.until("keys move", |roll| roll.step == "moving");
+        cluster.until("keys move", |reply| reply.step == "moving");
         cluster.destroy(dead);
         cluster.until_blocked_by(&[dead]);
         cluster.order(OrderAction::Proceed, &[dead]);
@@ -240,7 +240,7 @@ impl Cluster {
     fn with_dead(node: &str, sets: &[&str]) -> Self {
         let mut cluster = Self::start(sets);
         cluster.destroy(node);
-        cluster.until("the death is noticed", |roll| roll.down == [node]);
+        cluster.until("the death is noticed", |reply| reply.down == [node]);
         cluster
     }
 
@@ -290,11 +290,13 @@ impl Cluster {
     }
 
     fn until_at_rest(&mut self) {
-        self.until("no change is under way", |roll| roll.change.is_empty());
+        self.until("no change is under way", |reply| reply.change.is_empty());
     }
 
     fn until_blocked_by(&mut self, nodes: &[&str]) {
-        self.until("the change is blocked", |roll| !roll.blocked_by.is_empty());
+        self.until("the change is blocked", |reply| {
+            !reply.blocked_by.is_empty()
+        });
         assert_eq!(self.status().blocked_by, nodes);
     }
 

@@ -51,10 +51,10 @@ fn what_is_refused_for_want_of_time_did_not_happen() {
     );
 }
 
-/// If this fails, sweeps slow clients down, or never run while there is load.
+/// If this fails, anti-entropy slows clients down, or never runs while there is load.
 #[test]
-fn sweeps_yield_while_clients_wait_and_not_for_ever() {
-    let sweeps = |patience: &str, yield_above: &str| {
+fn anti_entropy_yields_while_clients_wait_and_not_for_ever() {
+    let exchanges = |patience: &str, yield_above: &str| {
         let sets = [
             &format!("client.rate={}", 1.5 * CAPACITY),
             "repair=[{ kind = 'sweep', period = '50ms', yield_above = 1000000 }]",
@@ -63,13 +63,13 @@ fn sweeps_yield_while_clients_wait_and_not_for_ever() {
             &format!("admission.patience={patience}"),
         ];
         let events = events(&plan(&sets));
-        let swept = events
+        let completed = events
             .iter()
             .filter(|event| matches!(event, Event::Upkeep(upkeep) if is_under_load(upkeep)));
-        swept.count()
+        completed.count()
     };
     let [never, soon, late] = [("1s", "1h"), ("1s", "5ms"), ("1h", "5ms")]
-        .map(|(patience, yield_above)| sweeps(patience, yield_above));
+        .map(|(patience, yield_above)| exchanges(patience, yield_above));
     assert!(late < soon && 2 * soon < never, "{never} {soon} {late}");
 }
 

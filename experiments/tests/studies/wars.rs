@@ -109,9 +109,9 @@ impl Share {
 
 /// t* of many writes and the reads that follow them, in ms: N = 3, R = W = 1, W ~ Exp(10 ms), A = R = S ~ Exp(1 ms).
 fn t_stars() -> Vec<f64> {
-    let mut chance = Xoshiro256StarStar::seed_from_u64(2012);
+    let mut rng = Xoshiro256StarStar::seed_from_u64(2012);
     let mut exponential = |mean: f64| {
-        let unit = ((chance.next_u64() >> 11) + 1) as f64 / (1u64 << 53) as f64;
+        let unit = ((rng.next_u64() >> 11) + 1) as f64 / (1u64 << 53) as f64;
         -mean * unit.ln()
     };
     let mut trial = || {

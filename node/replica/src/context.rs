@@ -9,7 +9,7 @@ use crate::durability::SyncPolicy;
 use crate::input::Output;
 use crate::limits::Limits;
 use crate::local_store::LocalStore;
-use crate::membership_config::{MembershipConfig, ROLL};
+use crate::membership_config::{CONFIG_RECORD, MembershipConfig};
 use crate::notification::{FinishedRead, Notification};
 use crate::request::{CallId, Reply};
 use crate::view::{ClusterView, PeerStatus};
@@ -183,7 +183,7 @@ impl Context<'_> {
         if let Err(disk_full) = self
             .local_store
             .storage
-            .write_record(ROLL, Some(encoded.clone()))
+            .write_record(CONFIG_RECORD, Some(encoded.clone()))
         {
             let restored = self.view.adopt_members(previous);
             restored.expect("it went by that roll");

@@ -17,7 +17,7 @@ pub struct NodeIdentity {
 
 impl NodeIdentity {
     /// A random generator for one purpose. Its sequence depends on the seed, the node, its life and the purpose.
-    pub(crate) fn chance(self, purpose: &str) -> Xoshiro256PlusPlus {
+    pub(crate) fn rng(self, purpose: &str) -> Xoshiro256PlusPlus {
         random::stream(self.seed, &format!("{purpose} {}", self.life), self.id)
     }
 

@@ -15,6 +15,7 @@ pub enum Input {
     /// A message from another node.
     Message(NodeId, Message),
     /// An operator's request to begin a membership change, or with `None` only to list the members.
+    // `Enrol` is the released name for a request about the members.
     Enrol(CallId, Option<MembershipChange>),
     /// An operator's order about membership. Unlike [`Input::Enrol`], it can also act on the change that is under way.
     Order(CallId, MembershipOrder),
@@ -41,6 +42,7 @@ pub enum Output {
     /// A reply to the client whose open call has this id.
     Reply(CallId, Reply),
     /// The reply to [`Input::Enrol`] or [`Input::Order`].
+    // `Enrolled` is the released name for a reply about the members.
     Enrolled(CallId, Result<Box<MembershipStatus>, Refusal>),
     /// A message to another node.
     Send(NodeId, Message),

@@ -30,6 +30,7 @@ pub struct MembershipConfig {
     /// Rises with every step. Conflicts and overrides skip numbers, so the number says nothing about the step.
     pub number: u64,
     /// The members, not counting any change in progress.
+    // `roster` is the stored and released name for the member list.
     pub roster: MemberList,
     /// The change in progress, if any.
     pub under_way: Option<PendingChange>,
@@ -240,7 +241,7 @@ impl MembershipConfig {
 }
 
 /// The name of the storage record that holds the configuration.
-pub(crate) const ROLL: &[u8] = b"roll";
+pub(crate) const CONFIG_RECORD: &[u8] = b"roll";
 
 /// By how much an operator's override raises the configuration's number. A registrar that died may have taken one step that no other node
 /// knows of. If it returns, it must still be two numbers behind, so that replicas refuse its requests.

@@ -311,7 +311,7 @@ mod tests {
 
     /// If this fails, a node that followed a change and a node that starts with the same configuration disagree on where keys belong.
     #[test]
-    fn where_keys_belong_depends_on_the_roll_alone() {
+    fn where_keys_belong_depends_on_the_membership_configuration_alone() {
         let first = MembershipConfig::of(MemberList::of((1..=3).map(NodeId::node)));
         let mut config = first.clone();
         let mut configs = Vec::new();

@@ -375,8 +375,9 @@ impl Driver {
                 Output::Enrolled(call_id, result) => {
                     if let Some(Caller::Administrator(caller)) = self.callers.remove(&call_id) {
                         // The caller may have cancelled.
-                        let _ =
-                            caller.send(result.map(|status| Box::new(self.replica.roll(*status))));
+                        let _ = caller.send(
+                            result.map(|status| Box::new(self.replica.members_reply(*status))),
+                        );
                     }
                 }
             }

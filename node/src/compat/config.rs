@@ -225,12 +225,12 @@ pub fn partitioner(config: &Config) -> Result<Box<dyn Partitioner>, ConfigError>
     tidemark_replica::config::partitioner(&config.to_open())
 }
 
-/// Builds the partitioner for the members in `roster`. A log strategy places its keys itself.
+/// Builds the partitioner for the members in `members`. A log strategy places its keys itself.
 pub fn partitioner_of(
     config: &Config,
-    roster: &MemberList,
+    members: &MemberList,
 ) -> Result<Box<dyn Partitioner>, ConfigError> {
-    tidemark_replica::config::partitioner_of(&config.to_open(), roster)
+    tidemark_replica::config::partitioner_of(&config.to_open(), members)
 }
 
 /// The storage of a node in its first life.

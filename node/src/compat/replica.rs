@@ -64,8 +64,8 @@ released_struct! {
 }
 
 impl From<Enrolled> for RollReply {
-    fn from(enrolled: Enrolled) -> Self {
-        enrolled.into_open().into()
+    fn from(status: Enrolled) -> Self {
+        status.into_open().into()
     }
 }
 

@@ -65,7 +65,7 @@ pub trait Replication: Send {
     /// The number of requests in flight.
     fn in_flight(&self) -> usize;
 
-    /// The lowest roll number under which an in-flight write started; `None` if no write is in flight.
+    /// The lowest number of a membership configuration under which an in-flight write started; `None` if no write is in flight.
     fn oldest_write(&self) -> Option<u64>;
 
     /// How many nodes a membership change may leave behind without losing writes or causing stale reads. These nodes must be too few to

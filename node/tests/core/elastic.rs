@@ -51,7 +51,7 @@ fn changes_that_cannot_be_are_refused_with_their_reason() {
         let change: MembershipChange = change.parse().unwrap();
         match story.request_members(NodeId::node(node), Some(change)) {
             Err(reason) => reason,
-            Ok(enrolled) => panic!("{change} was begun: {enrolled:?}"),
+            Ok(status) => panic!("{change} was begun: {status:?}"),
         }
     };
     assert_eq!(
@@ -79,7 +79,7 @@ fn changes_that_cannot_be_are_refused_with_their_reason() {
         .unwrap();
     let reason = match story.request_members(NodeId::node(1), Some("+n5".parse().unwrap())) {
         Err(reason) => reason,
-        Ok(enrolled) => panic!("two changes at once: {enrolled:?}"),
+        Ok(status) => panic!("two changes at once: {status:?}"),
     };
     assert_eq!(
         reason,
@@ -96,15 +96,15 @@ fn a_change_that_cannot_be_kept_is_refused() {
     let join: MembershipChange = "+n4".parse().unwrap();
     let reason = match story.request_members(n1, Some(join)) {
         Err(reason) => reason,
-        Ok(enrolled) => panic!("it was begun: {enrolled:?}"),
+        Ok(status) => panic!("it was begun: {status:?}"),
     };
     assert_eq!(
         reason,
         "n1 cannot store the new membership view: its disk refuses writes"
     );
     story.cluster.disk(n1).limit(None);
-    let enrolled = story.request_members(n1, Some(join)).unwrap();
-    assert_eq!(enrolled.roll.number, 1);
+    let status = story.request_members(n1, Some(join)).unwrap();
+    assert_eq!(status.roll.number, 1);
 }
 
 /// If this fails, a node that crashes right after a change keeps other nodes' keys until the next change.
@@ -208,10 +208,10 @@ fn the_only_member_is_replaced_whoever_restarts() {
             for _ in 0..100 {
                 story.pass(Duration::from_millis(20));
             }
-            let roll = story.members_config(n2).unwrap().roll;
-            let members = roll.roster.nodes();
+            let config = story.members_config(n2).unwrap().roll;
+            let members = config.roster.nodes();
             assert_eq!(
-                (roll.under_way, members),
+                (config.under_way, members),
                 (None, &[n2][..]),
                 "{restarted} restarted when n2 had roll {number}"
             );
@@ -292,9 +292,9 @@ fn a_restarted_node_hands_over_hints_that_arrived_late() {
     for _ in 0..500 {
         story.pass(Duration::from_millis(10));
     }
-    let roster = story.members_config(n4).unwrap().roll.roster;
-    assert!(roster.nodes().contains(&n4), "the change is not over");
-    let partitioner = partitioner_of(&story.cluster.config, &roster).unwrap();
+    let member_list = story.members_config(n4).unwrap().roll.roster;
+    assert!(member_list.nodes().contains(&n4), "the change is not over");
+    let partitioner = partitioner_of(&story.cluster.config, &member_list).unwrap();
     for key in &keys {
         let holders = partitioner.preference(key.as_bytes(), 3);
         // The change may go on at any moment, so n2 must refuse the keys that it gives up.
@@ -353,7 +353,7 @@ fn who_has_nothing_new_to_say_says_nothing() {
 /// If this fails, a change proceeds without a quorum of a key's replicas, and misses writes that only the absent ones hold.
 #[test]
 fn a_change_waits_for_whom_a_quorum_needs() {
-    let roll = |down: &[&str]| {
+    let config_number = |down: &[&str]| {
         let mut story = Story::of(1);
         let mut config = story.cluster.config.clone();
         let down: BTreeMap<_, _> = down.iter().map(|node| (*node, "0s")).collect();
@@ -370,8 +370,12 @@ fn a_change_waits_for_whom_a_quorum_needs() {
         story.members_config(n1).unwrap().roll.number
     };
     // Quorums are two of three replicas, so one may be down, but not two.
-    assert_eq!(roll(&["n3"]), 5, "it is over");
-    assert_eq!(roll(&["n2", "n3"]), 1, "it is announced, and no more");
+    assert_eq!(config_number(&["n3"]), 5, "it is over");
+    assert_eq!(
+        config_number(&["n2", "n3"]),
+        1,
+        "it is announced, and no more"
+    );
 }
 
 /// If this fails, a change stalls for ever when its registrar dies, and blocks all later changes.
@@ -403,11 +407,8 @@ fn who_takes_the_place_of_the_registrar_goes_on_with_its_change() {
     for _ in 0..100 {
         story.pass(Duration::from_millis(20));
     }
-    let enrolled = story.members_config(n2).unwrap();
-    assert_eq!(
-        (enrolled.registrar, enrolled.roll.under_way),
-        (Some(n2), None)
-    );
+    let status = story.members_config(n2).unwrap();
+    assert_eq!((status.registrar, status.roll.under_way), (Some(n2), None));
     assert!(
         story
             .request_members(n2, Some("+n5".parse().unwrap()))
@@ -447,8 +448,8 @@ fn a_hint_for_a_key_that_has_moved_goes_to_the_nodes_that_hold_it_now() {
     let [n1, n2] = [1, 2].map(NodeId::node);
     let (mut story, versions) = Story::with_hints(json!({ "kind": "fixed" }));
     story.complete("+n4");
-    let roster = story.members_config(n1).unwrap().roll.roster;
-    let partitioner = partitioner_of(&story.cluster.config, &roster).unwrap();
+    let member_list = story.members_config(n1).unwrap().roll.roster;
+    let partitioner = partitioner_of(&story.cluster.config, &member_list).unwrap();
     let mut keys = (0..KEYS).map(|key| format!("key{key}"));
     let key = keys.find(|key| !partitioner.preference(key.as_bytes(), 3).contains(&n1));
     let key = key.expect("n1 has given up some key");
@@ -494,7 +495,7 @@ fn a_node_that_is_no_member_delivers_its_hints() {
 struct Story {
     seed: u64,
     cluster: Cluster,
-    chance: Xoshiro256PlusPlus,
+    rng: Xoshiro256PlusPlus,
     /// Each key has one writer.
     keys: BTreeMap<String, Key>,
     open: BTreeMap<CallId, Open>,
@@ -559,7 +560,7 @@ impl Story {
         Self {
             seed,
             cluster: Cluster::new(config),
-            chance: random::stream(seed, "elastic", NodeId::client(1)),
+            rng: random::stream(seed, "elastic", NodeId::client(1)),
             keys: (0..KEYS)
                 .map(|key| (format!("key{key}"), Key::default()))
                 .collect(),
@@ -639,8 +640,8 @@ impl Story {
 
     /// How many keys a node holds without being their replica.
     fn held_for_others(&mut self, node: NodeId) -> usize {
-        let roster = self.members_config(node).unwrap().roll.roster;
-        let partitioner = partitioner_of(&self.cluster.config, &roster).unwrap();
+        let member_list = self.members_config(node).unwrap().roll.roster;
+        let partitioner = partitioner_of(&self.cluster.config, &member_list).unwrap();
         let keys = (0..KEYS).map(|key| format!("key{key}"));
         let others = keys.filter(|key| !partitioner.preference(key.as_bytes(), 3).contains(&node));
         others
@@ -651,12 +652,12 @@ impl Story {
     /// Runs the story and returns the number of keys handed over.
     fn play(mut self) -> u64 {
         for _ in 0..MOST_STEPS {
-            match self.chance.random_range(0..20u32) {
+            match self.rng.random_range(0..20u32) {
                 // The weights keep the bag from growing.
                 0 => self.ask(),
                 1..=16 if !self.cluster.bag.is_empty() => {
-                    let index = self.chance.random_range(0..self.cluster.bag.len());
-                    if self.chance.random_ratio(1, 50) {
+                    let index = self.rng.random_range(0..self.cluster.bag.len());
+                    if self.rng.random_ratio(1, 50) {
                         self.cluster.bag.remove(index);
                     } else {
                         let outputs = self.cluster.deliver(index);
@@ -694,15 +695,15 @@ impl Story {
     /// Checks that all nodes have the same configuration, and that each key is on a quorum of its replicas and nowhere else.
     fn check_places(&mut self) {
         let seed = self.seed;
-        let rolls: Vec<_> = (1..=6)
+        let statuses: Vec<_> = (1..=6)
             .map(|node| self.members_config(NodeId::node(node)))
             .collect();
-        let first = rolls[0].clone().expect("n1 answers").roll;
+        let first = statuses[0].clone().expect("n1 answers").roll;
         assert_eq!(
             first.under_way, None,
             "seed {seed}: the last change never ended"
         );
-        for members_config in rolls.into_iter().flatten() {
+        for members_config in statuses.into_iter().flatten() {
             assert_eq!(members_config.roll, first, "seed {seed}: two rolls");
         }
         let members = first.roster.nodes().to_vec();
@@ -741,12 +742,12 @@ impl Story {
     fn ask(&mut self) {
         let members: Vec<NodeId> = match (self.asked, self.members_config(NodeId::node(4))) {
             (Asked::Anybody, _) => self.cluster.ids(),
-            (Asked::Members, Some(enrolled)) => enrolled.roll.roster.nodes().to_vec(),
+            (Asked::Members, Some(status)) => status.roll.roster.nodes().to_vec(),
             (Asked::Members, None) => return,
         };
-        let node = members[self.chance.random_range(0..members.len())];
-        let name = format!("key{}", self.chance.random_range(0..KEYS));
-        let writes = self.chance.random_ratio(1, 2);
+        let node = members[self.rng.random_range(0..members.len())];
+        let name = format!("key{}", self.rng.random_range(0..KEYS));
+        let writes = self.rng.random_ratio(1, 2);
         let key = self.keys.get_mut(&name).expect("it is one of them");
         self.operations += 1;
         let operation = OperationId::new(NodeId::client(1), self.operations);
@@ -757,7 +758,7 @@ impl Story {
             let Seen {
                 context,
                 mut writes,
-            } = match self.chance.random_range(0..4u32) {
+            } = match self.rng.random_range(0..4u32) {
                 0 => Seen::default(),
                 1 => key.outdated.clone(),
                 _ => key.seen.clone(),
@@ -813,12 +814,12 @@ impl Story {
         change: Option<MembershipChange>,
     ) -> Result<MembershipStatus, String> {
         let outputs = self.cluster.handle(node, Input::Enrol(CallId(0), change));
-        let enrolled = outputs.into_iter().find_map(|output| match output {
-            Output::Enrolled(_, enrolled) => Some(enrolled),
+        let status = outputs.into_iter().find_map(|output| match output {
+            Output::Enrolled(_, status) => Some(status),
             Output::Reply(..) | Output::Send(..) | Output::Note(_) => None,
         });
-        let enrolled = enrolled.expect("it is answered at once");
-        enrolled.map_or_else(|refusal| Err(refusal.message.into_owned()), |it| Ok(*it))
+        let status = status.expect("it is answered at once");
+        status.map_or_else(|refusal| Err(refusal.message.into_owned()), |it| Ok(*it))
     }
 
     fn absorb(&mut self, outputs: Vec<Output>) {

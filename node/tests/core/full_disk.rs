@@ -1,4 +1,4 @@
-//! Disks fill up while nodes store writes, hints, epochs and rolls. Clients must get an error, and no acknowledged write may be lost.
+//! Disks fill up while nodes store writes, hints, epochs and membership configurations. Clients must get an error, and no acknowledged write may be lost.
 
 use crate::harness::{Cluster, Shape, choice_of, config, get, put, replies};
 use bytes::Bytes;
@@ -80,7 +80,7 @@ struct Story {
     kind: &'static str,
     seed: u64,
     cluster: Cluster,
-    chance: Xoshiro256PlusPlus,
+    rng: Xoshiro256PlusPlus,
     /// Each key has one writer.
     keys: BTreeMap<String, Key>,
     /// The key, value and contacted node of each open write.
@@ -115,7 +115,7 @@ impl Story {
             kind,
             seed,
             cluster: Cluster::new(config),
-            chance: random::stream(seed, "full disks", NodeId::client(1)),
+            rng: random::stream(seed, "full disks", NodeId::client(1)),
             keys: (0..6)
                 .map(|key| (format!("key{key}"), Key::default()))
                 .collect(),
@@ -127,7 +127,7 @@ impl Story {
 
     fn play(&mut self) {
         for step in 0..STEPS {
-            match self.chance.random_range(0..40_u32) {
+            match self.rng.random_range(0..40_u32) {
                 0..=11 => self.write(),
                 12 => {
                     let node = self.node();
@@ -140,7 +140,7 @@ impl Story {
                 14 if step > STEPS / 4 => self.restart(),
                 15 if step > STEPS / 4 => self.join(),
                 16..=20 => {
-                    let time = Duration::from_millis(self.chance.random_range(0..400));
+                    let time = Duration::from_millis(self.rng.random_range(0..400));
                     for (_, outputs) in self.cluster.wait(time) {
                         self.absorb(&outputs);
                     }
@@ -151,10 +151,10 @@ impl Story {
     }
 
     fn write(&mut self) {
-        let number = self.chance.random_range(0..self.keys.len());
+        let number = self.rng.random_range(0..self.keys.len());
         let operation = self.operation();
         let nodes = self.cluster.ids();
-        let node = nodes[self.chance.random_range(0..nodes.len())];
+        let node = nodes[self.rng.random_range(0..nodes.len())];
         let (name, key) = self
             .keys
             .iter_mut()
@@ -179,8 +179,8 @@ impl Story {
             if self.cluster.bag.is_empty() {
                 return;
             }
-            let index = self.chance.random_range(0..self.cluster.bag.len());
-            if lost > 0 && self.chance.random_ratio(1, lost) {
+            let index = self.rng.random_range(0..self.cluster.bag.len());
+            if lost > 0 && self.rng.random_ratio(1, lost) {
                 self.cluster.bag.remove(index);
                 continue;
             }
@@ -286,7 +286,7 @@ impl Story {
     }
 
     fn node(&mut self) -> NodeId {
-        NodeId::node(self.chance.random_range(1..=SHAPE.nodes))
+        NodeId::node(self.rng.random_range(1..=SHAPE.nodes))
     }
 
     fn operation(&mut self) -> OperationId {

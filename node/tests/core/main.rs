@@ -1,5 +1,6 @@
 //! Tests of a node's core, without sockets.
 
+mod anti_entropy;
 mod conversation;
 mod elastic;
 mod feed;
@@ -12,4 +13,3 @@ mod nonsense;
 mod paper;
 mod repair;
 mod scenarios;
-mod sweeping;

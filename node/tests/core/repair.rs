@@ -137,7 +137,7 @@ fn hints_leave_at_their_rate() {
 /// §4.7: "a node maintains a separate Merkle tree …; two nodes exchange the root … [and] determine if they have any
 /// differences". Of K keys, d of which differ, those in the leaves that differ are compared one by one, and d are sent.
 #[test]
-fn a_sweep_compares_the_keys_of_leaves_that_differ_and_sends_what_differs() {
+fn anti_entropy_compares_the_keys_of_leaves_that_differ_and_sends_what_differs() {
     const KEYS: u32 = 2_000;
     const DIFFERING: u32 = 20;
     const LEAVES: u32 = 64;
@@ -241,13 +241,13 @@ fn paired_rows_are_missed_by_leaves_without_keys() {
     }
 }
 
-/// If this fails, sweeps slow down client requests.
+/// If this fails, anti-entropy slows down client requests.
 #[test]
-fn a_sweep_waits_while_more_requests_are_in_flight_than_it_may_disturb() {
+fn anti_entropy_waits_while_more_requests_are_in_flight_than_it_may_disturb() {
     let options = json!({ "yield_above": 1, "period": "100ms", "timeout": "50ms" });
     let mut cluster = cluster(SHAPE, &[("anti-entropy", options)]);
     written(&mut cluster, "x");
-    let mut sweeps_of = |requests: u64| {
+    let mut exchanges_with = |requests: u64| {
         run(&mut cluster, 2 * SECOND);
         for number in 0..requests {
             let operation = OperationId::new(NodeId::client(9), 10 * requests + number);
@@ -256,12 +256,12 @@ fn a_sweep_waits_while_more_requests_are_in_flight_than_it_may_disturb() {
         cluster.bag.clear();
         // Shorter than the coordinator's timeout.
         cluster.wait(Duration::from_millis(400));
-        let sweeps = cluster.bag.iter().filter(|parcel| parcel.from == WRITER);
-        let sweeps = sweeps.filter(|parcel| parcel.message.method() == Method::Sweep);
-        sweeps.count()
+        let messages = cluster.bag.iter().filter(|parcel| parcel.from == WRITER);
+        let messages = messages.filter(|parcel| parcel.message.method() == Method::Sweep);
+        messages.count()
     };
-    assert!(sweeps_of(1) > 0);
-    assert_eq!(sweeps_of(2), 0);
+    assert!(exchanges_with(1) > 0);
+    assert_eq!(exchanges_with(2), 0);
 }
 
 /// If this fails, a node that lost its data does not get it back, or gets it from more peers than configured.
@@ -408,7 +408,7 @@ fn maintenance_kinds(notes: &[Output]) -> Vec<MaintenanceKind> {
 fn carries_versions(message: &Message) -> bool {
     match message {
         Message::Repair(_) => true,
-        Message::Sweep(sweep) => matches!(sweep.body, Some(Body::Value(_))),
+        Message::Sweep(envelope) => matches!(envelope.body, Some(Body::Value(_))),
         _ => false,
     }
 }

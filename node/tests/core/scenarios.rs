@@ -393,8 +393,8 @@ impl Stage {
         }
     }
 
-    fn sweep(&self, sweep: &wire::Sweep) -> String {
-        let body = match &sweep.body {
+    fn describe_anti_entropy(&self, envelope: &wire::Sweep) -> String {
+        let body = match &envelope.body {
             Some(Body::Hashes(m)) => format!("hashes of {:?} on level {}", m.nodes, m.level),
             Some(Body::Differing(m)) => format!("{:?} differ", m.nodes),
             Some(Body::Keys(m)) => format!("{} keys of leaves {:?}", m.keys.len(), m.leaves),
@@ -402,7 +402,7 @@ impl Stage {
             Some(Body::Value(m)) => self.object(&m.key, &m.versions),
             None => "nothing".to_owned(),
         };
-        format!("step {}: {body}", sweep.step)
+        format!("step {}: {body}", envelope.step)
     }
 
     fn message(&self, message: &Message) -> String {
@@ -451,7 +451,7 @@ impl Stage {
             Message::Handoff(m) => (0, self.object(&m.key, &m.versions)),
             Message::HandoffReply(m) => (0, String::from_utf8_lossy(&m.key).into_owned()),
             Message::Gossip(m) => (0, format!("{} bytes", m.body.len())),
-            Message::Sweep(m) => (m.exchange, self.sweep(m)),
+            Message::Sweep(m) => (m.exchange, self.describe_anti_entropy(m)),
             Message::Bulk(m) => (m.request, format!("behind {}", key_or_nothing(&m.after))),
             Message::BulkReply(m) => {
                 let keys = m

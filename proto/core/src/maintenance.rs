@@ -49,6 +49,7 @@ pub enum MaintenanceKind {
     /// A hint was not kept because there was no room for it.
     HintDropped,
     /// Anti-entropy compared the node's keys with the peer's; `count` is how many keys were compared one by one.
+    // `Swept` and `SweepSent` are stored and released names, in which "sweep" means anti-entropy.
     Swept,
     /// Anti-entropy sent `count` keys to bring the peer up to date.
     SweepSent,

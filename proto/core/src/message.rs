@@ -255,6 +255,7 @@ classes! {
     /// Nodes tell each other which of them are up.
     Gossip(wire::Gossip) serves |_| 0, asks |_| 0, stores false, claims false;
     /// Anti-entropy: two nodes compare the keys that they hold.
+    // `Sweep` is the wire name for anti-entropy.
     Sweep(Box<wire::Sweep>) serves |_| 0, asks |_| 0, stores true, claims true;
     /// A node asks another for keys that it should hold too.
     Bulk(wire::Bulk) serves |_| 0, asks |body| body.request, stores false, claims false;

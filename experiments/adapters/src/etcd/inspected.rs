@@ -146,7 +146,7 @@ impl MonitoredServer for EtcdClient {
         Ok(leftovers)
     }
 
-    async fn sweep(&self, mark: MeasurementName) -> Result<(), Refusal> {
+    async fn remove_measurement(&self, mark: MeasurementName) -> Result<(), Refusal> {
         let key = mark.prefix() + BEAT;
         let heartbeat = self.find(self.channel(), key.as_bytes(), false).await?;
         // All keys of a measurement share the heartbeat's lease.

@@ -139,7 +139,7 @@ impl MonitoredServer for MySqlClient {
     }
 
     async fn clean(&self, _: Vec<Bytes>) -> Result<(), Refusal> {
-        self.sweep(self.table.mark).await
+        self.remove_measurement(self.table.mark).await
     }
 
     async fn leftovers(&self) -> Result<Vec<LeftoverData>, Refusal> {
@@ -189,7 +189,7 @@ impl MonitoredServer for MySqlClient {
         (!rows.is_empty()).then_some("a long transaction that only reads, perhaps a backup,")
     }
 
-    async fn sweep(&self, mark: MeasurementName) -> Result<(), Refusal> {
+    async fn remove_measurement(&self, mark: MeasurementName) -> Result<(), Refusal> {
         let table = quoted(&self.table.name);
         let [k, _] = self.table.columns();
         let remove = if self.table.is_owners {

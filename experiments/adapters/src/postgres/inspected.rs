@@ -198,7 +198,7 @@ impl MonitoredServer for PostgresClient {
     }
 
     async fn clean(&self, _: Vec<Bytes>) -> Result<(), Refusal> {
-        self.sweep(self.table.mark).await
+        self.remove_measurement(self.table.mark).await
     }
 
     async fn leftovers(&self) -> Result<Vec<LeftoverData>, Refusal> {
@@ -266,7 +266,7 @@ impl MonitoredServer for PostgresClient {
         harm.await.unwrap_or(Some(UNCHECKED_SERVER))
     }
 
-    async fn sweep(&self, mark: MeasurementName) -> Result<(), Refusal> {
+    async fn remove_measurement(&self, mark: MeasurementName) -> Result<(), Refusal> {
         let table = &self.table;
         let [k, _] = self.table.columns();
         let keys = literal((mark.prefix() + "%").as_bytes());

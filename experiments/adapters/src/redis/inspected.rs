@@ -207,7 +207,7 @@ impl MonitoredServer for RedisClient {
             .collect())
     }
 
-    async fn sweep(&self, mark: MeasurementName) -> Result<(), Refusal> {
+    async fn remove_measurement(&self, mark: MeasurementName) -> Result<(), Refusal> {
         self.clean(self.scan(&(mark.prefix() + "*")).await?).await
     }
 }

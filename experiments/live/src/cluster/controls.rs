@@ -77,7 +77,7 @@ impl ControlService {
         run: &RunContext,
         target: &dyn FaultTarget,
     ) -> anyhow::Result<ClusterStatusReply> {
-        let rolls = target.rolls();
+        let membership_replies = target.membership_replies();
         let node = |(id, life, pid): (NodeId, u32, Option<u32>)| StandingNode {
             name: id.to_string(),
             address: self
@@ -89,7 +89,7 @@ impl ControlService {
             life,
             pid,
             moved_percent: None,
-            roll: rolls.get(&id).cloned(),
+            roll: membership_replies.get(&id).cloned(),
         };
         let (messages, lost, held) = target.messages()?;
         let (_, operations) = run.progress.read();

@@ -220,7 +220,7 @@ impl<'a> Supervisor<'a> {
         request: &wire::ClusterChangeRequest,
     ) -> Result<wire::ClusterChangeReply, Status> {
         let order = order_of(request).map_err(Status::invalid_argument)?;
-        let RoutedOrder { node, order } = match route(&self.cluster.rolls(), order) {
+        let RoutedOrder { node, order } = match route(&self.cluster.membership_replies(), order) {
             Ok(routed) => routed,
             Err(error @ RoutingError::NoAnswer) => {
                 return Err(Status::unavailable(error.to_string()));
@@ -256,7 +256,7 @@ impl<'a> Supervisor<'a> {
 
     fn status(&self) -> Result<wire::ClusterStatusReply, Status> {
         let traffic = self.cluster.traffic().map_err(internal)?;
-        let answers = self.cluster.rolls();
+        let answers = self.cluster.membership_replies();
         let node = |(id, life, pid): (NodeId, u32, Option<u32>)| wire::StandingNode {
             moved_percent: (answers.get(&id))
                 .filter(|_| id.role() == Role::Node)

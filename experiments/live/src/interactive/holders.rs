@@ -30,7 +30,7 @@ pub async fn current_holders(up: &ClusterRecord, key: &str) -> anyhow::Result<Ve
     let nodes = status_at(up.control).await?.nodes.into_iter();
     let partitions = nodes
         .filter_map(|node| node.roll)
-        .flat_map(|roll| roll.partitions);
+        .flat_map(|reply| reply.partitions);
     // A node that is cut off may have missed a split or a change of hosts.
     let newest = partitions
         .filter(|partition| match &partition.first_key {

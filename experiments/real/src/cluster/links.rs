@@ -203,7 +203,7 @@ impl FaultTarget for Cluster {
             .map(|status| (status.messages, status.lost, status.held))
     }
 
-    fn rolls(&self) -> BTreeMap<NodeId, RollReply> {
+    fn membership_replies(&self) -> BTreeMap<NodeId, RollReply> {
         if self.is_foreign() {
             return BTreeMap::new();
         }

@@ -134,7 +134,7 @@ impl CheckedServers {
             self.clean()
         };
         for shard in self.writable() {
-            self.runtime.block_on(shard.sweep());
+            self.runtime.block_on(shard.clean_up_leftovers());
         }
         servers.notes.extend(self.take_notes());
         let recorder = recorder

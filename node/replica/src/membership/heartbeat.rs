@@ -198,7 +198,7 @@ impl HeartbeatTable {
         Self {
             options,
             identity,
-            rng: identity.chance("heartbeat"),
+            rng: identity.rng("heartbeat"),
             deviations,
             count: identity.first_number(),
             peers: BTreeMap::new(),

@@ -169,7 +169,7 @@ impl SwimState {
         Self {
             options,
             id: identity.id,
-            rng: identity.chance("swim"),
+            rng: identity.rng("swim"),
             incarnation: identity.first_number(),
             members: BTreeMap::new(),
             config_number: None,

@@ -60,7 +60,7 @@ pub const ENTRIES: &[Entry<Build>] = &[
 /// The history lets every node compute the same partitioner, and lets that partitioner move as few keys as it can on a change. The
 /// serialized form has the history, the evicted nodes and the overrides. The rest follows from the history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "Vec<RosterEntry>", into = "Vec<RosterEntry>")]
+#[serde(from = "Vec<MemberListEntry>", into = "Vec<MemberListEntry>")]
 pub struct MemberList {
     nodes: Vec<NodeId>,
     /// For each node, the id from which partitioners derive its position on the ring. A replacement inherits this id from the old node.
@@ -87,7 +87,7 @@ pub(crate) struct Overrides {
 /// An element of a serialized [`MemberList`].
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
-enum RosterEntry {
+enum MemberListEntry {
     Change(MembershipChange),
     Evicted { evicted: NodeId },
     Overrides { overrides: Overrides },
@@ -211,31 +211,31 @@ impl From<MemberList> for Vec<MembershipChange> {
     }
 }
 
-impl From<Vec<RosterEntry>> for MemberList {
-    fn from(entries: Vec<RosterEntry>) -> Self {
+impl From<Vec<MemberListEntry>> for MemberList {
+    fn from(entries: Vec<MemberListEntry>) -> Self {
         let mut members = Self::default();
         for entry in entries {
             match entry {
-                RosterEntry::Change(change) => members.extend([change]),
-                RosterEntry::Evicted { evicted } => members.evict(evicted),
-                RosterEntry::Overrides { overrides } => members.overrides = overrides,
+                MemberListEntry::Change(change) => members.extend([change]),
+                MemberListEntry::Evicted { evicted } => members.evict(evicted),
+                MemberListEntry::Overrides { overrides } => members.overrides = overrides,
             }
         }
         members
     }
 }
 
-impl From<MemberList> for Vec<RosterEntry> {
+impl From<MemberList> for Vec<MemberListEntry> {
     fn from(members: MemberList) -> Self {
-        let changes = members.history.into_iter().map(RosterEntry::Change);
+        let changes = members.history.into_iter().map(MemberListEntry::Change);
         let evictions = members
             .evicted
             .into_iter()
-            .map(|evicted| RosterEntry::Evicted { evicted });
+            .map(|evicted| MemberListEntry::Evicted { evicted });
         let mut entries: Self = changes.chain(evictions).collect();
         // Empty overrides are left out, so that earlier releases can read the list.
         if members.overrides != Overrides::default() {
-            entries.push(RosterEntry::Overrides {
+            entries.push(MemberListEntry::Overrides {
                 overrides: members.overrides,
             });
         }

@@ -259,7 +259,7 @@ impl PluginRuntime {
     pub(super) fn new(identity: NodeIdentity, seam: &str, number: u32) -> Self {
         Self {
             number,
-            rng: identity.chance(seam),
+            rng: identity.rng(seam),
             timers: BinaryHeap::new(),
             timers_set: 0,
             outbox: Vec::new(),

@@ -40,6 +40,7 @@ struct ReadOptions {
     mode: Mode,
     /// The share of reads that trigger read repair. Small: replicas stay out of sync longer; large: more messages.
     #[schemars(range(min = 0, max = 1))]
+    // `chance` is the key in plans for this probability.
     chance: f64,
 }
 
@@ -149,6 +150,6 @@ fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Repair>, O
         );
         return Err(OptionError::of("chance", reason));
     }
-    let rng = identity.chance("read repair");
+    let rng = identity.rng("read repair");
     Ok(Box::new(ReadRepair { options, rng }))
 }

@@ -14,7 +14,7 @@ use tidemark_core::wire::{RollReply, WaitingHints};
 impl Replica {
     /// The reply to an operator who asks for the members: their status, with this node's waiting hints and its partitions.
     #[must_use]
-    pub fn roll(&self, members: MembershipStatus) -> RollReply {
+    pub fn members_reply(&self, members: MembershipStatus) -> RollReply {
         let hints = self.local_store.hints.replicas();
         let hints = hints.map(|(target, count)| WaitingHints {
             target: target.to_string(),

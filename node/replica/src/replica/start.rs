@@ -13,7 +13,7 @@ use crate::local_store::LocalStore;
 use crate::local_store::collected::CollectedTombstones;
 use crate::local_store::forest::MerkleForest;
 use crate::local_store::hints::HintStore;
-use crate::membership_config::{MembershipConfig, ROLL};
+use crate::membership_config::{CONFIG_RECORD, MembershipConfig};
 use crate::partitioner::MemberList;
 use crate::promises::promises;
 use crate::repair::Repair;
@@ -259,7 +259,7 @@ fn initial_view(config: &Config, storage: &dyn Storage) -> Result<ClusterView, C
         move |members: &MemberList| placement.shared(members).map_err(|error| error.to_string());
     let initial_members = MembershipConfig::of(MemberList::of(config.nodes.iter().copied()));
     let stored_members = storage
-        .record(ROLL)
+        .record(CONFIG_RECORD)
         .and_then(|bytes| MembershipConfig::from_bytes(&bytes));
     let known_nodes = config.nodes.iter().chain(&config.spares).copied().collect();
     let mut view = ClusterView::new(

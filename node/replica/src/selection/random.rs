@@ -20,7 +20,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
     build: |options, identity| {
         let RandomOptions {} = parse(options)?;
         Ok(Box::new(RandomSelection {
-            rng: identity.chance("selection"),
+            rng: identity.rng("selection"),
         }))
     },
 };

@@ -62,7 +62,7 @@ pub(crate) fn run(log: (&str, &str), seed: u64, count: u64) -> Tally {
 
 struct Run {
     cluster: Cluster,
-    chance: Xoshiro256PlusPlus,
+    rng: Xoshiro256PlusPlus,
     tally: Tally,
     /// Every write so far. Write 1 is first.
     writes: Vec<Write>,
@@ -114,7 +114,7 @@ impl Run {
             (seed, choice_of("model"), DetailLevel::None);
         Self {
             cluster: Cluster::new(config),
-            chance: stream(seed, "subscription", NodeId::client(1)),
+            rng: stream(seed, "subscription", NodeId::client(1)),
             tally: Tally::default(),
             writes: Vec::new(),
             writing: BTreeMap::new(),
@@ -134,13 +134,13 @@ impl Run {
         if self.cluster.elapsed < self.next_fault {
             return;
         }
-        let length = Duration::from_millis(200 + below(&mut self.chance, 1_000) as u64);
+        let length = Duration::from_millis(200 + below(&mut self.rng, 1_000) as u64);
         self.next_fault = self.cluster.elapsed + length;
         if self.fault.is_some() {
             return self.recover();
         }
-        let node = [self.leader, self.leader, self.home][below(&mut self.chance, 3)];
-        if below(&mut self.chance, 3) == 0 {
+        let node = [self.leader, self.leader, self.home][below(&mut self.rng, 3)];
+        if below(&mut self.rng, 3) == 0 {
             self.fault = Some(Fault::CutOff(node));
             return;
         }
@@ -164,7 +164,7 @@ impl Run {
     fn any_node(&mut self) -> NodeId {
         let mut nodes = self.cluster.ids();
         nodes.retain(|node| self.fault != Some(Fault::Crashed(*node)));
-        nodes[below(&mut self.chance, nodes.len())]
+        nodes[below(&mut self.rng, nodes.len())]
     }
 
     /// Subscribes again at any node, knowing nothing but a printed position.
@@ -182,7 +182,7 @@ impl Run {
             if self.writing.len() >= 500 {
                 return;
             }
-            let (key, node) = (below(&mut self.chance, KEYS), self.any_node());
+            let (key, node) = (below(&mut self.rng, KEYS), self.any_node());
             self.writes.push(Write {
                 key,
                 acknowledged: None,
@@ -215,10 +215,10 @@ impl Run {
             }
         }
         for pending in (1..=self.cluster.bag.len()).rev() {
-            let index = below(&mut self.chance, pending.min(3));
+            let index = below(&mut self.rng, pending.min(3));
             let parcel = &self.cluster.bag[index];
             let is_cut = |node| self.fault == Some(Fault::CutOff(node));
-            if is_cut(parcel.from) || is_cut(parcel.to) || below(&mut self.chance, 100) == 0 {
+            if is_cut(parcel.from) || is_cut(parcel.to) || below(&mut self.rng, 100) == 0 {
                 self.cluster.bag.remove(index);
             } else {
                 let outputs = self.cluster.deliver(index);
@@ -283,7 +283,7 @@ impl Run {
         for (change, position) in changes {
             self.judge(&change);
             // The subscriber dies in the middle of a reply.
-            if below(&mut self.chance, 400) == 0 {
+            if below(&mut self.rng, 400) == 0 {
                 return self.resume(Some(position));
             }
         }

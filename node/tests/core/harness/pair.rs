@@ -1,4 +1,4 @@
-//! Two on-disk nodes that hold every key, for checking the cost of a sweep against the formula.
+//! Two on-disk nodes that hold every key, for checking the cost of an anti-entropy exchange against the formula.
 
 use bytes::Bytes;
 use serde_json::json;
@@ -32,9 +32,9 @@ pub(crate) struct Pair {
     context: Bytes,
 }
 
-/// The cost of a sweep.
+/// The cost of an anti-entropy exchange.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Swept {
+pub(crate) struct ExchangeCost {
     /// Keys that were compared.
     pub(crate) compared: u64,
     /// Values sent to the first node and to the second.
@@ -88,9 +88,9 @@ impl Pair {
         }
     }
 
-    /// Advances time until one node has completed a sweep.
-    pub(crate) fn sweep(&mut self) -> Swept {
-        let mut swept = Swept::default();
+    /// Advances time until one node has completed an anti-entropy exchange.
+    pub(crate) fn run_anti_entropy(&mut self) -> ExchangeCost {
+        let mut cost = ExchangeCost::default();
         let mut over = false;
         for _ in 0..MOST_ALARMS {
             let due = |index: usize| {
@@ -103,20 +103,20 @@ impl Pair {
             self.elapsed = self.elapsed.max(due);
             let mut notes = self.handle(index, Input::Timeout);
             while let Some((to, message)) = self.sent.pop_front() {
-                swept.values[to] += values(&message);
+                cost.values[to] += values(&message);
                 notes.extend(self.handle(to, Input::Message(IDS[1 - to], message)));
             }
             for event in notes {
                 if let Event::Upkeep(note) = event
                     && note.kind == MaintenanceKind::Swept
                 {
-                    swept.compared += note.count;
+                    cost.compared += note.count;
                     over = true;
                 }
             }
             if over {
                 self.end_batch();
-                return swept;
+                return cost;
             }
         }
         panic!("no sweep ends");
@@ -213,7 +213,7 @@ fn values(message: &Message) -> u64 {
     let count = match message {
         Message::Store(store) => store.versions.len(),
         Message::Repair(repair) => repair.versions.len(),
-        Message::Sweep(sweep) => match &sweep.body {
+        Message::Sweep(envelope) => match &envelope.body {
             Some(Body::Value(value)) => value.versions.len(),
             _ => 0,
         },

@@ -105,10 +105,10 @@ fn say(what: &str) -> bool {
 
 /// One batch of random writes, the same for the same number.
 fn batch(engine: &mut dyn Storage, state: &mut State, number: usize) {
-    let mut chance = random::stream(SEED, &format!("batch {number}"), NodeId::node(1));
-    for _ in 0..1 + below(&mut chance, 8) {
-        let key = below(&mut chance, 50) as u8;
-        let write = match below(&mut chance, 6) {
+    let mut rng = random::stream(SEED, &format!("batch {number}"), NodeId::node(1));
+    for _ in 0..1 + below(&mut rng, 8) {
+        let key = below(&mut rng, 50) as u8;
+        let write = match below(&mut rng, 6) {
             0 => Write::Remove(key),
             1 => Write::Record(key),
             2 => Write::RemoveRecord(key),
@@ -213,7 +213,7 @@ fn a_flipped_bit_on_the_disk_is_damage_and_is_written_over() {
     assert_eq!(State::of(&*engine), state);
 }
 
-/// If this fails, one damaged block stops the node, or hides intact keys from sweeps.
+/// If this fails, one damaged block stops the node, or hides intact keys from anti-entropy.
 #[test]
 fn a_damaged_block_costs_its_own_keys_and_no_others() {
     let folder = tempfile::tempdir().unwrap();

@@ -259,7 +259,7 @@ fn operations(versions: &Versions) -> BTreeSet<u64> {
 /// Whether a message does more than gossip or confirm that trees are equal.
 fn is_of_keys(message: &Message) -> bool {
     match message {
-        Message::Sweep(sweep) => match &sweep.body {
+        Message::Sweep(envelope) => match &envelope.body {
             Some(Body::Hashes(hashes)) => hashes.level > 0,
             Some(Body::Differing(answer)) => !answer.nodes.is_empty(),
             Some(Body::Keys(_) | Body::Missing(_) | Body::Value(_)) | None => true,

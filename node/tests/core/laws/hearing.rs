@@ -94,7 +94,7 @@ impl Damage {
                 Some(key) => &mut key.versions,
                 None => return,
             },
-            Message::Sweep(sweep) => match &mut sweep.body {
+            Message::Sweep(envelope) => match &mut envelope.body {
                 Some(Body::Value(value)) => &mut value.versions,
                 Some(_) | None => return,
             },
@@ -238,7 +238,7 @@ fn message() -> impl Strategy<Value = Message> {
                     exchange: request,
                     step: request as u32,
                     replicas: vec![1, 2, (request % 5) as u32 * 0x4001],
-                    body: sweep(request, key, versions),
+                    body: anti_entropy_body(request, key, versions),
                 })),
                 11 => Message::Bulk(wire::Bulk {
                     request,
@@ -282,7 +282,7 @@ fn message() -> impl Strategy<Value = Message> {
     )
 }
 
-fn sweep(number: u64, key: Bytes, versions: Versions) -> Option<Body> {
+fn anti_entropy_body(number: u64, key: Bytes, versions: Versions) -> Option<Body> {
     let nodes = vec![number as u32, (number >> 32) as u32, 1];
     Some(match number % 6 {
         0 => Body::Hashes(wire::SweepHashes {

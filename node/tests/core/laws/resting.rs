@@ -108,7 +108,7 @@ proptest! {
         }
     }
 
-    /// If this fails, a sweep or a hand-over leaves out keys, or goes over them for ever.
+    /// If this fails, anti-entropy or a hand-over leaves out keys, or goes over them for ever.
     #[test]
     fn keys_come_in_pages_by_their_places(
         written in prop::collection::btree_set(0..40_u8, 0..30),

@@ -31,20 +31,20 @@ fn garble(options: &serde_json::Value) -> BTreeSet<Method> {
     let said: Vec<_> = said.into_iter().collect();
     let mut heard = BTreeSet::new();
     for seed in 0..40 {
-        let (mut net, mut chance) = (Net::new(3, options.clone()), stream(seed, "nonsense", n(1)));
+        let (mut net, mut rng) = (Net::new(3, options.clone()), stream(seed, "nonsense", n(1)));
         for round in 0..200 {
-            let (method, messages) = &said[below(&mut chance, said.len())];
-            let mut envelope = messages[below(&mut chance, messages.len())].seal();
+            let (method, messages) = &said[below(&mut rng, said.len())];
+            let mut envelope = messages[below(&mut rng, messages.len())].seal();
             let mut body = envelope.body.to_vec();
-            let at = below(&mut chance, body.len());
-            match chance.next_u32() % 4 {
+            let at = below(&mut rng, body.len());
+            match rng.next_u32() % 4 {
                 0 => drop(body.splice(at..=at, LARGEST)),
-                1 => body[at] = (chance.next_u32() % 8) as u8,
-                2 => body[at] ^= 1 << (chance.next_u32() % 8),
+                1 => body[at] = (rng.next_u32() % 8) as u8,
+                2 => body[at] ^= 1 << (rng.next_u32() % 8),
                 _ => {}
             }
             (envelope.checksum, envelope.body) = (xxh3_64(&body), body.into());
-            let [from, to] = [(); 2].map(|()| n(1 + below(&mut chance, 4) as u16));
+            let [from, to] = [(); 2].map(|()| n(1 + below(&mut rng, 4) as u16));
             if let Ok(message) = Message::open(*method, envelope) {
                 heard.insert(*method);
                 net.handle(to, Input::Message(from, message));

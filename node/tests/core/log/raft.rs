@@ -302,8 +302,8 @@ fn s7_a_follower_behind_the_log_gets_a_snapshot_in_chunks() {
     net.run(400);
     (0..100).for_each(|key| assert!(net.put(n(1), &key.to_string(), "old")));
     net.cluster.restart(n(3));
-    let mut chance = stream(1, "loss", n(3));
-    net.drops = Box::new(move |it| it.to == n(3) && chance.next_u32().is_multiple_of(4));
+    let mut rng = stream(1, "loss", n(3));
+    net.drops = Box::new(move |it| it.to == n(3) && rng.next_u32().is_multiple_of(4));
     // These writes overtake the snapshot.
     (0..50).for_each(|key| assert!(net.put(n(1), &key.to_string(), "new")));
     net.run(2_000);
@@ -396,10 +396,10 @@ fn grants(net: &mut Net, from: NodeId, (term, last_term, last_index): (u64, u64,
 fn stormy(seed: u64) -> (Net, Vec<String>) {
     let options = json!({ "election": "20ms", "heartbeat": "5ms", "timeout": "60ms", "batch": 2 });
     let mut net = Net::seeded(seed, 5, options);
-    let mut chance = stream(seed, "storm", n(1));
+    let mut rng = stream(seed, "storm", n(1));
     let mut call_ids = Vec::new();
     for key in 0..ROUNDS {
-        let [side, crashed, asked] = [32, 15, 5].map(|bound| chance.next_u32() % bound);
+        let [side, crashed, asked] = [32, 15, 5].map(|bound| rng.next_u32() % bound);
         if key % 5 == 0 {
             let mut loss = stream(seed + key, "loss", n(1));
             let is_in = move |node: NodeId| (side << 1 >> node.number()) & 1;

@@ -22,10 +22,10 @@ fn scans_return_exactly_their_range_while_partitions_split() {
     for reads in ["read-index", "lease", "leader"] {
         let options =
             json!({ "reads": reads, "split_keys": 6, "split_rate": 150, "max_partitions": 12 });
-        let (mut net, mut chance) = (ranges(5, options), stream(1, reads, n(1)));
+        let (mut net, mut rng) = (ranges(5, options), stream(1, reads, n(1)));
         let mut model = BTreeMap::new();
         for round in 0..200 {
-            let mut draw = |count| below(&mut chance, count);
+            let mut draw = |count| below(&mut rng, count);
             let (node, written) = (n(1 + draw(7) as u16), key(draw(10 + round / 4)));
             if draw(5) == 0 {
                 let delete = harness::delete(net.operation(), &written, Bytes::new());

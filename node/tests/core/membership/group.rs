@@ -151,8 +151,8 @@ impl Group {
 
 /// Drops each message with probability `share`.
 pub(crate) fn lossy(seed: u64, share: f64) -> impl FnMut(&Parcel) -> bool {
-    let mut chance = random::stream(seed, "loss", NodeId::node(1));
-    move |_| (chance.next_u64() >> 11) as f64 / ((1_u64 << 53) as f64) < share
+    let mut rng = random::stream(seed, "loss", NodeId::node(1));
+    move |_| (rng.next_u64() >> 11) as f64 / ((1_u64 << 53) as f64) < share
 }
 
 /// How long a message takes at most.

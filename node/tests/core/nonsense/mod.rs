@@ -89,7 +89,8 @@ fn every_class_of_messages_is_among_what_is_said() {
 
 /// If this fails, an invalid configuration crashes a node, immediately or at its next start.
 #[test]
-fn a_roll_that_cannot_be_is_refused_and_is_not_what_the_next_life_starts_with() {
+fn a_membership_configuration_that_cannot_be_is_refused_and_is_not_what_the_next_life_starts_with()
+{
     let node = NodeId::node(2);
     for (number, members, reason) in [
         (3, &[1, 2, 9][..], "there is no node n9"),

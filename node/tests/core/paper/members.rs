@@ -19,19 +19,15 @@ use tidemark_replica::request::{CallId, MembershipStatus};
 fn an_outage_is_no_departure() {
     let mut cluster = cluster(4, 0, "heartbeat");
     write(&mut cluster);
-    let before = rolls(&mut cluster);
+    let before = member_lists(&mut cluster);
     cluster.crash(NodeId::node(3));
     let said = run(&mut cluster, 120);
-    let enrolled = enrolled(&mut cluster, NodeId::node(1), None).expect("n1 answers");
-    assert_eq!(
-        enrolled.down,
-        [NodeId::node(3)],
-        "it is believed to be down"
-    );
+    let status = ask_for_members(&mut cluster, NodeId::node(1), None).expect("n1 answers");
+    assert_eq!(status.down, [NodeId::node(3)], "it is believed to be down");
     assert!(!said.iter().any(|parcel| is_move(&parcel.message)));
     cluster.restart(NodeId::node(3));
     run(&mut cluster, 60);
-    assert_eq!(rolls(&mut cluster), before);
+    assert_eq!(member_lists(&mut cluster), before);
 }
 
 /// §4.8.1: the node that serves an administrator's request "writes the membership change and its time of issue to persistent store".
@@ -46,8 +42,8 @@ fn a_change_that_was_accepted_outlives_its_node() {
     cluster.crash(NodeId::node(1));
     cluster.restart(NodeId::node(1));
     run(&mut cluster, 20);
-    for (node, roster) in rolls(&mut cluster) {
-        assert_eq!(roster.nodes().len(), 4, "as {node} sees it");
+    for (node, member_list) in member_lists(&mut cluster) {
+        assert_eq!(member_list.nodes().len(), 4, "as {node} sees it");
     }
 }
 
@@ -65,12 +61,12 @@ fn every_node_learns_of_a_change_in_the_end() {
         cluster.settle();
         cluster.bag.clear();
     }
-    let cut_off = enrolled(&mut cluster, NodeId::node(3), None).expect("n3 answers");
+    let cut_off = ask_for_members(&mut cluster, NodeId::node(3), None).expect("n3 answers");
     assert_eq!(cut_off.roll.number, 0, "it has heard of nothing");
     run(&mut cluster, 20);
     let members = MemberList::of((1..=3).map(NodeId::node)).after("+n4".parse().unwrap());
-    for (node, roster) in rolls(&mut cluster) {
-        assert_eq!(roster, members, "as {node} sees it");
+    for (node, member_list) in member_lists(&mut cluster) {
+        assert_eq!(member_list, members, "as {node} sees it");
     }
 }
 
@@ -81,7 +77,7 @@ fn every_node_learns_of_a_change_in_the_end() {
 fn two_that_join_know_of_each_other() {
     let mut cluster = cluster(3, 2, "fixed");
     write(&mut cluster);
-    let refused = enrolled(&mut cluster, NodeId::node(2), Some("+n5"));
+    let refused = ask_for_members(&mut cluster, NodeId::node(2), Some("+n5"));
     assert!(
         refused.unwrap_err().contains("send the request to it"),
         "two keep the roll"
@@ -90,8 +86,8 @@ fn two_that_join_know_of_each_other() {
         begin(&mut cluster, change);
         run(&mut cluster, 20);
     }
-    for (node, roster) in rolls(&mut cluster) {
-        assert_eq!(roster.nodes().len(), 5, "as {node} sees it");
+    for (node, member_list) in member_lists(&mut cluster) {
+        assert_eq!(member_list.nodes().len(), 5, "as {node} sees it");
     }
 }
 
@@ -111,8 +107,8 @@ fn every_node_learns_of_crashes_and_returns_by_gossip() {
             }
             run(&mut cluster, 120);
             for node in [1, 2, 3, 5].map(NodeId::node) {
-                let enrolled = enrolled(&mut cluster, node, None).expect("it answers");
-                assert_eq!(enrolled.down, expected, "{kind}: as {node} sees it");
+                let status = ask_for_members(&mut cluster, node, None).expect("it answers");
+                assert_eq!(status.down, expected, "{kind}: as {node} sees it");
             }
         }
     }
@@ -125,12 +121,12 @@ fn every_node_learns_of_crashes_and_returns_by_gossip() {
 fn keys_go_to_who_joins_and_back_from_who_leaves() {
     let mut cluster = cluster(5, 1, "fixed");
     write(&mut cluster);
-    let mut roster = MemberList::of((1..=5).map(NodeId::node));
+    let mut member_list = MemberList::of((1..=5).map(NodeId::node));
     for change in ["+n6", "-n6", "+n6", "-n2"] {
         begin(&mut cluster, change);
         run(&mut cluster, 20);
-        roster = roster.after(change.parse().unwrap());
-        let ring = partitioner_of(&cluster.config, &roster).expect("it can be laid out");
+        member_list = member_list.after(change.parse().unwrap());
+        let ring = partitioner_of(&cluster.config, &member_list).expect("it can be laid out");
         for (number, key) in (1_000..).zip(keys()) {
             let replicas = ring.preference(key.as_bytes(), 3);
             for node in (1..=6).map(NodeId::node) {
@@ -138,7 +134,7 @@ fn keys_go_to_who_joins_and_back_from_who_leaves() {
                 assert_eq!(holds, replicas.contains(&node), "{change}: {key} at {node}");
             }
             let read = get(operation(number), &key, None);
-            let read = ask(&mut cluster, roster.nodes()[0], read);
+            let read = ask(&mut cluster, member_list.nodes()[0], read);
             assert_eq!(values(&read), ["value"], "{change}: {key}");
         }
     }
@@ -203,32 +199,34 @@ fn keys() -> impl Iterator<Item = String> {
 }
 
 fn begin(cluster: &mut Cluster, change: &str) {
-    if let Err(reason) = enrolled(cluster, NodeId::node(1), Some(change)) {
+    if let Err(reason) = ask_for_members(cluster, NodeId::node(1), Some(change)) {
         panic!("{change} is refused: {reason}");
     }
 }
 
 /// Asks a node for the member list, or for a membership change.
-fn enrolled(
+fn ask_for_members(
     cluster: &mut Cluster,
     node: NodeId,
     change: Option<&str>,
 ) -> Result<MembershipStatus, String> {
     let change = change.map(|change| change.parse::<MembershipChange>().expect("it is a change"));
     let outputs = cluster.handle(node, Input::Enrol(CallId(0), change));
-    let enrolled = outputs.into_iter().find_map(|output| match output {
-        Output::Enrolled(_, enrolled) => Some(enrolled),
+    let status = outputs.into_iter().find_map(|output| match output {
+        Output::Enrolled(_, status) => Some(status),
         Output::Reply(..) | Output::Send(..) | Output::Note(_) => None,
     });
-    let enrolled = enrolled.expect("it is answered at once");
-    enrolled.map_or_else(|refusal| Err(refusal.message.into_owned()), |it| Ok(*it))
+    let status = status.expect("it is answered at once");
+    status.map_or_else(|refusal| Err(refusal.message.into_owned()), |it| Ok(*it))
 }
 
 /// Each node's view of the members. No change may be in progress.
-fn rolls(cluster: &mut Cluster) -> BTreeMap<NodeId, MemberList> {
+fn member_lists(cluster: &mut Cluster) -> BTreeMap<NodeId, MemberList> {
     let ids = cluster.ids();
     let seen = |node| {
-        let members_config = enrolled(cluster, node, None).expect("it answers").roll;
+        let members_config = ask_for_members(cluster, node, None)
+            .expect("it answers")
+            .roll;
         assert_eq!(members_config.under_way, None, "as {node} sees it");
         (node, members_config.roster)
     };

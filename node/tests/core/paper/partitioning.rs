@@ -90,8 +90,8 @@ fn many_tokens_spread_load_better_than_one() {
 fn what_a_node_had_is_dispersed_over_all_others_and_comes_back_from_all() {
     const NODES: u16 = 8;
     let receivers = |tokens: u32| {
-        let owners_of = |roster: &MemberList| {
-            let ring = laid_out("token-ring", json!({ "tokens": tokens }), 3, roster);
+        let owners_of = |member_list: &MemberList| {
+            let ring = laid_out("token-ring", json!({ "tokens": tokens }), 3, member_list);
             keys()
                 .map(|key| ring.preference(&key, 1)[0])
                 .collect::<Vec<_>>()
@@ -126,12 +126,12 @@ fn what_a_node_had_is_dispersed_over_all_others_and_comes_back_from_all() {
 fn of_fixed_partitions_every_node_has_its_share_whatever_the_history() {
     const PARTITIONS: usize = 37;
     let history = "+n1 +n2 +n3 +n4 +n5 -n2 +n6 n1>n7 +n8 +n2 -n7 -n4 +n9";
-    let mut roster = MemberList::default();
+    let mut member_list = MemberList::default();
     for change in history.split(' ') {
-        roster = roster.after(change.parse().unwrap());
+        member_list = member_list.after(change.parse().unwrap());
         let options = json!({ "partitions": PARTITIONS });
-        let ring = laid_out("fixed-partitions", options, 5, &roster);
-        let nodes = roster.nodes().len();
+        let ring = laid_out("fixed-partitions", options, 5, &member_list);
+        let nodes = member_list.nodes().len();
         // Use one key from each partition to find the partition's preference list.
         let place = |key: &[u8]| (((md5(key) >> 64) * PARTITIONS as u128) >> 64) as usize;
         let lists: BTreeMap<usize, _> = keys()
@@ -225,19 +225,19 @@ fn partitioner(
     seed: u64,
     nodes: u16,
 ) -> Box<dyn Partitioner> {
-    let roster = MemberList::of((1..=nodes).map(NodeId::node));
-    laid_out(kind, options, seed, &roster)
+    let member_list = MemberList::of((1..=nodes).map(NodeId::node));
+    laid_out(kind, options, seed, &member_list)
 }
 
 fn laid_out(
     kind: &str,
     options: serde_json::Value,
     seed: u64,
-    roster: &MemberList,
+    member_list: &MemberList,
 ) -> Box<dyn Partitioner> {
     let entry = find("partitioner", partitioner::ENTRIES, kind).expect(kind);
     let options = options.as_object().expect("options are a table");
-    (entry.build)(options, seed, roster).expect("it builds")
+    (entry.build)(options, seed, member_list).expect("it builds")
 }
 
 fn keys() -> impl Iterator<Item = Vec<u8>> {

@@ -17,7 +17,7 @@ use tidemark_replica::request::CallId;
 /// require no synchronization". If this fails, equal replicas exchange more than their roots.
 #[test]
 fn equal_replicas_say_the_hashes_of_their_roots_and_no_more() {
-    let mut cluster = swept(3);
+    let mut cluster = with_anti_entropy(3);
     write(&mut cluster, 100);
     cluster.settle();
     let said = run(&mut cluster);
@@ -40,7 +40,7 @@ fn equal_replicas_say_the_hashes_of_their_roots_and_no_more() {
 /// if all did.
 #[test]
 fn only_branches_that_differ_are_gone_into() {
-    let mut cluster = swept(2);
+    let mut cluster = with_anti_entropy(2);
     write(&mut cluster, 500);
     cluster.settle();
     cluster.ask(
@@ -52,7 +52,7 @@ fn only_branches_that_differ_are_gone_into() {
     let (mut hashes, mut values) = (0, 0);
     for Parcel { message, .. } in &said {
         match message {
-            // The node that started the sweep sends its values as repairs.
+            // The node that started the exchange sends its values as repairs.
             Message::Repair(_) => values += 1,
             _ => match body(message) {
                 Body::Hashes(asked) if asked.level > 0 => hashes += asked.hashes.len(),
@@ -61,7 +61,7 @@ fn only_branches_that_differ_are_gone_into() {
             },
         }
     }
-    // One path from root to leaf, with FANOUT hashes per level. Both replicas may have started a sweep.
+    // One path from root to leaf, with FANOUT hashes per level. Both replicas may have started an exchange.
     let levels = LEAVES.ilog(FANOUT);
     let of_a_path = (FANOUT * levels) as usize;
     assert!((1..=2 * of_a_path).contains(&hashes), "{hashes} hashes");
@@ -75,7 +75,7 @@ fn only_branches_that_differ_are_gone_into() {
 #[test]
 fn nodes_compare_what_they_host_in_common() {
     const NODES: u16 = 6;
-    let mut cluster = swept(NODES);
+    let mut cluster = with_anti_entropy(NODES);
     for number in 0..60 {
         let key = format!("key {number}");
         let holder = cluster.replicas(&key, 3)[number as usize % 3];
@@ -104,13 +104,13 @@ fn nodes_compare_what_they_host_in_common() {
 /// If this fails, trees keep using the old ranges, and the new replicas do not converge.
 #[test]
 fn trees_are_recalculated_when_key_ranges_change() {
-    let mut cluster = swept(4);
+    let mut cluster = with_anti_entropy(4);
     let joiner = NodeId::node(5);
     let change = format!("+{joiner}").parse().expect("it is a change");
     cluster.handle(NodeId::node(1), Input::Enrol(CallId(1), Some(change)));
     run(&mut cluster);
-    let roster = MemberList::of((1..=5).map(NodeId::node));
-    let ring = partitioner_of(&cluster.config, &roster).expect("it can be laid out");
+    let member_list = MemberList::of((1..=5).map(NodeId::node));
+    let ring = partitioner_of(&cluster.config, &member_list).expect("it can be laid out");
     for number in 0..60 {
         let key = format!("key {number}");
         let holder = ring.preference(key.as_bytes(), 3)[0];
@@ -129,8 +129,8 @@ fn trees_are_recalculated_when_key_ranges_change() {
     assert!(of_joiner.count() > 10, "the ranges did not change");
 }
 
-/// A cluster that sweeps, with W = 1 and up to three replicas a key.
-fn swept(nodes: u16) -> Cluster {
+/// A cluster that runs anti-entropy, with W = 1 and up to three replicas a key.
+fn with_anti_entropy(nodes: u16) -> Cluster {
     let shape = Shape {
         nodes,
         gateways: 0,
@@ -140,10 +140,10 @@ fn swept(nodes: u16) -> Cluster {
     };
     let mut config = config(shape, json!({}), &[]);
     config.spares = vec![NodeId::node(nodes + 1)];
-    let mut sweep = choice_of("anti-entropy");
+    let mut anti_entropy = choice_of("anti-entropy");
     let options = json!({ "leaves": LEAVES, "fanout": FANOUT, "period": "100ms" });
-    sweep.options = options.as_object().cloned().expect("it is a table");
-    config.repair = vec![sweep];
+    anti_entropy.options = options.as_object().cloned().expect("it is a table");
+    config.repair = vec![anti_entropy];
     Cluster::new(config)
 }
 
@@ -177,7 +177,7 @@ fn run(cluster: &mut Cluster) -> Vec<Parcel> {
 
 fn body(message: &Message) -> &Body {
     match message {
-        Message::Sweep(sweep) => sweep.body.as_ref().expect("it says something"),
+        Message::Sweep(envelope) => envelope.body.as_ref().expect("it says something"),
         other => panic!("only sweeps are sent: {other:?}"),
     }
 }

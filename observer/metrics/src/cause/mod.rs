@@ -157,6 +157,7 @@ pub enum RepairMechanism {
     /// Hinted handoff delivered the write.
     Hint,
     /// Anti-entropy copied the write from another replica.
+    // `Sweep` is the stored and released name for anti-entropy.
     Sweep,
     /// The key was handed over to the replica, or the replica pulled it.
     HandOver,

@@ -63,8 +63,8 @@ pub(crate) fn law<S: Strategy>(
         failure_persistence: None,
         ..Config::with_cases(cases)
     };
-    let chance = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
-    let result = TestRunner::new_with_rng(config, chance).run(strategy, law);
+    let rng = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
+    let result = TestRunner::new_with_rng(config, rng).run(strategy, law);
     result.unwrap_or_else(|error| panic!("{error}"));
 }
 

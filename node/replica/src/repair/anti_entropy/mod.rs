@@ -414,7 +414,8 @@ fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Repair>, O
     Ok(Box::new(AntiEntropy {
         shape,
         options,
-        rng: identity.chance("sweep"),
+        // The label seeds the generator, so another one would change every simulated run.
+        rng: identity.rng("sweep"),
         exchanges_started: 0,
         next_exchange_at: Duration::ZERO,
         exchange: None,

@@ -105,7 +105,7 @@ impl LogReplication {
                 options,
                 tokens,
                 election,
-                rng: identity.chance("elections"),
+                rng: identity.rng("elections"),
                 directory: PartitionDirectory::default(),
                 replies: Vec::new(),
                 damaged: Vec::new(),

@@ -22,7 +22,7 @@ pub(super) type RelayAssignments = BTreeMap<NodeId, NodeId>;
 impl RelaySelector {
     pub(super) fn new(identity: NodeIdentity) -> Self {
         Self {
-            rng: identity.chance("relays"),
+            rng: identity.rng("relays"),
         }
     }
 

@@ -1,4 +1,4 @@
-//! A sweep between two on-disk nodes: a test-sized version of `examples/sweep.rs`.
+//! Anti-entropy between two on-disk nodes: a test-sized version of `examples/anti_entropy.rs`.
 
 #[path = "harness/pair.rs"]
 mod pair;
@@ -7,9 +7,9 @@ use pair::{Pair, formula, name};
 use std::collections::BTreeSet;
 use tidemark_replica::local_store::merkle;
 
-/// If this fails, an on-disk sweep compares the wrong keys, sends values that the peer already has, or leaves differences behind.
+/// If this fails, anti-entropy on disk compares the wrong keys, sends values that the peer already has, or leaves differences behind.
 #[test]
-fn a_sweep_of_what_is_on_disk_compares_by_the_formula_and_sends_what_differs() {
+fn anti_entropy_of_what_is_on_disk_compares_by_the_formula_and_sends_what_differs() {
     let folder = tempfile::tempdir().unwrap();
     // The second life must rebuild the hashes from the first life's data.
     for life in 1..=2 {
@@ -23,21 +23,21 @@ fn a_sweep_of_what_is_on_disk_compares_by_the_formula_and_sends_what_differs() {
         pair.differ(differing.iter().copied(), 100);
         assert!(differing.iter().all(|key| !pair.agree(*key)));
 
-        let swept = pair.sweep();
+        let cost = pair.run_anti_entropy();
         let tree = merkle::TreeShape::new(LEAVES, 32).unwrap();
         let leaves: BTreeSet<u32> = differing.iter().map(|key| tree.leaf(&name(*key))).collect();
         let in_them = (0..KEYS).filter(|key| leaves.contains(&tree.leaf(&name(*key))));
-        assert_eq!(swept.compared, in_them.count() as u64);
+        assert_eq!(cost.compared, in_them.count() as u64);
         let expected = formula(KEYS, DIFFERING, LEAVES);
-        let off = (swept.compared as f64 / expected - 1.0).abs();
+        let off = (cost.compared as f64 / expected - 1.0).abs();
         assert!(
             off < 0.15,
             "{} keys were compared, {expected} by the formula",
-            swept.compared
+            cost.compared
         );
         assert!(
-            swept.values.iter().all(|values| *values <= DIFFERING),
-            "{swept:?}"
+            cost.values.iter().all(|values| *values <= DIFFERING),
+            "{cost:?}"
         );
         assert!((0..KEYS).all(|key| pair.agree(key)), "they differ still");
     }

@@ -1,7 +1,7 @@
 //! Measures the cost of anti-entropy between two on-disk nodes. Writes many keys to both and overwrites some on one node only. Prints how
 //! many keys anti-entropy compares and sends, the formula's prediction, and the nodes' combined resident memory.
 //!
-//! `cargo run --release -p tidemark-node --example sweep [KEYS] [VALUE_BYTES] [DIFFERING]`; the default is a million keys with 100-byte
+//! `cargo run --release -p tidemark-node --example anti_entropy [KEYS] [VALUE_BYTES] [DIFFERING]`; the default is a million keys with 100-byte
 //! values, of which 100 differ.
 
 #![expect(clippy::disallowed_methods, reason = "a measurement reads the clock")]
@@ -41,7 +41,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             .collect();
         pair.differ(differ.iter().copied(), value_bytes);
         let began = Instant::now();
-        let exchange = pair.sweep();
+        let exchange = pair.run_anti_entropy();
         println!(
             "{leaves} leaves, {differing} keys differ: {} keys compared, {:.0} by the formula; {} values sent one way, {} the other: \
              {:.1?}; {}",
