@@ -18,7 +18,7 @@ pub(super) fn check_changes(trial: &TrialRun<'_>) -> CheckResult {
     let mut changes: Vec<&FaultSpan> = Vec::new();
     for event in &trial.events {
         if let Event::Fault(span) = event
-            && span.is_change_of_members()
+            && span.is_membership_change()
         {
             // A change can be reported more than once, and its last report counts.
             changes.retain(|other| !other.is_same(span));

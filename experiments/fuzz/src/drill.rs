@@ -218,9 +218,9 @@ impl Drill<'_> {
             {
                 break;
             }
-            self.simulation.take_events(1);
+            self.simulation.handle_events(1);
         }
-        self.simulation.take_events(self.rng.up_to(12) - 1);
+        self.simulation.handle_events(self.rng.up_to(12) - 1);
     }
 
     /// Waits for the failure detector. Returns true if all live members come to believe that the dead members are down.

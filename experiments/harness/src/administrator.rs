@@ -46,7 +46,7 @@ pub struct MembershipAdmin {
     /// How long to wait for an answer.
     retry: Duration,
     /// Changes that have begun or ended and were not reported yet.
-    news: Vec<FaultSpan>,
+    reports: Vec<FaultSpan>,
 }
 
 /// The change that the administrator is working on.
@@ -85,7 +85,7 @@ impl MembershipAdmin {
             next_node: 0,
             requests_sent: 0,
             retry,
-            news: Vec::new(),
+            reports: Vec::new(),
         }
     }
 
@@ -108,7 +108,7 @@ impl MembershipAdmin {
         if self.current.is_none()
             && let Some(step) = self.waiting.pop_front_if(|step| step.at <= now)
         {
-            self.news
+            self.reports
                 .push(change_span(&step, now, FaultSpan::OPEN, None));
             self.current = Some(ActiveChange {
                 step,
@@ -132,8 +132,8 @@ impl MembershipAdmin {
     }
 
     /// Returns the changes that have begun or ended since the last call.
-    pub fn news(&mut self) -> Vec<FaultSpan> {
-        std::mem::take(&mut self.news)
+    pub fn take_reports(&mut self) -> Vec<FaultSpan> {
+        std::mem::take(&mut self.reports)
     }
 
     /// Handles the answer to the request with this number. Returns the next request to send, if there is one. An answer to any request but
@@ -239,7 +239,7 @@ impl MembershipAdmin {
         for step in std::mem::take(&mut self.waiting) {
             if step.at <= now {
                 let failure = Some("not begun when the run ended");
-                self.news.push(change_span(&step, step.at, now, failure));
+                self.reports.push(change_span(&step, step.at, now, failure));
             }
         }
     }
@@ -288,7 +288,7 @@ impl MembershipAdmin {
             "" => outcome.to_owned(),
             reason => format!("{outcome}: {reason}"),
         });
-        self.news
+        self.reports
             .push(change_span(&step, began_at, now, failure_text.as_deref()));
     }
 }

@@ -19,7 +19,7 @@ use tidemark_history::{CLOCKS, Correction, FILES};
 use tidemark_metrics::oracle::Oracle;
 use tidemark_plan::Plan;
 use tidemark_stats::literal;
-use tidemark_support::limited::{OF_RESULTS, read_at_most};
+use tidemark_support::limited::{MAX_RESULT_BYTES, read_at_most};
 
 /// The content of `manifest.json`: everything needed to repeat the run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -166,7 +166,8 @@ impl RunDir {
     /// Reads a JSON file of the folder. Fails if the file exceeds the size limit for results.
     pub fn read_json<T: DeserializeOwned>(&self, name: &str) -> anyhow::Result<T> {
         let path = self.path.join(name);
-        let bytes = read_at_most(&path, OF_RESULTS).with_context(|| path.display().to_string())?;
+        let bytes =
+            read_at_most(&path, MAX_RESULT_BYTES).with_context(|| path.display().to_string())?;
         serde_json::from_slice(&bytes).with_context(|| path.display().to_string())
     }
 

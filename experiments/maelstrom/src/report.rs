@@ -14,7 +14,7 @@ use std::path::Path;
 use tidemark_core::span::Span;
 use tidemark_real::programs::TimeMode;
 use tidemark_report::pages::{document_with, figure};
-use tidemark_report::plot::{render_requests, render_seen};
+use tidemark_report::plot::{render_requests, render_visibility_curve};
 use tidemark_report::table::table;
 use tidemark_results::exit;
 use tidemark_stats::words::{counted, number};
@@ -86,7 +86,7 @@ pub(crate) fn write(
     });
     let curve = figures
         .as_ref()
-        .and_then(|figures| render_seen(figures.curve()));
+        .and_then(|figures| render_visibility_curve(figures.curve()));
     let plots = Vec::from_iter(curve.into_iter().chain(render_requests(&timeline.requests)));
     let body = html! {
         header {

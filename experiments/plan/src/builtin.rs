@@ -8,7 +8,7 @@ use tidemark_support::bundle::{plan_names, plans};
 use tidemark_support::diagnostic::error::meant;
 use tidemark_support::diagnostic::source::{Source, SourceKind};
 use tidemark_support::diagnostic::{MissingPlan, source};
-use tidemark_support::limited::{OF_RESULTS, read_at_most};
+use tidemark_support::limited::{MAX_RESULT_BYTES, read_at_most};
 
 /// The names of the built-in plans, each with its question.
 pub fn builtin() -> impl Iterator<Item = (&'static str, String)> {
@@ -79,7 +79,7 @@ fn similar_plan(plan: &str) -> Option<String> {
 
 /// Reads the name and the text of the plan from a result's manifest. The text has every default as it was when the plan ran.
 fn read_recorded_plan(manifest: &Path) -> std::io::Result<(String, String)> {
-    let manifest: Value = serde_json::from_slice(&read_at_most(manifest, OF_RESULTS)?)?;
+    let manifest: Value = serde_json::from_slice(&read_at_most(manifest, MAX_RESULT_BYTES)?)?;
     // A sweep keeps its name inside, and its back-ends in the plan.
     let name = manifest
         .get("name")
@@ -105,7 +105,7 @@ fn read_recorded_plan(manifest: &Path) -> std::io::Result<(String, String)> {
 
 /// The Python sources stored in the results folder `plan`; `None` if `plan` is not a folder of results.
 pub(super) fn stored_sources(plan: &str) -> Option<ProtocolSources> {
-    let manifest = read_at_most(&Path::new(plan).join(MANIFEST), OF_RESULTS).ok()?;
+    let manifest = read_at_most(&Path::new(plan).join(MANIFEST), MAX_RESULT_BYTES).ok()?;
     let manifest = serde_json::from_slice(&manifest).ok()?;
     Some(ProtocolSources::of_manifest(&manifest).unwrap_or_default())
 }

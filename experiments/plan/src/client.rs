@@ -131,7 +131,7 @@ impl ClientOptions {
 
     /// How long a client avoids a node that has failed; `None` without failover.
     #[must_use]
-    pub fn avoids_for(&self) -> Option<Span> {
+    pub fn failback_delay(&self) -> Option<Span> {
         self.failover
             .then(|| self.failback_after.unwrap_or(Span(Duration::from_secs(1))))
     }
@@ -143,7 +143,7 @@ impl ClientOptions {
             stage.duration = stage.duration.scaled(scale);
             stage.target /= scale;
         }
-        self.failback_after = self.avoids_for().map(|span| span.scaled(scale));
+        self.failback_after = self.failback_delay().map(|span| span.scaled(scale));
         for span in [&mut self.timeout, &mut self.backoff] {
             *span = span.scaled(scale);
         }

@@ -8,7 +8,7 @@ use tidemark_core::span::Span;
 use tidemark_metrics::figure::{FAULTS, THE_FAULT};
 use tidemark_metrics::figures::WHOLE;
 use tidemark_metrics::observe::Window;
-use tidemark_metrics::timeline::MOST_BINS;
+use tidemark_metrics::timeline::MAX_BINS;
 use tidemark_network::selector::check_name;
 use tidemark_support::diagnostic::error::PlanError;
 
@@ -52,7 +52,7 @@ impl NamedPhase {
 
 /// Returns the first mistake in the plan's `time_step` and `[[phase]]` tables. `fault_names` lists the names of a plan's faults.
 pub(super) fn check(plan: &Plan, fault_names: fn(&Plan) -> Vec<String>) -> Option<PlanError> {
-    let shortest_step = Span(plan.duration.0 / MOST_BINS as u32);
+    let shortest_step = Span(plan.duration.0 / MAX_BINS as u32);
     if let Some(step) = plan
         .time_step
         .filter(|step| *step < shortest_step || step.0 + plan.warmup.0 > plan.duration.0)
@@ -60,7 +60,7 @@ pub(super) fn check(plan: &Plan, fault_names: fn(&Plan) -> Vec<String>) -> Optio
         return Some(PlanError::new(
             at("time_step"),
             format!(
-                "time_step is {step}, but a run has at least one and at most {MOST_BINS} points; choose from {shortest_step} to the length of the load"
+                "time_step is {step}, but a run has at least one and at most {MAX_BINS} points; choose from {shortest_step} to the length of the load"
             ),
         ));
     }

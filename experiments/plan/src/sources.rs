@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
 use tidemark_core::registry::Options;
-use tidemark_support::limited::{OF_RESULTS, read_at_most};
+use tidemark_support::limited::{MAX_RESULT_BYTES, read_at_most};
 use toml::Value as Toml;
 
 /// The source code of Python protocols. Maps each path under which a plan names a protocol to its modules, each as `[name, file,
@@ -85,7 +85,7 @@ impl ProtocolSources {
     /// The first source file whose contents on disk differ from its stored copy.
     pub(super) fn edited(&self) -> Option<&str> {
         self.0.values().flatten().find_map(|[_, file, stored]| {
-            let on_disk = read_at_most(Path::new(file), OF_RESULTS).ok()?;
+            let on_disk = read_at_most(Path::new(file), MAX_RESULT_BYTES).ok()?;
             on_disk
                 .into_iter()
                 .map(char::from)

@@ -324,7 +324,7 @@ impl Cluster {
     /// Checks on all processes. Records and returns the nodes that have died, and restarts the observer if it has died. Fails if the
     /// network or a client program no longer works.
     #[doc(hidden)]
-    pub fn look_after(&mut self) -> anyhow::Result<Vec<(NodeId, ExitStatus)>> {
+    pub fn check_processes(&mut self) -> anyhow::Result<Vec<(NodeId, ExitStatus)>> {
         let dead = self.note_deaths();
         self.check_commands();
         self.wiring.check()?;
@@ -335,8 +335,8 @@ impl Cluster {
         Ok(dead)
     }
 
-    /// Returns how the run ended. If the network has died since the last [`look_after`](Self::look_after), that is the error, unless the
-    /// run was interrupted.
+    /// Returns how the run ended. If the network has died since the last [`check_processes`](Self::check_processes), that is the error,
+    /// unless the run was interrupted.
     pub(super) fn outcome(
         &mut self,
         ended: anyhow::Result<Milestone>,

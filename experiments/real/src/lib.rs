@@ -212,7 +212,7 @@ fn execute(
             if run.progress.is_stopped() {
                 return Ok(Milestone::Interrupted);
             }
-            cluster.look_after().class(ErrorClass::Process)?;
+            cluster.check_processes().class(ErrorClass::Process)?;
             live_faults.steer(run, cluster)?;
             if let Some(final_reader) = final_reader {
                 final_reader.poll_until_equal();

@@ -111,7 +111,7 @@ impl MembershipDriver {
 
     /// Records the membership changes that the administrator has to report, as fault events.
     fn report_changes(&mut self) {
-        for span in self.administrator.news() {
+        for span in self.administrator.take_reports() {
             (self.note)(Event::Fault(Box::new(span)));
         }
     }

@@ -20,7 +20,7 @@ use tidemark_checker::causal::CausalReport;
 use tidemark_checker::recording::format::{Format, NilMeaning, Options, ParsedHistory};
 use tidemark_checker::recording::{Recording, Value, format};
 use tidemark_checker::{
-    Budget, Model, Report, SearchResult, UnknownReason, Verdict, causal, check_and_tell,
+    Budget, Model, Report, SearchResult, UnknownReason, Verdict, causal, check_with_callback,
 };
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::figures::{SummaryRow, WHOLE};
@@ -75,14 +75,14 @@ pub struct CheckResult {
 
 /// Reads a history and checks it.
 pub fn execute(request: &CheckOptions) -> anyhow::Result<CheckResult> {
-    carry_out_and_tell(request, Options::default(), &mut |_| {
+    execute_with_callback(request, Options::default(), &mut |_| {
         ControlFlow::Continue(())
     })
 }
 
 /// Like [`execute`], but calls `first_broken` with a description of the first non-linearizable key as soon as it is found. If that call
 /// returns `Break`, the remaining keys are not checked.
-pub fn carry_out_and_tell(
+pub fn execute_with_callback(
     request: &CheckOptions,
     options: Options,
     first_broken: &mut dyn FnMut(&str) -> ControlFlow<()>,
@@ -116,7 +116,7 @@ pub fn carry_out_and_tell(
     let mut broken = |key: &str, finding: &SearchResult| {
         *answer.get_or_insert_with(|| first_broken(&text::broken(recording, key, finding)))
     };
-    let report = check_and_tell(
+    let report = check_with_callback(
         recording,
         reading.ordered.as_ref(),
         &model,

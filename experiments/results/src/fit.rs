@@ -2,7 +2,7 @@
 
 mod file;
 
-pub use file::warn_of;
+pub use file::warn_of_doubts;
 
 use crate::prediction::legs::latencies;
 use crate::record::RunFolder;

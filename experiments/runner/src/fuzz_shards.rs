@@ -31,7 +31,7 @@ pub fn sharded(request: &FuzzOptions) -> anyhow::Result<ShardsManifest> {
 
 /// Tries the seeds of a shard that are still missing. Returns the folder of the shards, the corpus of everything that this shard has
 /// tried, and the failing seeds that this call found.
-pub fn hunt_shard(
+pub fn search_shard(
     request: &FuzzOptions,
     shard: Shard,
     progress: &Progress,

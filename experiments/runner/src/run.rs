@@ -39,7 +39,7 @@ use tidemark_plan::{BackendChoice, Cell, Plan, Sweep, UnresolvedPlan};
 use tidemark_report::style::ColourMode;
 use tidemark_report::summary::Verbosity;
 use tidemark_results::exit;
-use tidemark_results::fit::warn_of;
+use tidemark_results::fit::warn_of_doubts;
 use tidemark_results::prediction::quorums;
 use tidemark_results::record::{RunFolder, SweepManifest, point_latest};
 use tidemark_support::shard::Shard;
@@ -135,7 +135,7 @@ enum RunOrSweep {
 fn planned(request: &RunOptions) -> anyhow::Result<RunOrSweep> {
     let draft = UnresolvedPlan::read(&request.plan, &request.sets())?;
     for (file, column) in draft.latencies() {
-        warn_of(&file, &column);
+        warn_of_doubts(&file, &column);
     }
     if let Some(warning) = draft.source_warning() {
         eprintln!("warning: {}", escaped(&warning));

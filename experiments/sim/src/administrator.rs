@@ -32,7 +32,7 @@ impl World {
 
     /// Records the membership changes that have begun or ended, and sets the administrator's next alarm.
     pub(super) fn follow_administrator(&mut self) {
-        for span in self.administrator.news() {
+        for span in self.administrator.take_reports() {
             self.record(Event::Fault(Box::new(span)));
         }
         let Some(due) = self.administrator.next_due() else {

@@ -17,7 +17,7 @@ impl World {
     }
 
     /// After the end of the run, handles the next `count` events of the queue.
-    pub(super) fn take_events(&mut self, count: usize) {
+    pub(super) fn handle_events(&mut self, count: usize) {
         let mut remaining = 0..count;
         self.run_while(|_| remaining.next().is_some());
     }

@@ -294,9 +294,12 @@ impl World {
             } else {
                 0
             };
-            let fate =
-                self.network
-                    .fate_again(self.now, lost.lane, (lost.k, lost.retransmissions), size);
+            let fate = self.network.retransmission_fate(
+                self.now,
+                lost.lane,
+                (lost.k, lost.retransmissions),
+                size,
+            );
             let Some(delay) = intact_delay(&fate) else {
                 break;
             };

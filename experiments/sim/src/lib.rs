@@ -171,8 +171,8 @@ impl Simulation {
 
     /// After the end of the run, handles the next `count` simulator events. Unlike [`Self::wait`], this can stop between events of the
     /// same time.
-    pub fn take_events(&mut self, count: usize) {
-        self.world.take_events(count);
+    pub fn handle_events(&mut self, count: usize) {
+        self.world.handle_events(count);
     }
 
     /// After the end of the run, has a client read a key and write it back. Returns its operations in the order in which they ended.

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 use tidemark_checker::recording::format::{self, NilMeaning, Options, PairMeaning};
 use tidemark_checker::{Verdict, model};
-use tidemark_results::check::{CheckOptions, ExtraMetrics, carry_out_and_tell};
+use tidemark_results::check::{CheckOptions, ExtraMetrics, execute_with_callback};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::terminal::{escaped, print};
 
@@ -83,7 +83,7 @@ fn check_history(arguments: Arguments) -> anyhow::Result<ExitCode> {
             ExtraMetrics::Scores
         },
     };
-    let checked = carry_out_and_tell(&request, options, &mut |broken| {
+    let checked = execute_with_callback(&request, options, &mut |broken| {
         if arguments.fail_fast {
             return ControlFlow::Break(());
         }

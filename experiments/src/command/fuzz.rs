@@ -13,7 +13,7 @@ use tidemark_plan::backends::SIM;
 use tidemark_plan::{UnresolvedPlan, load};
 use tidemark_results::exit;
 use tidemark_runner::fault_search::{FAMILIES, SearchedPlan, search};
-use tidemark_runner::fuzz_shards::hunt_shard;
+use tidemark_runner::fuzz_shards::search_shard;
 use tidemark_runner::run::{stopped_by_ctrlc, style};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::program::{program, quoted};
@@ -145,7 +145,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let (shards, corpus, failing_seeds) = match arguments.shard {
         Some(shard) => {
             let (shards, corpus, failing_seeds) =
-                hunt_shard(&arguments.request(), shard, &progress)?;
+                search_shard(&arguments.request(), shard, &progress)?;
             (Some(shards), corpus, failing_seeds)
         }
         None => {

@@ -48,7 +48,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     };
     match results_folder_if_running(&run) {
         _ if !goals.is_empty() || !report.is_empty() => {
-            super::run::warn_of(goals);
+            super::run::warn_of_doubts(goals);
             judge(&run, goals, report, (format, verbosity))?;
         }
         Some(out) => print_figures_so_far(&run, &out, format)?,

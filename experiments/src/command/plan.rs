@@ -14,7 +14,7 @@ use tidemark_plan::starter::starter;
 use tidemark_plan::text::{explained, outline};
 use tidemark_plan::workload::unhonoured;
 use tidemark_plan::{Sweep, UnresolvedPlan, advice, schema};
-use tidemark_results::fit::warn_of;
+use tidemark_results::fit::warn_of_doubts;
 use tidemark_runner::run::DEFAULT_BACKEND;
 use tidemark_stats::words::counted;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
@@ -110,7 +110,7 @@ fn check(arguments: &PlanArguments) -> anyhow::Result<()> {
     for (file, column) in draft.latencies() {
         text += &escaped(&format!("{file}: {}", column.describe()));
         text.push('\n');
-        warn_of(&file, &column);
+        warn_of_doubts(&file, &column);
     }
     if sweep.varies() {
         text += &variations(&sweep);

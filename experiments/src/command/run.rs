@@ -128,7 +128,7 @@ impl Arguments {
             goals,
             ..
         } = self;
-        warn_of(goals);
+        warn_of_doubts(goals);
         let sets = [
             (!axes.is_empty()).then(|| SweepAxis::set(axes)),
             seeds.map(|count| format!("vary.seed.count={count}")),
@@ -167,7 +167,7 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
 }
 
 /// Prints a warning for each goal that may not mean what it seems to.
-pub(super) fn warn_of(goals: &[Goal]) {
+pub(super) fn warn_of_doubts(goals: &[Goal]) {
     for warning in goals.iter().filter_map(Goal::warning) {
         eprintln!("tidemark: {}", escaped(&warning));
     }

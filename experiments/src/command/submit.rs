@@ -118,7 +118,7 @@ pub(super) fn execute(arguments: Arguments) -> anyhow::Result<ExitCode> {
         }
         return Ok(ExitCode::SUCCESS);
     }
-    if job.see_through(scheduler, &*stopped_by_ctrlc()?)? {
+    if job.submit_and_wait(scheduler, &*stopped_by_ctrlc()?)? {
         merge(&[job.shards], &work.out, work.format)
     } else {
         Ok(ErrorClass::Interrupted.into())

@@ -58,7 +58,7 @@ impl Administrator {
 
     /// Returns the changes that have begun or ended since the last call.
     pub fn news(&mut self) -> Vec<FaultSpan> {
-        released(self.0.news())
+        released(self.0.take_reports())
     }
 
     /// Takes the answer to a question; returns the next question, if there is one.

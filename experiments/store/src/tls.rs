@@ -79,7 +79,7 @@ pub struct AddressTls {
     /// The name that the server's certificate must have, in place of the host.
     pub name: Option<String>,
     /// True if the host name is not checked when the user has named the authority, as in the store's own client.
-    pub spares_name: bool,
+    pub skips_name_check: bool,
 }
 
 /// How strictly a client insists on TLS, from weakest to strongest. The names are those of `sslmode` in Postgres.
@@ -144,7 +144,7 @@ impl AddressTls {
             // Anybody can get a certificate for some name from the system's authorities.
             (_, None) => CertificateVerifier::system(),
             (mode, Some(file)) => {
-                let checks_name = mode == TlsMode::VerifyFull && !self.spares_name;
+                let checks_name = mode == TlsMode::VerifyFull && !self.skips_name_check;
                 CertificateVerifier::named(load_certificates(file)?, checks_name)
             }
         };

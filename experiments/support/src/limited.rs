@@ -33,4 +33,4 @@ fn too_long(max_bytes: u64) -> io::Error {
 }
 
 /// The size limit in bytes for a run's manifest, or a file of figures.
-pub const OF_RESULTS: u64 = 512 << 20;
+pub const MAX_RESULT_BYTES: u64 = 512 << 20;

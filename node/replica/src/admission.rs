@@ -216,7 +216,7 @@ impl BackgroundThrottle {
             self.postponed_since = None;
             return None;
         }
-        Some(now + PUT_OFF)
+        Some(now + POSTPONE_FOR)
     }
 }
 
@@ -225,7 +225,7 @@ const QUEUES_PER_REQUEST: u32 = 3;
 /// The limit on unanswered requests is lifted when it reaches this value.
 const LIFT_LIMIT_AT: u64 = 10_000;
 /// How long a postponed step waits before it is tried again.
-pub(crate) const PUT_OFF: Duration = Duration::from_millis(20);
+pub(crate) const POSTPONE_FOR: Duration = Duration::from_millis(20);
 
 #[cfg(test)]
 mod tests {

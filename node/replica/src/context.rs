@@ -153,7 +153,7 @@ impl Context<'_> {
         }
 
         // If the cluster removes dead members by itself, the plan does not say who the members are. So the event must carry them.
-        let recorded_config = if self.view.heals {
+        let recorded_config = if self.view.removes_dead_members {
             encoded
         } else {
             Bytes::new()

@@ -42,7 +42,7 @@ pub struct Limits {
     pub queue: u32,
     /// How many bytes of each value the history keeps for calls that are made by hand; 0 keeps none. A generated load records no values.
     #[serde(skip_serializing_if = "is_usual")]
-    #[schemars(range(max = RecordedValue::MOST_BYTES), extend("default" = RECORDED_VALUE_BYTES))]
+    #[schemars(range(max = RecordedValue::MAX_BYTES), extend("default" = RECORDED_VALUE_BYTES))]
     pub recorded_value_bytes: u32,
     /// How much memory a node uses for the connections of clients and peers.
     pub connections: ConnectionLimits,

@@ -72,7 +72,7 @@ fn on_store(
 
     // A late write may bring back a key that this node has given away in a membership change. The hand-over must then clean up again.
     if store.hint_for.is_none() {
-        handover.came(context, &store.key, store.roll);
+        handover.on_key_received(context, &store.key, store.roll);
     }
 }
 
@@ -131,7 +131,7 @@ fn on_repair(
 
     // A repair does not say which membership configuration its sender used, so it may be as old as the first.
     let oldest_members_version = 0;
-    handover.came(context, &repair.key, oldest_members_version);
+    handover.on_key_received(context, &repair.key, oldest_members_version);
 }
 
 /// Stores a hint that another node has kept for this one, and tells the sender that it may forget the hint (Dynamo §4.6).
@@ -145,7 +145,7 @@ fn on_hint_delivered(
     // The sender uses an old membership configuration. With the current one, it can find the nodes that hold the key.
     if !context.is_holder(context.id, &hint.key) {
         context.record_refusal(operation, NOT_A_HOLDER);
-        return handover::send_progress(context, from);
+        return handover::send_config(context, from);
     }
     // The sender keeps the hint, and readdresses it in the next step of the membership change.
     if handover.has_handed_over(context, &hint.key) {
@@ -171,7 +171,7 @@ fn on_hint_delivered(
         confirm_hint(context, from, hint);
         // A hand-over in progress must offer the key to its new holders again. That is done only for a stored hint: a refused one comes
         // again and again, and would keep the hand-over from ending.
-        handover.missed(context, &hint.key);
+        handover.on_hint_received(context, &hint.key);
     }
 }
 
@@ -296,7 +296,7 @@ fn check_members_version(
         "{coordinator} uses membership view {members_version}, but the current one is {current}"
     );
     context.record_refusal(operation, reason.clone());
-    handover::send_progress(context, coordinator);
+    handover::send_config(context, coordinator);
     Err(Refusal::new(StatusCode::Unavailable, reason))
 }
 

@@ -31,7 +31,7 @@ pub struct ClusterView {
     /// The nodes that are suspected or believed to be down.
     doubted_peers: BTreeMap<NodeId, PeerStatus>,
     /// True if dead members are removed automatically, and join again if they return.
-    pub(crate) heals: bool,
+    pub(crate) removes_dead_members: bool,
     /// True if this node must keep a key that it no longer replicates until the key's replicas have it. A node that took itself for the
     /// whole cluster may have the only copy.
     pub(crate) offers_strays: bool,
@@ -83,7 +83,7 @@ impl ClusterView {
             gateways,
             build_partitioner: build,
             doubted_peers: BTreeMap::new(),
-            heals: false,
+            removes_dead_members: false,
             offers_strays: false,
             unreachable: BTreeSet::new(),
             dead: BTreeSet::new(),
@@ -222,7 +222,7 @@ impl ClusterView {
 
     /// The nodes to which a leaving node can pass its hint for `replica`, best first: that replica itself, then the fallbacks that reads
     /// ask, then the other replicas. All are believed to be up.
-    pub(crate) fn hint_takers(&self, replica: NodeId, key: &[u8], n: usize) -> PreferenceList {
+    pub(crate) fn hint_recipients(&self, replica: NodeId, key: &[u8], n: usize) -> PreferenceList {
         let mut takers = self.preference(key, self.coming.len());
         // Move the replicas behind the fallbacks, and then `replica` to the front. The sort is stable.
         let replica_count = n.min(takers.len());

@@ -1,4 +1,5 @@
-//! Disks fill up while nodes store writes, hints, epochs and membership configurations. Clients must get an error, and no acknowledged write may be lost.
+//! Disks fill up while nodes store writes, hints, epochs and membership configurations. Clients must get an error, and no acknowledged
+//! write may be lost.
 
 use crate::harness::{Cluster, Shape, choice_of, config, get, put, replies};
 use bytes::Bytes;

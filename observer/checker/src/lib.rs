@@ -43,7 +43,7 @@ pub fn check(
     model: &Model,
     budget: &mut Budget<'_>,
 ) -> Result<Report, ModelError> {
-    check_and_tell(recording, None, model, budget, &mut |_, _| {
+    check_with_callback(recording, None, model, budget, &mut |_, _| {
         ControlFlow::Continue(())
     })
 }
@@ -53,7 +53,7 @@ pub fn check(
 ///
 /// `ordered` is a copy of the recording whose times also order operations with equal times. If it is given, the verdicts come from it,
 /// and the scores from the true times in `recording`.
-pub fn check_and_tell(
+pub fn check_with_callback(
     recording: &Recording,
     ordered: Option<&Recording>,
     model: &Model,

@@ -155,7 +155,7 @@ const STEPS_PER_OPERATION: u64 = 16;
 mod tests {
     use super::*;
     use crate::recording::{Call, RecordedOperation, TimeBase, Value};
-    use crate::{Report, UnknownReason, check_and_tell, search};
+    use crate::{Report, UnknownReason, check_with_callback, search};
     use std::ops::ControlFlow;
     use tidemark_core::event::Outcome;
 
@@ -203,7 +203,7 @@ mod tests {
         let mut is_over = || polls.next().is_none();
         let mut budget = Budget::new(usize::MAX, &mut is_over);
         let mut violated_keys = Vec::new();
-        let report = check_and_tell(
+        let report = check_with_callback(
             &recording(keys),
             None,
             &register(),

@@ -187,7 +187,7 @@ fn fault_span(row: &mut Row<'_>) -> Result<Event, HistoryError> {
                 has_failed,
             },
             // Tables of earlier formats have no columns for the targets, so they are taken from the description.
-            None => FaultTargets::of_words(kind, about),
+            None => FaultTargets::from_description(kind, about),
         },
         name: row.text(const { Column::of(FAULTS, "name") })?.to_owned(),
         kind: kind.to_owned(),

@@ -149,7 +149,7 @@ pub const FILE: &str = "timeline.json";
 /// The current version of the file format.
 pub const FORMAT: u32 = 1;
 /// The maximum number of bins into which a plan may divide its load.
-pub const MOST_BINS: usize = 2_000;
+pub const MAX_BINS: usize = 2_000;
 /// The figures about operations. An operation counts in the bin in which it began.
 pub const OF_LOAD: [&str; 9] = [
     "stale",

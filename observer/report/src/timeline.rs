@@ -13,7 +13,7 @@ use std::time::Duration;
 use tidemark_core::event::Operation;
 use tidemark_core::id::OperationId;
 use tidemark_history::{HistoryError, Key, OperationReader};
-use tidemark_metrics::metric::MOST_KEPT;
+use tidemark_metrics::metric::MAX_TRACKED;
 
 /// The script that draws a [`Timeline`].
 pub const SCRIPT: &str = include_str!("timeline.js");
@@ -100,7 +100,7 @@ impl Timeline {
             .map(|(key, _)| key.clone())
             .zip(0..)
             .collect();
-        timeline.is_cut = stale_reads.len() >= MOST_KEPT;
+        timeline.is_cut = stale_reads.len() >= MAX_TRACKED;
 
         // If `stale.csv` was cut off, stop at its last read: later stale reads would be counted as fresh.
         while let Some(operation) = operations.next().transpose()?

@@ -4,7 +4,7 @@ mod cases;
 mod mapping;
 
 pub use cases::{NumericAxis, axis_named, axis_title, case_title, cases_named};
-pub use mapping::{AxisMapping, Geometry, MOST_SERIES};
+pub use mapping::{AxisMapping, Geometry, MAX_SERIES};
 
 use crate::SweepFacts;
 use serde::{Deserialize, Deserializer};

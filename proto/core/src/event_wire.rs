@@ -417,7 +417,8 @@ impl From<wire::SeenFault> for FaultSpan {
             })
         });
         Self {
-            targets: targets.unwrap_or_else(|| FaultTargets::of_words(&seen.kind, &seen.about)),
+            targets: targets
+                .unwrap_or_else(|| FaultTargets::from_description(&seen.kind, &seen.about)),
             name: seen.name,
             kind: seen.kind,
             from: Duration::from_nanos(seen.from_ns),

@@ -167,7 +167,7 @@ impl Released for FaultSpan {
 
     fn into_open(self) -> Self::Open {
         Self::Open {
-            targets: FaultTargets::of_words(&self.kind, &self.about),
+            targets: FaultTargets::from_description(&self.kind, &self.about),
             name: self.name,
             kind: self.kind,
             from: self.from,
@@ -204,7 +204,7 @@ impl FaultSpan {
 
     /// Returns `true` for a membership change, which is not undone at its end.
     pub fn is_change_of_members(&self) -> bool {
-        self.to_open().is_change_of_members()
+        self.to_open().is_membership_change()
     }
 
     /// Returns the start and end of the fault, or of the series that it is part of.

@@ -67,7 +67,7 @@ pub(super) fn read(url: &Url) -> Result<Vec<Address>, String> {
             cert: file(&["cert", "sslcertfile"]),
             key: file(&["key", "sslkeyfile"]),
             name: get(&["sni"]),
-            spares_name: is(&["sslcheckhostname"])? != Some(true),
+            skips_name_check: is(&["sslcheckhostname"])? != Some(true),
             ..AddressTls::default()
         },
         options: options

@@ -21,7 +21,7 @@ impl Failover {
     /// Creates the circuit breakers; `None` if clients do not fail over.
     pub(super) fn of(options: &ClientOptions) -> Option<Self> {
         Some(Self {
-            pause: options.avoids_for()?.0,
+            pause: options.failback_delay()?.0,
             timeout: options.timeout.0,
             avoided: BTreeMap::new(),
         })

@@ -23,7 +23,7 @@ impl RunDir {
     }
 
     /// Publishes the faults that people have added and that are in force. Without any, there is no file.
-    pub fn write_by_hand(&self, faults: &[Fault]) -> anyhow::Result<()> {
+    pub fn write_manual_faults(&self, faults: &[Fault]) -> anyhow::Result<()> {
         self.write_json(BY_HAND, &faults)?;
         if faults.is_empty() {
             fs::remove_file(self.path.join(BY_HAND))?;

@@ -96,7 +96,7 @@ impl FaultTable {
             .collect();
         if !expired.is_empty() {
             self.plan.fault = self.standing().map(|active| active.fault.clone()).collect();
-            self.folder.write_by_hand(&self.plan.fault)?;
+            self.folder.write_manual_faults(&self.plan.fault)?;
         }
         for fault in expired {
             fault.conclude(target)?;
@@ -121,7 +121,7 @@ impl FaultTable {
     /// Gives the network the plan's faults and the manual ones, and saves the manual ones in the run's folder.
     pub(super) fn load(&self, target: &mut dyn FaultTarget) -> anyhow::Result<()> {
         target.set_faults([&self.planned[..], &self.plan.fault].concat())?;
-        self.folder.write_by_hand(&self.plan.fault)
+        self.folder.write_manual_faults(&self.plan.fault)
     }
 
     /// Parses and checks a fault that begins now, and adds it to the table without applying it. `up` lists the nodes that are up.

@@ -83,7 +83,7 @@ impl<'a> Supervisor<'a> {
                 }
                 None => {}
             }
-            for (node, status) in self.cluster.look_after()? {
+            for (node, status) in self.cluster.check_processes()? {
                 eprintln!("{node} died: {status}; `{}` starts it again", self.heal);
             }
             self.faults.expire(self.cluster)?;
@@ -206,7 +206,7 @@ impl<'a> Supervisor<'a> {
                     let waited = STARTUP_TIMEOUT.as_secs();
                     failed.insert(id, format!("it has not answered for {waited} s"));
                 }
-                let died = self.cluster.look_after()?.into_iter();
+                let died = self.cluster.check_processes()?.into_iter();
                 failed.extend(died.map(|(id, status)| (id, status.to_string())));
                 self.cluster.wait_until(self.now() + RETRY_INTERVAL);
             }

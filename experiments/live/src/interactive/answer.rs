@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 use tidemark_core::event::{OperationKind, Outcome};
 use tidemark_core::id::{Actor, NodeId, OperationId};
 use tidemark_core::time::Timestamp;
-use tidemark_replica::datatype::read_dated;
+use tidemark_replica::datatype::read_with_expiry;
 use tidemark_replica::request::{Answer, Refusal, Reply, ReturnedVersion, StatusCode, Update};
 use tidemark_support::name::{origin, short};
 
@@ -244,7 +244,7 @@ fn version_lines(answer: &Answer, length: ValueTruncation) -> Vec<String> {
         operation: String,
     }
     let to_row = |version: &ReturnedVersion| {
-        let value = read_dated([&version.value], Timestamp(0)).pop();
+        let value = read_with_expiry([&version.value], Timestamp(0)).pop();
         Row {
             value: value.map_or_else(|| "empty".to_owned(), |value| held_text(&value, length)),
             clock: clock_text(&version.clock),

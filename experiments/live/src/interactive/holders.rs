@@ -102,7 +102,7 @@ struct MembershipRow {
 impl MembershipRow {
     /// The membership change in this row, if it is complete.
     fn change(&self) -> Option<MembershipChange> {
-        let targets = FaultTargets::of_words(&self.kind, &self.about);
+        let targets = FaultTargets::from_description(&self.kind, &self.about);
         if targets.has_failed || self.until_ns >= nanoseconds(FaultSpan::OPEN) {
             return None;
         }

@@ -51,7 +51,7 @@ pub(super) fn decoded(answer: &Answer) -> Vec<ExpiringValue> {
         return Vec::new();
     }
     // The coordinator has already dropped expired values.
-    datatype::read_dated(values, Timestamp(0))
+    datatype::read_with_expiry(values, Timestamp(0))
 }
 
 /// A value on one line, like `set {a, b}, expires in 9.5s`.

@@ -9,7 +9,7 @@ use std::cell::Cell;
 use std::time::Duration;
 use tidemark_core::event::Outcome;
 use tidemark_real::programs::message::{Message, clipped, is_definite, text};
-use tidemark_real::programs::mistakes::{is_meant_for, is_unsupported, refused_init, stray};
+use tidemark_real::programs::mistakes::{is_meant_for, is_unsupported, refused_init_error, stray};
 
 impl Clients<'_> {
     /// Handles a message from `node` to a client. Returns the id of the request that it answers, if that request is still open.
@@ -56,7 +56,9 @@ impl Clients<'_> {
         let is_ok = text(&body, "type").strip_suffix("_ok") == Some(&kind);
         let entry = &mut self.history[operation];
         match (is_ok, entry.stage) {
-            (false, TestPhase::Setup) if kind == "init" => return Err(refused_init(node, line)),
+            (false, TestPhase::Setup) if kind == "init" => {
+                return Err(refused_init_error(node, line));
+            }
             (false, TestPhase::Setup) => {
                 return Err(anyhow!(mistake(&format!(
                     "Expected the type \"{kind}_ok\".{}",

@@ -2,7 +2,7 @@
 
 use super::host::{HostEvent, HostOptions, ProgramHost, TimeMode};
 use super::message::text;
-use super::mistakes::{refused_init, stray};
+use super::mistakes::{refused_init_error, stray};
 use super::{INIT, RUNNER, init};
 use crate::program::Command;
 use anyhow::{anyhow, bail};
@@ -56,7 +56,7 @@ pub fn introduce(
                 let body = post.message.fields();
                 match (dest, text(&body, "type")) {
                     (RUNNER, "init_ok") => promises = Some(claimed_promises(&body)),
-                    (RUNNER, _) => return Err(refused_init(&post.from, &post.line)),
+                    (RUNNER, _) => return Err(refused_init_error(&post.from, &post.line)),
                     _ => bail!(stray(&post.from, &post.line, (dest, &body), (RUNNER, INIT))),
                 }
                 // Wait a moment for the node to report that it is idle. A node without lockstep never does.

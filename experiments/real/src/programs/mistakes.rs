@@ -103,7 +103,7 @@ pub fn is_unsupported(body: &Value) -> bool {
 
 /// The error for an answer to `init` that is not `init_ok`.
 #[must_use]
-pub fn refused_init(node: &str, line: &str) -> anyhow::Error {
+pub fn refused_init_error(node: &str, line: &str) -> anyhow::Error {
     anyhow!(
         "{node} answered \"init\" with {}\nExpected a body with \"type\": \"init_ok\".",
         clipped(line)

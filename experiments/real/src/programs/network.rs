@@ -2,7 +2,7 @@
 
 use super::host::{Envelope, OutgoingMessage};
 use super::message::text;
-use super::mistakes::refused_init;
+use super::mistakes::refused_init_error;
 use super::{RUNNER, ScheduledEvent, World};
 use serde_json::Value;
 use std::time::Duration;
@@ -107,7 +107,7 @@ impl World<'_> {
         if post.message.dest == RUNNER {
             // At the start, a node that is still not ready after answering the runner has not said `init_ok`.
             if self.host.now().is_zero() && index.is_some_and(|index| !self.host.is_ready(index)) {
-                return Err(refused_init(&post.from, &post.line));
+                return Err(refused_init_error(&post.from, &post.line));
             }
             self.on_final_read_answer(&body);
             return Ok(());

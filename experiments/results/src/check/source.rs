@@ -79,7 +79,7 @@ fn read_run(
             run_format.name
         );
     }
-    options.fit_a_run().map_err(anyhow::Error::msg)?;
+    options.check_for_run().map_err(anyhow::Error::msg)?;
     let (folder, record) = RunFolder::open(path)?;
     Ok(HistorySource {
         path: path.to_owned(),

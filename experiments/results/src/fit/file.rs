@@ -45,7 +45,7 @@ pub(super) fn columns(text: &str) -> anyhow::Result<(Vec<(String, InputLatencies
             };
             columns.push((part.to_owned(), given));
             description += &format!("{path}: {}\n", escaped(&column.describe()));
-            warn_of(path, &column);
+            warn_of_doubts(path, &column);
         }
         anyhow::Ok((columns, description))
     };
@@ -53,7 +53,7 @@ pub(super) fn columns(text: &str) -> anyhow::Result<(Vec<(String, InputLatencies
 }
 
 /// Prints a warning for each doubt about how a column of `file` was interpreted.
-pub fn warn_of(file: &str, column: &LatencyColumn) {
+pub fn warn_of_doubts(file: &str, column: &LatencyColumn) {
     for doubt in column.doubts() {
         eprintln!("tidemark: {}", escaped(&format!("{file}: {doubt}")));
     }

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Mutex;
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::figures::Figures;
-use tidemark_report::pages::{page, page_of_lag};
+use tidemark_report::pages::{page, read_only_page};
 use tidemark_report::plot::{
     CLOCK_DISTANCE_FILE, Plot, missing_letters, render, render_clock_distance,
 };
@@ -66,7 +66,7 @@ impl RunFolder {
         folder.write_verdict(verdict)?;
         folder.write(
             "report.html",
-            page_of_lag(question, (verdict, servers), replay),
+            read_only_page(question, (verdict, servers), replay),
         )?;
         point_latest(out, folder.path());
         Ok(folder)

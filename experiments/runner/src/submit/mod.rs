@@ -88,7 +88,7 @@ impl Job {
     }
 
     /// Submits the missing shards unless the job is already queued, and waits for it. Returns `false` if the wait was interrupted.
-    pub fn see_through(
+    pub fn submit_and_wait(
         &self,
         scheduler: &dyn JobScheduler,
         progress: &Progress,

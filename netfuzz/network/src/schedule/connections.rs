@@ -80,7 +80,7 @@ impl Network {
     }
 
     /// Returns the fate of message `k` when TCP retransmits it. `attempt` counts from 1, and each attempt has its own random draws.
-    pub fn fate_again(
+    pub fn retransmission_fate(
         &mut self,
         at: Duration,
         lane: LaneId,

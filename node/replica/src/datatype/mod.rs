@@ -107,7 +107,7 @@ pub fn read<'a>(values: impl IntoIterator<Item = &'a Bytes>, wall: Timestamp) ->
 }
 
 /// Decodes the siblings of a key like [`read`], but keeps expiries exact even beyond the year 2554.
-pub fn read_dated<'a>(
+pub fn read_with_expiry<'a>(
     values: impl IntoIterator<Item = &'a Bytes>,
     wall: Timestamp,
 ) -> Vec<ExpiringValue> {

@@ -11,7 +11,7 @@
 //! A ring that heals itself always needs a majority of its members. But once a member counts as dead, it no longer waits for the others
 //! that are down, even if they are a quorum or more. Otherwise, it would never heal while nodes keep dying.
 
-use super::{ChangeRefusal, HandoverOptions, send_progress};
+use super::{ChangeRefusal, HandoverOptions, send_config};
 use crate::context::Context;
 use crate::membership_config::MembershipConfig;
 use crate::partitioner::MembershipChange;
@@ -145,7 +145,7 @@ impl ChangeCoordinator {
             Some(context.now.elapsed + options.retry.0)
         };
         for node in unfinished {
-            send_progress(context, node);
+            send_config(context, node);
         }
     }
 
@@ -388,7 +388,8 @@ pub(super) fn may_skip_absent_members(context: &Context<'_>) -> bool {
     // A ring that heals itself would never remove a dead member if it waited while more nodes keep dying.
     let has_dead_member = !view.dead.is_empty();
     // Such a ring needs a majority instead, or both sides of a partition would remove each other.
-    (are_fewer_than_a_quorum || has_dead_member) && (!view.heals || view.has_majority())
+    (are_fewer_than_a_quorum || has_dead_member)
+        && (!view.removes_dead_members || view.has_majority())
 }
 
 /// All other nodes and gateways, members or not.

@@ -1,6 +1,6 @@
 //! Handles the messages of a membership change: configurations, progress reports, and keys that move.
 
-use super::{Handover, receiver, send_progress, transfer};
+use super::{Handover, receiver, send_config, transfer};
 use crate::context::Context;
 use crate::membership_config::MembershipConfig;
 use tidemark_core::id::{NodeId, OperationId};
@@ -43,7 +43,7 @@ impl Handover {
         }
         let own_number = context.view.members_config().number;
         if peer_config.number < own_number {
-            send_progress(context, from);
+            send_config(context, from);
             return;
         }
         if peer_config.number > own_number {
@@ -75,11 +75,11 @@ impl Handover {
         let sender_config = transfer::config_number_of(&batch);
         // The sender drops a stray key once it is acknowledged, so both nodes must agree on where the key belongs.
         if context.view.offers_strays && sender_config != context.view.members_config().number {
-            send_progress(context, from);
+            send_config(context, from);
             return;
         }
         for entry in &batch.keys {
-            self.came(context, &entry.key, sender_config);
+            self.on_key_received(context, &entry.key, sender_config);
         }
         receiver::receive(context, from, batch);
     }

@@ -165,7 +165,7 @@ impl Handover {
 
     /// Called after a hint for `key` was delivered to this node. Offers the key to its new holders again, because the hint's sender did
     /// not send it to them.
-    pub(crate) fn missed(&mut self, context: &mut Context<'_>, key: &bytes::Bytes) {
+    pub(crate) fn on_hint_received(&mut self, context: &mut Context<'_>, key: &bytes::Bytes) {
         if let Some(transfer) = &mut self.transfer {
             transfer.offer_again(context, key);
         }
@@ -183,7 +183,7 @@ impl Handover {
 
     /// Called when a peer has sent a key under the configuration numbered `sender_config`. If the message is so late that this node no
     /// longer owns the key, the node gets rid of the key again. A forgotten copy could later bring back deleted versions.
-    pub(crate) fn came(
+    pub(crate) fn on_key_received(
         &mut self,
         context: &mut Context<'_>,
         key: &bytes::Bytes,
@@ -350,7 +350,7 @@ impl Handover {
         if let Some(registrar) = coordinator::registrar(context)
             && registrar != context.id
         {
-            send_progress(context, registrar);
+            send_config(context, registrar);
         }
     }
 
@@ -463,7 +463,7 @@ fn older_writes_have_ended(context: &Context<'_>) -> bool {
 }
 
 /// Sends this node's membership configuration to another node. That node answers with its progress, or with a newer configuration.
-pub(crate) fn send_progress(context: &mut Context<'_>, to: NodeId) {
+pub(crate) fn send_config(context: &mut Context<'_>, to: NodeId) {
     let encoded_config = context.view.members_config().to_bytes().into();
     context.send(
         to,

@@ -17,7 +17,7 @@ pub(super) fn skippable_holders(context: &Context<'_>) -> BTreeSet<NodeId> {
         .collect();
     // In two cases, only the nodes that an operator has named are skipped: if too many are absent for reads to be safe, and in a ring
     // that heals itself. Such a ring removes a dead member anyway, and has its own rule until then (`abandon_dead_recipients`).
-    if view.heals || skippable.len() > max_skipped(context) {
+    if view.removes_dead_members || skippable.len() > max_skipped(context) {
         skippable.retain(|node| view.members_config().without().contains(node));
     }
     skippable
@@ -48,7 +48,7 @@ pub(super) fn recipients(
             .iter()
             .filter(|node| !old_holders.contains(node));
         gainers.copied().collect()
-    } else if view.offers_strays && !view.heals && view.is_leaving(own_id) {
+    } else if view.offers_strays && !view.removes_dead_members && view.is_leaving(own_id) {
         // This node may be erased after its leave, so its strays cannot wait until then.
         new_holders.to_vec()
     } else {

@@ -29,7 +29,7 @@ pub struct HintStore {
     /// The total size of the hints.
     bytes: u64,
     /// While a hint is being readdressed to other nodes: its size. The hint is about to be removed, so its room counts as free.
-    pub(crate) leaving: Option<u64>,
+    pub(crate) readdressed_bytes: Option<u64>,
 }
 
 /// The versions of one key that are kept for one node.
@@ -149,7 +149,7 @@ impl HintStore {
             count -= 1;
             bytes -= bytes_of(key, &replaced.versions);
         }
-        if let Some(leaving_bytes) = self.leaving {
+        if let Some(leaving_bytes) = self.readdressed_bytes {
             count -= 1;
             bytes -= leaving_bytes;
         }

@@ -371,7 +371,7 @@ fn recipient_of_hint(context: &Context<'_>, replica: NodeId, key: &[u8], timeout
     if !context.is_departing() {
         return replica;
     }
-    let candidates = context.view.hint_takers(replica, key, context.replicas);
+    let candidates = context.view.hint_recipients(replica, key, context.replicas);
     if candidates.is_empty() {
         return replica;
     }
@@ -382,14 +382,14 @@ fn recipient_of_hint(context: &Context<'_>, replica: NodeId, key: &[u8], timeout
 /// keeps the old hint, if no new one could be stored.
 fn readdress(context: &mut Context<'_>, former_replica: NodeId, key: &Bytes, hint: &Hint) -> bool {
     // The old hint's space counts as free meanwhile. Otherwise, a hint that takes the last slot could never be readdressed.
-    context.local_store.hints.leaving = Some(bytes_of(key, &hint.versions));
+    context.local_store.hints.readdressed_bytes = Some(bytes_of(key, &hint.versions));
     let (old_holders, new_holders) = context.view.holders(key, context.replicas);
     let mut is_any_stored = false;
     for replica in new_holders.unwrap_or(old_holders) {
         let store_result = context.store_as_fallback(replica, key, &hint.versions, hint.operation);
         is_any_stored |= store_result.is_ok();
     }
-    context.local_store.hints.leaving = None;
+    context.local_store.hints.readdressed_bytes = None;
     if is_any_stored {
         forget(context, former_replica, key, MaintenanceKind::HintPassedOn);
     }

@@ -223,7 +223,7 @@ impl Components<'_> {
             }
             // In a cluster that removes dead members, a node may be removed and join again within one period of the failure detector.
             // So the detector must learn of each new configuration at once.
-            if matches!(notification, Notification::Enrolled) && context.view.heals {
+            if matches!(notification, Notification::Enrolled) && context.view.removes_dead_members {
                 self.membership.admit(context);
             }
             for repair in self.repairs.iter_mut() {

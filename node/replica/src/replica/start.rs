@@ -271,8 +271,8 @@ fn initial_view(config: &Config, storage: &dyn Storage) -> Result<ClusterView, C
     .map_err(|reason| partitioner_error(config, reason))?;
 
     let options = config.replication.placement_options();
-    view.heals = config.membership.remove_after().is_some();
-    view.offers_strays |= view.heals;
+    view.removes_dead_members = config.membership.remove_after().is_some();
+    view.offers_strays |= view.removes_dead_members;
     view.sites = Sites::of(options);
     view.is_by_site = ReplicasPerSite::of(options).is_some();
     Ok(view)

@@ -5,7 +5,9 @@
 
 mod keyspace;
 
-use super::{Build, CorruptData, CrashSurvival, DiskFull, OF_RANGES, Storage, StorageError, place};
+use super::{
+    Build, CorruptData, CrashSurvival, DiskFull, RANGE_RECORD_PREFIX, Storage, StorageError, place,
+};
 use crate::durability::{Durability, SyncPolicy, default_interval};
 use crate::storage::sealed;
 use crate::versioning::Versions;
@@ -240,7 +242,7 @@ impl Storage for Lsm {
         self.check_room(value.as_ref())?;
         // Releases without ranges would misread this record, so the folder gets a format that they refuse. The engine's journal keeps
         // the order of writes, so the new format is durable no later than the record.
-        if name.starts_with(OF_RANGES)
+        if name.starts_with(RANGE_RECORD_PREFIX)
             && let Some(metadata) = self.metadata.take()
         {
             self.unwrap_or_fail(metadata.insert("format", FORMAT_OF_RANGES));

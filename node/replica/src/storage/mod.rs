@@ -141,7 +141,7 @@ pub const ENTRIES: &[Entry<Build>] = &[
 
 /// The name prefix of the records that a log strategy writes if it partitions keys into ranges. Releases without ranges would misread a
 /// storage that has such a record.
-pub(crate) const OF_RANGES: &[u8] = b"range ";
+pub(crate) const RANGE_RECORD_PREFIX: &[u8] = b"range ";
 /// [`Storage::rot`] damages one in this many keys.
 const KEYS_PER_ROTTEN_KEY: usize = 10;
 /// How many keys [`Storage::rot`] lists at once.

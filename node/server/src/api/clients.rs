@@ -121,7 +121,7 @@ fn decode_values(got: &mut wire::GetReply) {
     let values = got.versions.iter().map(|version| &version.value);
     if values.clone().any(|value| datatype::is_encoded(value)) {
         // The coordinator has already dropped expired values.
-        let decoded = datatype::read_dated(values, Timestamp(0));
+        let decoded = datatype::read_with_expiry(values, Timestamp(0));
         got.held = decoded.into_iter().map(Into::into).collect();
     }
 }

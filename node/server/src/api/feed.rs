@@ -271,7 +271,7 @@ fn wire_change(key: &[u8], value: Option<Bytes>, operation: OperationId) -> Feed
     let encoded = value.iter().filter(|value| datatype::is_encoded(value));
     FeedChange {
         key: String::from_utf8_lossy(key).into_owned(),
-        held: datatype::read_dated(encoded, Timestamp(0))
+        held: datatype::read_with_expiry(encoded, Timestamp(0))
             .pop()
             .map(Into::into),
         value,

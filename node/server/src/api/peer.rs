@@ -16,7 +16,7 @@ use tidemark_core::message::{CorruptMessage, Message, Method};
 use tidemark_core::status::status;
 use tidemark_core::wire::{self, Closed, StoredVersion, forward_reply, sweep};
 use tidemark_replica::limits::Limits;
-use tidemark_replica::replication::stream::STRETCH_BYTES;
+use tidemark_replica::replication::stream::MAX_BATCH_BYTES;
 use tokio::sync::watch;
 use tonic::body::Body;
 use tonic::codegen::http;
@@ -214,7 +214,7 @@ fn find_invalid_operation(message: &Message) -> Option<u64> {
 fn max_envelope_bytes(limits: &Limits) -> usize {
     let version = 2 * limits.value_bytes as usize + VERSION_OVERHEAD_BYTES;
     let siblings = version.saturating_mul(limits.siblings.max(1) as usize);
-    limits.key_bytes as usize + siblings.max(version + STRETCH_BYTES)
+    limits.key_bytes as usize + siblings.max(version + MAX_BATCH_BYTES)
 }
 
 /// The bytes allowed for each version, for a small clock and all other fields.

@@ -449,7 +449,7 @@ fn an_expiry_is_kept_however_far_away_it_is() {
             };
             held = [version].into_iter().collect();
         }
-        let read = datatype::read_dated(&held[0].value, wall).remove(0);
+        let read = datatype::read_with_expiry(&held[0].value, wall).remove(0);
         assert_eq!(read.held.value, Value::String("2".into()));
         assert_eq!(wire::Held::from(read).expires_unix_ms, Some(time_ms + 1));
     }

@@ -213,7 +213,7 @@ impl Evidence {
             }
             Event::Upkeep(upkeep) => self.upkeep(upkeep),
             Event::Fault(span) => {
-                self.has_moved_keys |= span.is_change_of_members();
+                self.has_moved_keys |= span.is_membership_change();
                 let mut known = self.faults.iter_mut();
                 match known.find(|known| known.is_same(span)) {
                     Some(known) => known.clone_from(span),

@@ -210,7 +210,10 @@ impl RunCoverage {
         };
         let held = |key: &_| run.holdings.versions(key);
         let mut all = Vec::new();
-        if run.judge.strange_keys(held) + run.judge.keys_with_unknown_replacements(held) > 0 {
+        if run.judge.keys_with_unknown_versions(held)
+            + run.judge.keys_with_unknown_replacements(held)
+            > 0
+        {
             all.push(unchecked(
                 "some keys could not be checked, because the history does not show which writes their values replaced".to_owned(),
                 "let only recorded clients write, and keep the values as they were written",

@@ -45,7 +45,10 @@ impl StalenessJudge {
     }
 
     /// Counts the keys of which the store holds a version whose write is unknown. `held` returns the stored versions of a key.
-    pub(crate) fn strange_keys(&self, held: impl Fn(&Bytes) -> Vec<OperationId>) -> u64 {
+    pub(crate) fn keys_with_unknown_versions(
+        &self,
+        held: impl Fn(&Bytes) -> Vec<OperationId>,
+    ) -> u64 {
         self.keys()
             .zip(0..)
             .filter(|(key, number)| self.resolve_versions(*number, &held(key)).has_unmatched)

@@ -49,7 +49,7 @@ impl NodeCounts {
         let changes = || {
             run.faults
                 .iter()
-                .filter(|fault| fault.is_change_of_members() && !fault.targets.has_failed)
+                .filter(|fault| fault.is_membership_change() && !fault.targets.has_failed)
         };
         let is_member = |node| {
             node <= run.nodes

@@ -111,7 +111,7 @@ impl Metric for FaultExposure {
                 let at = upkeep.at;
                 let spans = seen.phases.spans().iter();
                 let is_under_way =
-                    |span: &&FaultSpan| span.is_change_of_members() && in_force(span, at);
+                    |span: &&FaultSpan| span.is_membership_change() && in_force(span, at);
                 for span in spans.filter(is_under_way) {
                     self.fault(span).machines += 1;
                 }
@@ -160,7 +160,7 @@ impl FaultExposure {
         let vacuous = if span.fault_type() == FaultType::Command {
             // The effect of a command cannot be observed here. The runner says if one has failed.
             MaybeMeasured::Known(false)
-        } else if span.fault_type().is_machine_fault() || span.is_change_of_members() {
+        } else if span.fault_type().is_machine_fault() || span.is_membership_change() {
             MaybeMeasured::Known(affected.machines == 0)
         } else {
             messages.map(|count| *count == 0)

@@ -5,7 +5,7 @@
 //! Reference: A. Adya, “Weak consistency”, MIT 1999, §4.2 (G1a, aborted reads).
 
 use super::{
-    Definition, EventClass, MOST_KEPT, Metric, ObservedEvent, PerPhase, ReportSection, RunContext,
+    Definition, EventClass, MAX_TRACKED, Metric, ObservedEvent, PerPhase, ReportSection, RunContext,
 };
 use crate::figure::{FigureDefinition, Unit};
 use crate::figures::{EXAMPLES, Value};
@@ -92,7 +92,7 @@ impl FailedWritesRead {
 
     /// Counts `read` as having returned the failed `write`, unless the read is counted already.
     fn count(&mut self, read: OperationId, write: OperationId, place: PhaseAndBlock) {
-        if self.counted.len() == MOST_KEPT {
+        if self.counted.len() == MAX_TRACKED {
             self.left_out += 1;
             return;
         }

@@ -11,7 +11,7 @@
 //!
 //! Reference: K. Kingsbury, `jepsen.checker/set-full`, Jepsen 0.1.12 (2019).
 
-use super::{MOST_KEPT, Metric, ObservedEvent, RunContext};
+use super::{MAX_TRACKED, Metric, ObservedEvent, RunContext};
 use crate::figures::WriteLifecycle as Figures;
 use crate::tally::BlockCounts;
 use std::collections::{BTreeMap, BTreeSet};
@@ -176,7 +176,7 @@ impl Lifecycle {
 
         // Start or continue the record of every write that this read missed.
         for (id, finish) in missed {
-            if self.missed.len() == MOST_KEPT && !self.missed.contains_key(id) {
+            if self.missed.len() == MAX_TRACKED && !self.missed.contains_key(id) {
                 self.left_out += 1;
                 continue;
             }

@@ -6,7 +6,9 @@
 //!
 //! Reference: K. Kingsbury, Jepsen, `jepsen.checker/counter`, which uses the same two bounds.
 
-use super::{Definition, EventClass, MOST_KEPT, Metric, ObservedEvent, ReportSection, RunContext};
+use super::{
+    Definition, EventClass, MAX_TRACKED, Metric, ObservedEvent, ReportSection, RunContext,
+};
 use crate::figure::{FigureDefinition, Unit};
 use crate::figures::{EXAMPLES, Value};
 use crate::tally::{BlockCounts, shares};
@@ -72,7 +74,7 @@ impl Metric for LostIncrements {
             }
             (OperationKind::Get, _) | (_, Outcome::Failed) => {}
             (_, Outcome::Unknown) => key.possible += 1,
-            (_, Outcome::Ok) if self.kept >= MOST_KEPT => {
+            (_, Outcome::Ok) if self.kept >= MAX_TRACKED => {
                 key.possible += 1;
                 self.left_out += 1;
             }

@@ -77,7 +77,7 @@ impl Metric for MembershipChanges {
 
     fn observe(&mut self, seen: &ObservedEvent<'_>) {
         match seen.event {
-            Event::Fault(span) if span.is_change_of_members() => self.note_members(seen),
+            Event::Fault(span) if span.is_membership_change() => self.note_members(seen),
             Event::Upkeep(upkeep) if let Some(span) = unplanned_change(upkeep) => {
                 self.note_members(seen);
                 self.unplanned.push(UnplannedChange {
@@ -191,7 +191,7 @@ impl MembershipChanges {
 
     /// The planned and unplanned changes, in the order in which they began.
     fn changes<'a>(&'a self, run: &RunContext<'a>) -> Vec<Change<'a>> {
-        let planned = run.faults.iter().filter(|span| span.is_change_of_members());
+        let planned = run.faults.iter().filter(|span| span.is_membership_change());
         let mut changes: Vec<_> = planned
             .map(|span| Change {
                 span,
@@ -221,7 +221,7 @@ impl MembershipChanges {
         }
         let mut spans = seen.phases.spans().iter();
         let planned = spans
-            .rfind(|span| span.is_change_of_members() && span.from <= at && at <= span.until)?;
+            .rfind(|span| span.is_membership_change() && span.from <= at && at <= span.until)?;
         Some(planned.from)
     }
 }

@@ -81,7 +81,7 @@ pub(crate) trait Metric {
     /// Computes the figures from the events seen so far.
     fn report(&self, run: &RunContext<'_>) -> Self::Figures;
 
-    /// How many operations the metric had to ignore, because it was already tracking [`MOST_KEPT`] others.
+    /// How many operations the metric had to ignore, because it was already tracking [`MAX_TRACKED`] others.
     fn left_out(&self) -> u64 {
         0
     }
@@ -98,7 +98,7 @@ pub(crate) trait Metric {
 }
 
 /// The maximum number of operations that a metric tracks at once. It bounds the memory that a long run needs.
-pub const MOST_KEPT: usize = 1 << 20;
+pub const MAX_TRACKED: usize = 1 << 20;
 
 /// Describes a *plain* metric: one whose figures are simple shares, means or distributions.
 pub struct Definition {

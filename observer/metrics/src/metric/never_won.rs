@@ -3,7 +3,9 @@
 //! No replica ever reports the write as held, and when it returned, one of the replicas that answered it held a write that was
 //! complete before this one began. A write that lost to an overlapping one, or that no replica answered, does not count.
 
-use super::{Definition, EventClass, MOST_KEPT, Metric, ObservedEvent, ReportSection, RunContext};
+use super::{
+    Definition, EventClass, MAX_TRACKED, Metric, ObservedEvent, ReportSection, RunContext,
+};
 use crate::figure::{FigureDefinition, Unit};
 use crate::figures::Value;
 use crate::tally::{BlockCounts, shares};
@@ -47,7 +49,7 @@ impl NeverWinningWrites {
         if !write.answered.iter().flat_map(held).any(is_older) {
             return;
         }
-        if self.unheld.len() < MOST_KEPT {
+        if self.unheld.len() < MAX_TRACKED {
             self.unheld.insert(write.id, block);
         } else {
             self.left_out += 1;

@@ -15,7 +15,7 @@ use super::ObservedEvent;
 use super::availability::is_valid;
 use crate::judge::Verdict;
 use crate::phases::Window;
-use crate::timeline::MOST_BINS;
+use crate::timeline::MAX_BINS;
 use bytes::Bytes;
 use series::{Counts, Series};
 use std::collections::BTreeMap;
@@ -82,7 +82,7 @@ impl OverTime {
         Self {
             step_ns: nanoseconds(step.unwrap_or(default_step)).max(1),
             max_bins: if step.is_some() {
-                2 * MOST_BINS
+                2 * MAX_BINS
             } else {
                 DEFAULT_MAX_BINS
             },

@@ -6,7 +6,7 @@
 //!
 //! Reference: Du et al., “GentleRain”, SoCC 2014 (remote update visibility latency).
 
-use super::{MOST_KEPT, Metric, ObservedEvent, RunContext};
+use super::{MAX_TRACKED, Metric, ObservedEvent, RunContext};
 use crate::figure::{REMOTE_NEVER_VISIBLE, REMOTE_VISIBLE};
 use crate::figures::{MaybeMeasured, NamedValue, Value};
 use crate::judge::{ConflictModel, StalenessJudge};
@@ -83,7 +83,7 @@ impl RemoteVisibility {
             let mut replicas_in_site = replicas.filter(|node| self.sites.of(**node) == Some(site));
             if replicas_in_site.any(|node| shows(seen.judge, seen.holdings.held(*node), write.id)) {
                 self.times.add(0);
-            } else if self.awaited_count < MOST_KEPT {
+            } else if self.awaited_count < MAX_TRACKED {
                 self.awaited_count += 1;
                 self.awaited
                     .entry((number, site))

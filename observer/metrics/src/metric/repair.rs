@@ -5,7 +5,7 @@
 
 mod hints;
 
-use super::{MOST_KEPT, Metric, ObservedEvent, RunContext};
+use super::{MAX_TRACKED, Metric, ObservedEvent, RunContext};
 use crate::figures::{MaybeMeasured, RepairPath, Repairs};
 use hints::HintLedger;
 use std::time::Duration;
@@ -78,7 +78,7 @@ impl Metric for RepairTraffic {
                 at,
                 method: Method::Repair | Method::Handoff,
                 ..
-            } if self.is_healed && self.since_heal.len() < MOST_KEPT => self.since_heal.push(*at),
+            } if self.is_healed && self.since_heal.len() < MAX_TRACKED => self.since_heal.push(*at),
             Event::Fate(message_record) => {
                 let path = match seen.message.method {
                     Some(Method::Repair) => {

@@ -6,7 +6,7 @@
 //! Reference: A. Bouajjani et al., “On verifying causal consistency”, POPL 2017; J. Manson, W. Pugh, S. Adve, POPL 2005, for the term.
 
 use super::{
-    Definition, EventClass, MOST_KEPT, Metric, ObservedEvent, PerPhase, ReportSection, RunContext,
+    Definition, EventClass, MAX_TRACKED, Metric, ObservedEvent, PerPhase, ReportSection, RunContext,
 };
 use crate::figure::{FigureDefinition, Unit};
 use crate::figures::{EXAMPLES, Value};
@@ -76,7 +76,7 @@ impl Metric for ThinAirReads {
             if seen.judge.known(&read.key, *version) != WriteStatus::Nothing {
                 continue;
             }
-            if self.awaited.len() + self.future.len() >= MOST_KEPT {
+            if self.awaited.len() + self.future.len() >= MAX_TRACKED {
                 self.left_out += 1;
             } else {
                 let readers = self.awaited.entry((*version, read.key.clone()));

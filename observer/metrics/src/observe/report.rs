@@ -148,7 +148,8 @@ impl RunObserver {
             ("writes whose outcome is missing", self.judge.unfinished()),
             (
                 "keys not checked for lost writes, because a node holds a value of unknown origin",
-                self.judge.strange_keys(|key| self.holdings.versions(key)),
+                self.judge
+                    .keys_with_unknown_versions(|key| self.holdings.versions(key)),
             ),
             (
                 "keys not fully checked for lost writes, because it is unknown what a write replaced",

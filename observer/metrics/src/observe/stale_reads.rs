@@ -2,7 +2,7 @@
 
 use crate::cause::Attribution;
 use crate::judge::{Staleness, Verdict};
-use crate::metric::{MOST_KEPT, Metric, ObservedEvent, RunContext};
+use crate::metric::{MAX_TRACKED, Metric, ObservedEvent, RunContext};
 use bytes::Bytes;
 use std::time::Duration;
 use tidemark_core::id::OperationId;
@@ -57,7 +57,7 @@ impl Metric for StaleReads {
             && let Some(Verdict::Judged(judgement)) = seen.verdict
             && let Some((missed, _)) = newest
             && let Some(staleness) = judgement.staleness
-            && self.rows.len() < MOST_KEPT
+            && self.rows.len() < MAX_TRACKED
         {
             self.rows.push(Row {
                 read: read.id,

@@ -141,7 +141,7 @@ pub fn page(
 
 /// Renders the report of a read-only measurement, which the command `replay` repeats.
 #[must_use]
-pub fn page_of_lag(
+pub fn read_only_page(
     question: &str,
     (verdict, servers): (&Verdict, &MeasuredServers),
     replay: &str,

@@ -142,7 +142,7 @@ pub fn render_clock_distance(figures: &Figures, table: &str) -> Option<Plot> {
 /// Plots the share of reads that saw a write against the write's age. `curve` has pairs of (age in ms, share). `None` for fewer than two
 /// points.
 #[must_use]
-pub fn render_seen(curve: &[(f64, f64)]) -> Option<Plot> {
+pub fn render_visibility_curve(curve: &[(f64, f64)]) -> Option<Plot> {
     let kind = PlotKind {
         name: "freshness",
         caption: "The share of reads that had a write, by the age of that write.",

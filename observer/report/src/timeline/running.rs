@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_core::event::Operation;
-use tidemark_metrics::metric::MOST_KEPT;
+use tidemark_metrics::metric::MAX_TRACKED;
 use tidemark_stats::lookup::FastMap;
 
 /// Builds, during a run, the same timeline that [`Timeline::read`] would read from its files afterwards.
@@ -46,7 +46,7 @@ impl RunningTimeline {
         }
         self.timeline.count(operation.invoked, operation, is_stale);
         self.stale += usize::from(is_stale);
-        self.timeline.is_cut = self.stale >= MOST_KEPT;
+        self.timeline.is_cut = self.stale >= MAX_TRACKED;
         let number = self.keys.len();
         let key = self.keys.entry(operation.key.clone()).or_insert(KeyBins {
             number,

@@ -60,11 +60,11 @@ impl AxisMapping {
         let x = roles.take("x", x)?.pop();
         let mut series = roles.take("series", &options.series)?;
         let mut panels = roles.take("panels", &options.panels)?;
-        if roles.product(&series) > MOST_SERIES {
+        if roles.product(&series) > MAX_SERIES {
             let names = options.series.join(",");
             let count = roles.product(&series);
             let reason = format!(
-                "is {names:?}, which makes {count} series, but a plot can tell {MOST_SERIES} apart; use panels, or keep only some cases"
+                "is {names:?}, which makes {count} series, but a plot can tell {MAX_SERIES} apart; use panels, or keep only some cases"
             );
             return Err(PlotError::new("series", reason));
         }
@@ -95,7 +95,7 @@ impl AxisMapping {
             let max_series = if panels.is_empty() {
                 LEGIBLE_SERIES
             } else {
-                MOST_SERIES
+                MAX_SERIES
             };
             series = roles.series_among(&rest, max_series);
             rest.retain(|axis| !series.contains(axis));
@@ -183,7 +183,7 @@ impl MappingBuilder<'_> {
     }
 
     /// Chooses which of `axes` become series: the largest first, while their combinations number at most `max_series`. If no axis is that
-    /// small, the smallest one is used, provided that it has at most [`MOST_SERIES`] cases.
+    /// small, the smallest one is used, provided that it has at most [`MAX_SERIES`] cases.
     fn series_among(&self, axes: &[usize], max_series: usize) -> Vec<usize> {
         let mut sorted = axes.to_vec();
         sorted.sort_by_key(|axis| Reverse(self.sizes[*axis]));
@@ -194,7 +194,7 @@ impl MappingBuilder<'_> {
             }
         }
         if series.is_empty() {
-            series.extend(sorted.pop().filter(|axis| self.sizes[*axis] <= MOST_SERIES));
+            series.extend(sorted.pop().filter(|axis| self.sizes[*axis] <= MAX_SERIES));
         }
         series.sort_unstable();
         series
@@ -274,7 +274,7 @@ fn check(options: &PlotOptions, geometry: &Geometry) -> Result<(), PlotError> {
 }
 
 /// The maximum number of series in a plot: the number of markers that can be told apart without colour.
-pub const MOST_SERIES: usize = 12;
+pub const MAX_SERIES: usize = 12;
 /// The maximum number of series that are chosen automatically. Further axes become panels.
 const LEGIBLE_SERIES: usize = 6;
 /// The minimum number of cases for a numeric axis to become the x axis by default.

@@ -143,7 +143,7 @@ impl Script {
                     until: ms(until),
                     about: words[4..].join(", "),
                     series: None,
-                    targets: tidemark_core::event::FaultTargets::of_words(
+                    targets: tidemark_core::event::FaultTargets::from_description(
                         kind,
                         &words[4..].join(", "),
                     ),

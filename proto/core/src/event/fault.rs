@@ -56,7 +56,7 @@ impl FaultSpan {
 
     /// Returns `true` for a membership change, which is not undone at its end.
     #[must_use]
-    pub fn is_change_of_members(&self) -> bool {
+    pub fn is_membership_change(&self) -> bool {
         self.fault_type().is_membership_change()
     }
 
@@ -94,7 +94,7 @@ impl FaultTargets {
     }
 
     /// Parses the targets from a fault's description, like `n1, n3, 5s ahead`. Earlier releases recorded only that description.
-    pub fn of_words(kind: &str, about: &str) -> Self {
+    pub fn from_description(kind: &str, about: &str) -> Self {
         let fault_type = FaultType::from_name(kind);
         let is_membership_change = fault_type.is_membership_change();
         if !is_membership_change && !fault_type.is_machine_fault() {
@@ -126,7 +126,7 @@ mod tests {
         ] {
             let nodes = nodes.iter().copied().map(NodeId::node).collect();
             assert_eq!(
-                FaultTargets::of_words(kind, about),
+                FaultTargets::from_description(kind, about),
                 FaultTargets { nodes, has_failed }
             );
         }

@@ -165,16 +165,16 @@ pub struct RecordedValue {
 
 impl RecordedValue {
     /// The limit on the recorded bytes of all values of one operation, because a batch of events must fit into one message to the observer.
-    pub const MOST_BYTES: u32 = 32 << 10;
+    pub const MAX_BYTES: u32 = 32 << 10;
 
-    /// Records the first `limit_bytes` of each value, or fewer if the values together would exceed [`Self::MOST_BYTES`]. With a limit
+    /// Records the first `limit_bytes` of each value, or fewer if the values together would exceed [`Self::MAX_BYTES`]. With a limit
     /// of 0, the list is empty.
     #[must_use]
     pub fn list(values: &[Bytes], limit_bytes: u32) -> Vec<Self> {
         if limit_bytes == 0 {
             return Vec::new();
         }
-        let equal_share = Self::MOST_BYTES as usize / values.len().max(1);
+        let equal_share = Self::MAX_BYTES as usize / values.len().max(1);
         let max_bytes = (limit_bytes as usize).min(equal_share);
         let record = |value: &Bytes| Self {
             bytes: Bytes::copy_from_slice(&value[..max_bytes.min(value.len())]),

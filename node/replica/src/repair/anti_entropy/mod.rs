@@ -25,7 +25,7 @@ mod page;
 mod phase;
 
 use super::{Build, Repair};
-use crate::admission::{BackgroundThrottle, PUT_OFF};
+use crate::admission::{BackgroundThrottle, POSTPONE_FOR};
 use crate::backoff::backoff;
 use crate::context::Context;
 use crate::identity::NodeIdentity;
@@ -276,7 +276,7 @@ impl AntiEntropy {
         };
         let now = context.now.elapsed;
         if context.in_flight > self.options.yield_above as usize {
-            exchange.due = now + PUT_OFF;
+            exchange.due = now + POSTPONE_FOR;
             return;
         }
         if let Some(later) = self.throttle.put_off(now, context.admission) {

@@ -4,7 +4,7 @@
 //! Unlike the index that other scans build in memory, these records have no limit and are complete after a restart. Snapshots need that.
 
 use super::options::PartitionBy;
-use crate::storage::{DiskFull, OF_RANGES, Storage};
+use crate::storage::{DiskFull, RANGE_RECORD_PREFIX, Storage};
 use bytes::Bytes;
 use tidemark_core::registry::OptionError;
 
@@ -18,7 +18,7 @@ pub(crate) fn check_storage(
         has_records(state_prefix(PartitionBy::Hash))
             || !storage.keys(0..=u64::MAX, None, 1).is_empty()
     };
-    let is_stored_by_range = has_records(OF_RANGES);
+    let is_stored_by_range = has_records(RANGE_RECORD_PREFIX);
     let is_configured_by_range = by == Some(PartitionBy::Range);
     let reason = match (is_stored_by_range, is_configured_by_range) {
         (true, false) => {
@@ -83,7 +83,7 @@ fn name_of(key: &[u8]) -> Bytes {
     [INDEX_PREFIX, key].concat().into()
 }
 
-/// The prefix of the names of all records in the index. It begins with [`OF_RANGES`].
+/// The prefix of the names of all records in the index. It begins with [`RANGE_RECORD_PREFIX`].
 const INDEX_PREFIX: &[u8] = b"range k ";
 /// How many records are read at once.
 const PAGE_RECORDS: usize = 32;

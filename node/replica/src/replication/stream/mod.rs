@@ -17,7 +17,7 @@ mod records;
 mod serve;
 
 pub use options::StreamOptions;
-pub use outbox::MAX_BATCH_BYTES as STRETCH_BYTES;
+pub use outbox::MAX_BATCH_BYTES;
 
 use super::Replication;
 use super::duplicates::DuplicateFilter;

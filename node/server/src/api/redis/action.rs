@@ -187,7 +187,7 @@ impl ReplyBuilder {
             (Self::Read(build_reply), Reply::Got(answer)) => {
                 let now = front.wall();
                 let values = answer.versions.iter().map(|version| &version.value);
-                let siblings = datatype::read_dated(values, now);
+                let siblings = datatype::read_with_expiry(values, now);
                 build_reply(ReadResult {
                     siblings,
                     now,

@@ -25,7 +25,7 @@ pub(super) const FORMAT: Format = Format {
 
 fn read(input: &mut dyn BufRead, options: Options) -> Result<ParsedHistory, RecordingError> {
     options
-        .fit_a_run()
+        .check_for_run()
         .map_err(|what| RecordingError::new(1, what))?;
     let mut run = RunOperations::default();
     let mut rows = OperationReader::new(RowLimitReader::new(input))?;

@@ -75,7 +75,7 @@ pub struct OutcomeCounts {
 
 impl Options {
     /// Fails if these options contradict the history of a Tidemark run, in which nil means "not found" and keys have their own field.
-    pub fn fit_a_run(self) -> Result<(), String> {
+    pub fn check_for_run(self) -> Result<(), String> {
         if self.nil == Some(NilMeaning::Unknown) {
             return Err("in a run, a read of nil found nothing; leave --nil out".to_owned());
         }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::plot::render_sweep;
 use crate::plot::sheet::{Shape, TextAnchor};
-use tidemark_sweep::plot::{MOST_SERIES, PaperWidth};
+use tidemark_sweep::plot::{MAX_SERIES, PaperWidth};
 use tidemark_sweep::{Axis, Cell, RunSummary};
 use tidemark_testing::sweeps;
 
@@ -177,8 +177,8 @@ fn series_differ_without_colour() {
         });
         format!("{:?}", shapes.collect::<Vec<_>>())
     };
-    let markers: std::collections::BTreeSet<_> = (0..MOST_SERIES).map(marker).collect();
-    assert_eq!(markers.len(), MOST_SERIES);
+    let markers: std::collections::BTreeSet<_> = (0..MAX_SERIES).map(marker).collect();
+    assert_eq!(markers.len(), MAX_SERIES);
     let grey = plot(&sweep(&[LOSS, W]), "'grey': true");
     let mut colourless = grey.sheet.clone();
     colourless.remove_colours();

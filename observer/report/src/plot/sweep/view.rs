@@ -9,7 +9,7 @@ use tidemark_metrics::figure::{FigureDefinition, Unit, own};
 use tidemark_metrics::timeline;
 use tidemark_sweep::over_time::{self, NamedSpan, TimePoint};
 use tidemark_sweep::plot::{
-    AxisMapping, Geometry, MOST_SERIES, NumericAxis, PlotError, PlotOptions, case_title,
+    AxisMapping, Geometry, MAX_SERIES, NumericAxis, PlotError, PlotOptions, case_title,
 };
 use tidemark_sweep::{Axis, RunsByCell, SweepFigures, cumulative};
 
@@ -207,7 +207,7 @@ impl<'a> PlotView<'a> {
         }
         let has_roles =
             !self.mapping.series.is_empty() || NumericAxis::of(&self.axes()[along]).is_some();
-        if has_roles || groups.len() == places.len() || groups.len() > MOST_SERIES {
+        if has_roles || groups.len() == places.len() || groups.len() > MAX_SERIES {
             return self;
         }
 

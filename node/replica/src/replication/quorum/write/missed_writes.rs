@@ -97,7 +97,7 @@ impl PendingWrite {
 
         // The last step of a leave waits until the node has no hints. If the node kept new ones, its clients could keep it from ever
         // leaving. So it sends the hint away at once. The quorum of the write does not depend on the hint.
-        let candidates = context.view.hint_takers(replica, key, context.replicas);
+        let candidates = context.view.hint_recipients(replica, key, context.replicas);
         let new_keeper = candidates.into_iter().find(|node| *node != replica);
         let handoff = wire::Handoff {
             key: key.clone(),
