@@ -1,6 +1,9 @@
 //! The replica's side of reads and writes, shared by all replication strategies: storing versions and returning them.
 //!
 //! A coordinator sends `Store` and `Fetch`, read repair sends `Repair`, and a node that delivers a hint sends `Handoff`.
+//!
+//! A *handoff* delivers a hint. A *hand-over* is something else: it moves keys when the members change (`handover/mod.rs`). The calls to it
+//! here matter only during or after such a change.
 
 use crate::context::Context;
 use crate::handover::{self, Handover};
@@ -175,7 +178,8 @@ fn on_hint_delivered(
     }
 }
 
-/// Keeps a hint for a third node, because the hint's keeper is leaving the cluster.
+/// Keeps a hint for a third node, because the hint's keeper is leaving the cluster. Only then does a `Handoff` name the replica that it is
+/// for. An ordinary one goes to that replica itself.
 ///
 /// If this node has no room, it sends no reply, whatever the option `overflow` says. The sender then asks another member.
 fn take_over_hint(
@@ -204,7 +208,8 @@ fn take_over_hint(
     }
 }
 
-/// Tells the sender of a hint that it may forget the hint.
+/// Tells the sender of a hint that it may forget the hint. The reply leaves only once the versions are as durable as the storage's options
+/// demand (`replica/batch.rs`).
 fn confirm_hint(context: &mut Context<'_>, to: NodeId, hint: &wire::Handoff) {
     let reply = wire::HandoffReply {
         key: hint.key.clone(),

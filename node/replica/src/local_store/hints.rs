@@ -39,7 +39,7 @@ pub struct Hint {
     pub versions: Versions,
     /// The latest operation that added to this hint.
     pub operation: OperationId,
-    /// When the hint was created.
+    /// When the hint was created. Later writes that are joined into it do not renew this time, so they expire with the first.
     pub since: Duration,
 }
 

@@ -62,7 +62,8 @@ impl TreeShape {
         (place(key) >> 1 >> (63 - self.leaf_bits)) as u32
     }
 
-    /// The range of key hashes that a leaf covers.
+    /// The range of key hashes that a leaf covers. A key's *place* is the hash by which the storage orders keys, whatever the
+    /// partitioner. So a leaf's keys can be read as one range.
     #[must_use]
     pub fn places(self, leaf: u32) -> RangeInclusive<u64> {
         let first = u64::from(leaf) << (63 - self.leaf_bits) << 1;

@@ -1,10 +1,12 @@
 //! Hinted handoff (Dynamo §4.6): a write that could not reach one of its replicas is delivered later.
 //!
 //! 1. A fallback or a coordinator stores the write as a *hint* for that replica ([`Context::keep_hint`]).
+//!    `replication/sloppy.rs` chooses the fallback, `context/data.rs` checks the limits, and `local_store/hints.rs` holds the hints.
 //! 2. Once the replica is believed to be up, this strategy sends it a batch of its hints, each in a `Handoff` message. If the membership
-//!    strategy never suspects a node, the hints are simply sent again and again.
+//!    strategy detects no failures, a dead replica counts as up too, and its hints are sent again after each timeout.
 //! 3. The replica joins the versions with its own, and answers with a `HandoffReply` that has their digest. A replica whose copy of the key
-//!    is damaged refuses the hint until another repair has replaced the copy.
+//!    is damaged refuses the hint until another repair has replaced the copy. To refuse, it sends no reply. A reply's digest is of the
+//!    versions that were received, not of the join. This step is in `replica_handlers.rs`.
 //! 4. The sender forgets the hint, unless a later write has changed it in the meantime. Without a reply, it sends the hint again, until the
 //!    hint is older than `max_age`.
 //!
@@ -317,7 +319,8 @@ impl HintedHandoff {
     /// The next replica whose hints can be sent, in round-robin order.
     fn next_ready_replica(&self, context: &Context<'_>) -> Option<NodeId> {
         let members = context.view.nodes();
-        // Only members and gateways learn which nodes are up. Any other node has to try sending, and so has a node that is leaving.
+        // Only members and gateways learn which nodes are up. Any other node cannot know when a replica is back, so it just tries.
+        // A node that is leaving does not wait either: another member can take its hints over.
         let tracks_peers =
             members.contains(&context.id) || context.view.gateways().contains(&context.id);
         let may_wait = tracks_peers && !context.is_departing();

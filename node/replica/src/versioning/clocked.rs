@@ -63,6 +63,8 @@ pub(super) enum Replaced {
 
 impl<R: ClockRules> ClockedVersioning<R> {
     /// Stamps a write with a new dot, and applies it to the coordinator's stored versions.
+    ///
+    /// The other replicas are sent the siblings too. The new clock covers them, so a replica would take a missing one for superseded.
     fn apply(&self, stored: &Versions, write: NewWrite<'_>, replaced: Replaced) -> StampedWrite {
         // A retry that was stamped again would bring back a value that may have been superseded since.
         if let Some(retry) = object::recognize_retry(stored, &write, self.retries) {

@@ -31,7 +31,7 @@ use versions::is_written_by;
 
 /// Decides which versions a write supersedes.
 pub trait Versioning: Send {
-    /// Stamps a write and applies it to the coordinator's stored versions.
+    /// Stamps a write and applies it to the coordinator's stored versions. Despite its name, this serves the ordinary put.
     fn update(&mut self, stored: &Versions, write: NewWrite<'_>) -> StampedWrite;
 
     /// Like [`Versioning::update`], but keeps no version that the write's context covers, even if that context is outdated.

@@ -98,7 +98,8 @@ impl ClockRules for VersionVectors {
         context: &VectorClock<'_>,
         stored_clock: &VectorClock<'_>,
     ) -> Replaced {
-        // The context is compared with the clock of the whole object, not with each sibling.
+        // The context is compared with the clock of the whole object, not with each sibling. Clocks are only partially ordered: a context
+        // that is older than that clock, or concurrent with it, replaces nothing.
         if planted!("stale-context-accepted") || context >= stored_clock {
             Replaced::All
         } else {

@@ -1,6 +1,7 @@
 //! The responding side of anti-entropy: each request is answered independently, from the data stored at that moment.
 //!
-//! `mod.rs` has the requesting side, and describes the whole exchange.
+//! `mod.rs` has the requesting side, and describes the whole exchange. Here, *the peer* is the other node, so mostly the requester. One
+//! handler in this file runs on the requester: the one that joins the versions of a `Value` message (step 4).
 
 use super::page::{StoredKey, read_page, replica_set_of};
 use crate::context::Context;

@@ -12,6 +12,10 @@
 //!    the next page.
 //!
 //! A request without an answer is repeated. The peer keeps no state (`answers.rs`), so lost, late or duplicate messages do no harm.
+//! Nothing waits for a `Value` or a `Repair`. If one is lost, the trees still differ, and a later exchange finds the key again.
+//!
+//! A node has a tree only for the sets in which it has stored a key. It asks about no other set, so an empty node gets its keys when a
+//! peer starts an exchange.
 //!
 //! An exchange yields to queued client requests, and pauses while more than `yield_above` requests are in flight at the node. That
 //! number is the request rate times the latency (Little, 1961), so rising latency also pauses the exchange.
@@ -139,6 +143,7 @@ impl Repair for AntiEntropy {
     fn timeout(&mut self, context: &mut Context<'_>) {
         if let Some(damaged_keys) = context.local_store.scan(context.view, KEYS_PER_SCAN) {
             // The trees are being built, a few keys at a time. An exchange that began with the old trees cannot go on.
+            // The next one starts at a random point of the period, so that nodes that start together do not stay in step.
             self.exchange = None;
             for key in damaged_keys {
                 context.record_damage(&key, OperationId::NONE);
@@ -147,7 +152,8 @@ impl Repair for AntiEntropy {
         } else if self.exchange.is_some() {
             self.send_request(context);
         } else {
-            // A damaged key leaves the trees when it is read, and their next scan reports it.
+            // Look for damaged copies first. Reading one starts a rebuild of the trees without it, and the exchange must wait for that. The
+            // rebuild reports the key (above), so the result is not needed here.
             self.scrubber.step(context.local_store);
             if !context.local_store.is_scanning() {
                 self.start_exchange(context);
@@ -427,4 +433,5 @@ fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Repair>, O
 /// How many keys are added to the trees per timeout while the trees are being built.
 const KEYS_PER_SCAN: usize = 1_000;
 /// How many times a request is sent before the exchange is abandoned. A later exchange covers its replica set again.
+/// The waits for these tries add up to 1 + 2 + 4 + 4 + 4 + 4 = 19 times the option `timeout` (`backoff.rs`).
 const MAX_TRIES: u32 = 6;

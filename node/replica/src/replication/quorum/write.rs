@@ -19,6 +19,9 @@
 //! The functions below stand in this order. A delete is a put of a tombstone. Updates, deletes without a context and some writes of
 //! sessions read the key first (`read_before_write.rs`), and then take steps 3 to 8.
 //!
+//! Two things are called *context*: the client's is a clock (§4.4), and the argument of most functions here is the node's own state and
+//! outbox (`context.rs`).
+//!
 //! Reference: DeCandia et al., Dynamo, SOSP 2007. The section numbers above are the paper's.
 
 mod failure;
@@ -186,7 +189,7 @@ impl PendingWrite {
     ///
     /// # Errors
     /// This node is a replica and cannot store the write. Nothing is sent then. A replica continues from the clock that it has stored, so
-    /// its next write would get the same dot (actor and counter) as this one.
+    /// if it sent this write without storing it, its next write would get the same dot (actor and counter).
     fn send_to_targets(
         &mut self,
         context: &mut Context<'_>,
@@ -235,7 +238,7 @@ impl PendingWrite {
             // This node is a fallback, so it keeps the write as a hint.
             context.store_as_fallback(replica, key, &self.versions, operation)?;
         } else if self.request.replicas.contains(&context.id) {
-            // Stamping has already applied the write to this replica's stored versions.
+            // Stamping computed these versions from the stored ones, so there is nothing to merge. It did not store them.
             context.overwrite(key, local_versions, operation, self.method)?;
         } else {
             // This node is receiving the key in a hand-over. Merge, because the write was stamped without the versions already here.

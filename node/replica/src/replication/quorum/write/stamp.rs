@@ -26,6 +26,8 @@ pub(in crate::replication::quorum) struct UnstampedWrite<'a> {
 ///
 /// # Errors
 /// This node's copy of the key is damaged, the versioning strategy rejects the context as stale, or the key would get too many siblings.
+/// A stale context is rejected only with `context_check = "reject-stale"`. By default it is accepted: `versioning/clocked.rs` applies the
+/// write, and `versioning/vector.rs` or `versioning/dotted.rs` decides which versions stay as its siblings.
 pub(in crate::replication::quorum) fn stamp(
     context: &mut Context<'_>,
     counters: &mut VersionCounters,
@@ -39,6 +41,7 @@ pub(in crate::replication::quorum) fn stamp(
     } = write;
 
     // A replica continues from the clock that it has stored. Any other coordinator has no copy of the key, and uses a counter in memory.
+    // It stamps against no versions, so no context looks stale to it. The replicas find the siblings when they merge the write.
     let mut stored_versions = Versions::new();
     let actor = if request.replicas.contains(&context.id) {
         stored_versions = context.load(&request.key, request.operation)?;
@@ -84,7 +87,8 @@ pub(in crate::replication::quorum) fn stamp(
         now,
     };
 
-    // A tombstone does not hide the siblings beside it, so a delete must remove those that it covers.
+    // A put with a stale context may leave versions that its client had read. A delete must remove them: a get would still return them
+    // beside the tombstone.
     let versioning = &mut context.local_store.versioning;
     let mut stamped = if new_write.value.is_none() {
         versioning.supersede(&stored_versions, new_write)
