@@ -28,7 +28,7 @@ use tidemark_core::span::Span;
 /// A strategy, chosen by name, with its options.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StrategyChoice {
-    /// The strategy's name. A former name, as stored plans have it, is read as the current one.
+    /// The strategy's name. If a stored plan has an old name of the strategy, deserializing replaces it with the current name.
     #[serde(deserialize_with = "current_kind")]
     pub kind: String,
     /// The strategy's options.
@@ -49,8 +49,9 @@ impl StrategyChoice {
         }
     }
 
-    /// The table with the options `n` and `sites` of a replication strategy. For a protocol from another crate, that is its declaration,
-    /// because its own options may use these names for something else.
+    /// Returns the table that holds a replication strategy's options `n` and `sites`. For a protocol from another crate, this is the
+    /// protocol's `Declaration`, because the protocol's own options may use these names for something else. For a built-in strategy, it
+    /// is the strategy's options.
     pub(crate) fn placement_options(&self) -> &Options {
         let declared = self.options.get(Declaration::KEY);
         declared

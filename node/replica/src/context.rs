@@ -31,7 +31,8 @@ pub struct Context<'a> {
     pub(crate) at: Duration,
     /// This node.
     pub id: NodeId,
-    /// The node's current life, counted from 1. Every start begins a new life.
+    /// The node's current life (incarnation). Every start of the node begins a new life. Lives are counted from 1, or are derived from
+    /// the time of the start (see `Actor::TIMED`).
     pub life: u32,
     /// Limits on the node's tables and queues.
     pub limits: &'a Limits,
@@ -41,7 +42,8 @@ pub struct Context<'a> {
     pub view: &'a mut ClusterView,
     /// The versions, hints and hash trees that the node holds.
     pub local_store: &'a mut LocalStore,
-    /// How many client requests the node is coordinating. Only set for alarms and repair messages.
+    /// How many client requests the node is coordinating. It is filled in only while the node handles a timeout or a repair strategy's
+    /// message, and is 0 otherwise.
     pub in_flight: usize,
     /// Which events the node records.
     pub(crate) detail: DetailLevel,
@@ -59,7 +61,7 @@ pub struct Context<'a> {
     pub(crate) replicas: usize,
     /// During a membership change: the lowest configuration number among this node's writes in flight.
     pub(crate) oldest_write: Option<u64>,
-    /// During a membership change: true if the replication strategy moves keys itself, and has finished doing so.
+    /// During a membership change: true if the replication strategy is one that moves keys by itself, and it has finished moving them.
     pub(crate) has_moved: bool,
     /// How many members may be believed down without blocking a membership change.
     pub(crate) may_leave_behind: usize,

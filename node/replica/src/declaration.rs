@@ -74,8 +74,8 @@ pub struct Declaration {
     /// Which nodes hold a key. Only a whole protocol has a placement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<ReplicaPlacement>,
-    /// The number of replicas that follows from `placement`, in the form of the option `n` of quorums. A plan fills in this field, `sites`
-    /// and `timeout` for a protocol's nodes.
+    /// The number of replicas that follows from `placement`, written like the option `n` of a quorum strategy. For the nodes of a
+    /// protocol, the plan fills in this field, and also the fields `sites` and `timeout`.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub n: Value,
     /// The cluster's sites.

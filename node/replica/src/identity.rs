@@ -21,7 +21,8 @@ impl NodeIdentity {
         random::stream(self.seed, &format!("{purpose} {}", self.life), self.id)
     }
 
-    /// The first sequence number of the node's current life. Each life has its own range, so its messages are not mistaken for earlier ones.
+    /// The first sequence number of the node's current life (incarnation). Each life has its own range of numbers, so that messages
+    /// sent after a restart are not mistaken for earlier ones.
     pub(crate) fn first_number(self) -> u64 {
         OperationId::first_in(self.life)
     }

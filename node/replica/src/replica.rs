@@ -40,7 +40,8 @@ use tidemark_core::time::Now;
 /// at the right times itself.
 pub struct Replica {
     id: NodeId,
-    /// The node's current life, counted from 1. Every start begins a new life.
+    /// The node's current life (incarnation). Every start of the node begins a new life. Lives are counted from 1, or are derived from
+    /// the time of the start (see `Actor::TIMED`).
     life: u32,
     /// Converts the run's time into the time of the node's timers, which may drift.
     clock: SteadyClock,

@@ -25,7 +25,8 @@ pub enum CatchUpPolicy {
     Fail,
 }
 
-/// What a token has one mark for. That depends on the replication strategy, and a token of one scope is invalid in another.
+/// What the entries (*marks*) of a session token refer to: keys, partitions or nodes. Each mark is a point that the session has
+/// reached. The replication strategy decides the scope, and a token of one scope is invalid in another.
 #[derive(Clone, Copy)]
 pub(crate) enum TokenScope {
     Keys = 1,
@@ -33,7 +34,8 @@ pub(crate) enum TokenScope {
     Nodes = 3,
 }
 
-/// Joins tokens of the cluster with this seed. The result means the same as their concatenation, but has each mark only once.
+/// Merges several session tokens of the cluster with this seed into one. The result means the same as their concatenation, but has
+/// no duplicate entries.
 pub fn joined(seed: u64, tokens: &[Bytes]) -> Bytes {
     let concatenated = Bytes::from(tokens.concat());
     // The caller does not know the cluster's scope, but only the right one passes the checksums.

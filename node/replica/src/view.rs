@@ -32,8 +32,8 @@ pub struct ClusterView {
     doubted_peers: BTreeMap<NodeId, PeerStatus>,
     /// True if dead members are removed automatically, and join again if they return.
     pub(crate) removes_dead_members: bool,
-    /// True if this node must keep a key that it no longer replicates until the key's replicas have it. A node that took itself for the
-    /// whole cluster may have the only copy.
+    /// True if this node must keep a key that it no longer replicates until the key's replicas have it. A node that once believed
+    /// itself to be the whole cluster may have the only copy.
     pub(crate) offers_strays: bool,
     /// On the registrar, which leads membership changes: the nodes that have not answered it for a long time. They count as down,
     /// although other nodes may reach them.
@@ -190,8 +190,9 @@ impl ClusterView {
         !self.is_up(node) || self.members_config.without().contains(&node)
     }
 
-    /// True if `node` is absent, and the current membership change may give its keys to other nodes instead of waiting for it. For a joining
-    /// node, only an operator can allow that, because the change would add an empty member.
+    /// True if the current membership change may give the keys of `node` to other nodes instead of waiting for it, because `node` is
+    /// believed to be down or an operator has said to go on without it. For a joining node, only an operator can allow that, because
+    /// the change would add an empty member.
     pub(crate) fn is_dispensable(&self, node: NodeId) -> bool {
         let config = &self.members_config;
         let is_down = !self.is_up(node) && config.newcomer() != Some(node);

@@ -416,7 +416,8 @@ impl Drop for Driver {
 /// the driver.
 struct DriverWaker {
     inbox: Inbox,
-    /// The driver. It cannot be upgraded if the storage may block, so that only the driver's own thread uses it.
+    /// A weak reference to the driver, for handling inputs on this task. If the storage may block, the reference cannot be upgraded, so
+    /// that only the driver's own thread uses the driver.
     driver_for_inline_use: Weak<Mutex<Driver>>,
 }
 

@@ -54,10 +54,10 @@ pub struct Settings {
     pub fronts: FrontEnds,
     /// This node's id.
     pub id: NodeId,
-    /// The number of this life of the node, starting at 1.
+    /// The number of the node's current life (incarnation), starting at 1.
     pub life: u32,
-    /// How many operation numbers of this life are left to the fault proxy. The node numbers the manual operations that it records after
-    /// them.
+    /// How many operation numbers are reserved for the fault proxy in this life (incarnation) of the node. The manual operations that
+    /// the node records itself get the numbers after those.
     pub reserved_operations: u32,
     /// The address (host:port) of the directed link to each other node.
     pub links: BTreeMap<NodeId, String>,

@@ -21,9 +21,9 @@ pub struct UpdateEffect {
     pub write: UpdateWrite,
     /// The result for the client.
     pub outcome: UpdateOutcome,
-    /// Set if the update removed the last element of a collection: the empty state, to be stored instead of a tombstone. When siblings are
-    /// merged, that state remembers which elements were removed. A read also names its writer, which shows that finding nothing is not
-    /// stale.
+    /// The state of the empty collection, if the update removed the last element; otherwise `None`. It is stored instead of a
+    /// tombstone, for two reasons. When siblings are merged, the state remembers which elements were removed. And a read can name the
+    /// write that emptied the collection, which shows that the read is not stale although it found nothing.
     pub emptied: Option<Bytes>,
 }
 

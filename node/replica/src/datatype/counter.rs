@@ -36,8 +36,8 @@ struct Counter {
 struct ActorCount {
     #[prost(fixed64, tag = "1")]
     actor: u64,
-    /// The wall time when the actor started these sums. They restart after a delete, and must then win against the larger sums in an old
-    /// sibling.
+    /// The wall time at which the actor began to count `added` and `subtracted`. After a delete, both sums restart from 0. The later
+    /// `since` then makes the new share win against the larger sums in an old sibling.
     #[prost(fixed64, tag = "2")]
     since: u64,
     #[prost(uint64, tag = "3")]

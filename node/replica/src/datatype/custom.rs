@@ -12,7 +12,8 @@ pub struct CustomType {
     /// The names of its commands, in lower case.
     pub commands: Vec<String>,
     pub apply: ApplyCommand,
-    /// Draws random arguments for the named command. The number says how many different values each argument can have.
+    /// Draws random arguments for a command. It takes the command's name, the number of different values that each argument can have,
+    /// and a source of randomness.
     pub draw: fn(&str, u64, RandomBelow<'_>) -> Vec<Bytes>,
     /// Compares two encoded states.
     pub are_equal: fn(&Bytes, &Bytes) -> bool,
@@ -95,8 +96,8 @@ impl CustomType {
         self.entry.merge
     }
 
-    /// Checks that this type can run on a cluster without a log. That takes a type with a merge, and a cluster that keeps concurrent writes
-    /// as siblings.
+    /// Checks that this type can run on a cluster without a replicated log. The type must have a merge function, and the cluster must
+    /// keep concurrent writes as siblings (`keeps_siblings`).
     pub fn check_without_log(&self, keeps_siblings: bool) -> Result<(), String> {
         let name = self.entry.name;
         match (self.merge(), keeps_siblings) {

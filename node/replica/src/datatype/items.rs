@@ -117,8 +117,8 @@ impl OrSet {
         self.items.retain(keeps);
     }
 
-    /// The stamp for an actor's next item: its wall time, or one more than its last stamp if that is greater. The stamps of other actors
-    /// are ignored, because after a delete the actor could not continue from those.
+    /// The stamp for an actor's next item: the actor's wall time, or one more than its last stamp if that is greater. The stamps of
+    /// other actors are ignored, because a delete erases them, and the actor could then not continue from them.
     pub(super) fn next_stamp(&self, author: UpdateAuthor) -> u64 {
         let last_stamp = self
             .clock

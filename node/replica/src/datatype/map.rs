@@ -65,8 +65,8 @@ pub(super) fn update(
     })
 }
 
-/// The value of the field with these items: the latest written value, plus all increments if that value is an integer. A field that was
-/// never written starts at 0.
+/// The value of one field of a map, given all items of that field in `group`: the latest written value, plus all increments if that
+/// value is an integer. A field that was never written starts at 0.
 fn value_of(group: &[OrSetEntry]) -> Bytes {
     let written = group.iter().rfind(|item| item.amount.is_none());
     let written = written.map_or(Bytes::from_static(b"0"), |item| item.value.clone());

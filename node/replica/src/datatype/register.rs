@@ -28,7 +28,7 @@ struct Register {
     value: Bytes,
 }
 
-/// The encoded state of a register after `value` is written to it. `body` is its encoded state before.
+/// Writes `value` to the register whose encoded state is `body`, and returns the new encoded state.
 pub(super) fn written(body: &Bytes, value: Bytes, author: UpdateAuthor) -> Bytes {
     let previous_stamp = decoded::<Register>(body).stamp;
     encoded(&Register {

@@ -46,8 +46,8 @@ pub enum StartPosition {
     After(Position),
 }
 
-/// A subscription's position: the last delivered index of each partition, written like `0:17,8:4`. A partition is named after a hash, which
-/// is written as 16 hexadecimal digits without the trailing zeros.
+/// A subscription's position: the last delivered log index of each partition. Its text form is a list of `partition:index` pairs,
+/// like `0:17,8:4`. A partition's name is a hash, written as 16 hexadecimal digits without the trailing zeros.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Position(BTreeMap<u64, u64>);
 
@@ -218,7 +218,8 @@ impl Position {
         self.0.len()
     }
 
-    /// Moves a partition on to `index`. If the partition `split` split off at that index, it is followed from there.
+    /// Sets the last delivered index of `partition` to `index`. `split` names the new partition, if one split off at that index. The
+    /// subscription then follows the new partition from the same index.
     fn advance(&mut self, partition: u64, index: u64, split: Option<u64>) {
         self.0.insert(partition, index);
         if let Some(child) = split {

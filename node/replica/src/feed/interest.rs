@@ -11,7 +11,7 @@ use tidemark_core::wire::{Interest, Notice};
 /// The watches, on any node, to which this node reports its writes.
 #[derive(Default)]
 pub(super) struct RemoteWatches {
-    /// By the watch's node and number.
+    /// The lease of each watch, keyed by the watch's node and the watch's number.
     leases: BTreeMap<(NodeId, u64), InterestLease>,
 }
 
@@ -22,7 +22,8 @@ struct InterestLease {
 }
 
 impl RemoteWatches {
-    /// Adds or renews the interest of a watch on the node `from`, and returns the notice that confirms it; `None` if it exceeds a limit.
+    /// Registers or renews which keys a watch on the node `from` wants to hear about. Returns the notice that confirms this to the
+    /// watch; `None` if that node has too many watches, or the key is too long.
     pub(super) fn renew(
         &mut self,
         context: &mut Context<'_>,

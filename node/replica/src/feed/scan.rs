@@ -39,7 +39,8 @@ struct PendingScan {
     missing: BTreeMap<NodeId, Option<Refusal>>,
     /// When the missing members are asked again.
     ask_again_at: Duration,
-    /// True until the first timer. Until then, the scan waits for all members that are up, even if it could do without some.
+    /// True until the scan's timer first fires. While it is true, the scan waits for all members that are up, even if it already has
+    /// enough pages.
     is_patient: bool,
     deadline: Duration,
 }

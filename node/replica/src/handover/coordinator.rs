@@ -181,7 +181,7 @@ impl ChangeCoordinator {
         self.pending_nodes(context, false).collect()
     }
 
-    /// True if this node keeps asking `node` for its progress, and has had no answer for the time `patience`.
+    /// True if this node keeps asking `node` for its progress, and has had no answer for at least the duration `patience`.
     pub(super) fn is_silent(
         &self,
         context: &Context<'_>,
@@ -197,7 +197,8 @@ impl ChangeCoordinator {
         is_being_asked && silent_since + patience <= context.now.elapsed
     }
 
-    /// The nodes that keep the change from its next step because they are down, or have not answered for the time `patience`.
+    /// The nodes that keep the change from its next step because they are down, or have not answered for at least the duration
+    /// `patience`. If an awaited node answers, but reports that a new holder does not take its keys, that holder is included.
     pub(super) fn blockers(&self, context: &Context<'_>, patience: Duration) -> BTreeSet<NodeId> {
         let mut blockers = BTreeSet::new();
         if context.view.members_config().under_way.is_none() {
@@ -311,7 +312,8 @@ pub(super) fn is_registrar(context: &Context<'_>) -> bool {
     registrar(context) == Some(context.id)
 }
 
-/// The member that this node believes to be the registrar: the first one that is up, and that the change under way can rely on.
+/// The member that this node believes to be the registrar: the first one that is up. A member is passed over if an operator has
+/// excluded it from the current change, if it is being replaced, or if it is in the last step of leaving.
 pub(super) fn registrar(context: &Context<'_>) -> Option<NodeId> {
     let config = context.view.members_config();
     config.roster.nodes().iter().copied().find(|node| {
@@ -347,7 +349,8 @@ fn is_gone_for_good(context: &Context<'_>, node: NodeId) -> bool {
     is_replaced && (config.roster.nodes().len() > 1 || context.view.is_absent(node))
 }
 
-/// The members that are believed to be down, or that an operator has said to go on without. A node that is being replaced does not count.
+/// The members that are believed to be down, or that an operator has excluded from the change. A node that is being replaced does
+/// not count.
 fn absent_members(context: &Context<'_>) -> Vec<NodeId> {
     let members = context.view.nodes().iter().copied();
     members
@@ -359,7 +362,8 @@ fn absent_members(context: &Context<'_>) -> Vec<NodeId> {
         .collect()
 }
 
-/// If too many members are absent for a change to go on: the ones that must return, or that an operator must say to go on without.
+/// The absent members that block a change. Each must return, or an operator must exclude it from the change. The result is
+/// meaningful only if too many members are absent for the change to go on.
 fn indispensable_members(context: &Context<'_>) -> Vec<NodeId> {
     let config = context.view.members_config();
     let mut absent = absent_members(context);
@@ -400,8 +404,9 @@ fn all_peers(context: &Context<'_>) -> Vec<NodeId> {
     peers
 }
 
-/// The members and gateways that must confirm before the next step. Three kinds are excluded: nodes that are believed to be down, which get
-/// the configuration when they return, a node that is being replaced, and nodes that an operator has said to go on without.
+/// The members and gateways that must confirm before the next step. Three kinds of node are left out: nodes that are believed to be
+/// down (they get the configuration when they return), a node that is being replaced, and nodes that an operator has excluded from
+/// the change.
 fn awaited_nodes(context: &Context<'_>, awaits_leaver: bool) -> impl Iterator<Item = NodeId> {
     let view = &context.view;
     let awaited_even_if_down =

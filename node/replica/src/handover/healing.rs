@@ -29,7 +29,8 @@ pub(super) struct HealingState {
     deadlines: BTreeMap<NodeId, Duration>,
     /// For each node that has not confirmed the configuration, since when it has been asked without an answer.
     silent_since: BTreeMap<NodeId, Duration>,
-    /// When the current poll began; `None` if there is none.
+    /// When the current poll began; `None` if there is none. In a poll, the registrar announces the configuration again, to find out
+    /// which members still answer.
     poll_started_at: Option<Duration>,
     next_timeout: Option<Duration>,
 }
@@ -69,8 +70,9 @@ impl HealingState {
         }
     }
 
-    /// Finds out which members are dead. Returns the configuration that announces the removal of a dead member or the return of a removed
-    /// one, once a poll of the other members allows that.
+    /// Finds out which members are dead. Returns the configuration that announces the removal of a dead member, or the return of a
+    /// removed one. Returns `None` if no such change is due, or until the members that are up have answered a poll (a new announcement
+    /// of the current configuration).
     pub(super) fn propose_change(
         &mut self,
         context: &mut Context<'_>,
@@ -136,8 +138,8 @@ impl HealingState {
         self.retry * RETRIES_PER_REMINDER
     }
 
-    /// Marks the nodes that have long not answered this registrar as unreachable. They count as down, whatever the failure detector says.
-    /// Otherwise, one broken link at the registrar would keep every poll from ending.
+    /// Marks nodes as unreachable if they have not answered this registrar for a long time. They count as down, whatever the failure
+    /// detector says. Otherwise, one broken link at the registrar would keep every poll of the members from ending.
     fn update_unreachable(&mut self, context: &mut Context<'_>, registrar: &ChangeCoordinator) {
         let now = context.now.elapsed;
         let unconfirmed = registrar.unconfirmed_peers(context).into_iter();

@@ -45,17 +45,18 @@ pub struct Handover {
     transfer_owner: TransferOwner,
     /// Announces the configuration, and tracks which nodes have confirmed it.
     coordinator: ChangeCoordinator,
-    /// Set if dead members are removed automatically.
+    /// The state for removing dead members automatically; `None` if that is turned off.
     healing: Option<HealingState>,
-    /// Set while keys move. If strays (keys that this node holds but does not own) are handed over, also after a change.
+    /// The transfer of keys that is in progress, if any. A transfer runs during a membership change. It also runs after the change, if
+    /// the node must hand over strays: keys that it stores but does not own.
     transfer: Option<KeyTransfer>,
-    /// Set during the cleanup after a change.
+    /// The progress of dropping the keys that this node no longer owns; `None` except during the cleanup after a change.
     cleanup: Option<KeyCleanup>,
     /// The node that last sent the current configuration, and so gets this node's progress reports. Normally the registrar.
     report_to: Option<NodeId>,
     /// The last progress report to that node, so that the same report is not sent twice.
     last_report: Option<wire::MembersReply>,
-    /// While a change stays at one step: when to send the configuration to the registrar.
+    /// When to send the configuration to the registrar as a reminder, if the change is still at the same step by then.
     remind_at: Option<Duration>,
     /// False until a node that has restarted has resumed its unfinished work and announced its configuration.
     has_recovered: bool,
@@ -91,7 +92,7 @@ pub(crate) enum TransferOwner {
 }
 
 impl Handover {
-    /// The state of a node that starts with this stored configuration. `life` counts the node's starts, from 1.
+    /// The state of a node that starts with this stored configuration. `life` is higher with every start of the node.
     pub(crate) fn new(
         options: HandoverOptions,
         features: QuorumFeatures,
@@ -153,8 +154,8 @@ impl Handover {
         }
     }
 
-    /// The members that are believed to be down, that an operator has excluded from the change, or that have long not answered this node
-    /// as their registrar.
+    /// The members that are believed to be down, or that an operator has excluded from the change. If this node is the registrar, the
+    /// result also has the members that have not answered it for a long time.
     pub(crate) fn missing_members(&self, context: &Context<'_>) -> Vec<NodeId> {
         let is_silent = |node| self.coordinator.is_silent(context, node, self.patience);
         let members = context.view.nodes().iter().copied();
@@ -181,8 +182,9 @@ impl Handover {
         new_holders.is_some_and(|holders| !holders.contains(&context.id))
     }
 
-    /// Called when a peer has sent a key under the configuration numbered `sender_config`. If the message is so late that this node no
-    /// longer owns the key, the node gets rid of the key again. A forgotten copy could later bring back deleted versions.
+    /// Called when a peer has sent this node a key, under the membership configuration with the number `sender_config`. If the message
+    /// is so late that this node no longer owns the key, the node arranges to drop the key again. A copy that stayed behind could later
+    /// bring back deleted versions.
     pub(crate) fn on_key_received(
         &mut self,
         context: &mut Context<'_>,
@@ -433,7 +435,8 @@ impl Handover {
             .blocking_recipient(context, self.patience)
     }
 
-    /// The transfer for the change under way. A transfer of strays, which runs between changes, does not count.
+    /// The key transfer of the membership change under way. Returns `None` between changes, even if the node is then handing over
+    /// strays (keys that it stores but does not own).
     fn transfer_of_change(&self, context: &Context<'_>) -> Option<&KeyTransfer> {
         let is_changing = context.view.members_config().under_way.is_some();
         if is_changing {

@@ -70,7 +70,8 @@ fn begin(
     Ok(next)
 }
 
-/// Checks the nodes that an order says to go on without. Each must be a member or a gateway, and none may be this node.
+/// Checks the nodes that an order excludes from the change (`order.without`). Each must be a member or a gateway, and none may be
+/// this node.
 fn check_excluded_nodes(
     context: &Context<'_>,
     order: &MembershipOrder,

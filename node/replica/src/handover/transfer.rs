@@ -50,7 +50,7 @@ pub(super) struct KeyTransfer {
     throttle: BackgroundThrottle,
     /// How much data each new holder has been sent.
     traffic: BTreeMap<NodeId, TransferTraffic>,
-    /// The strays of the current page; `None` unless this transfer hands over strays.
+    /// The strays (keys that this node stores but does not own) in the current page; `None` unless this transfer hands over strays.
     strays: Option<Vec<OfferedStray>>,
     /// The new holders that are not waited for: they are absent, and have left an offer unanswered.
     skipped: BTreeSet<NodeId>,
@@ -484,5 +484,6 @@ fn time_for_keys(count: usize, keys_per_second: u32) -> Duration {
     Duration::from_secs(1).mul_f64(count as f64 / f64::from(keys_per_second.max(1)))
 }
 
-/// The lowest rate at which a node scans the keys that it need not offer.
+/// The minimum speed of the scan, in keys per second. The option `rate` limits the keys that are offered, but keys that need no
+/// offer may be scanned this fast even if `rate` is lower.
 const MIN_SCANNED_PER_SECOND: u32 = 100_000;

@@ -9,7 +9,7 @@ pub(crate) struct CollectedTombstones {
     /// How many tombstones are remembered.
     limit: usize,
     hashes: BTreeSet<u64>,
-    /// The same hashes, oldest first.
+    /// The hashes of the remembered tombstones, oldest first.
     order: VecDeque<u64>,
 }
 

@@ -57,7 +57,7 @@ impl MerkleForest {
         }
     }
 
-    /// The shape that all trees of the forest have.
+    /// The dimensions (number of leaves and fanout) that all trees of the forest have.
     #[must_use]
     pub fn shape(&self) -> TreeShape {
         self.shape

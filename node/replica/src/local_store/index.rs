@@ -22,7 +22,7 @@ enum IndexState {
     /// No scan has asked for the index, or it was dropped because it reached its limit.
     #[default]
     Unused,
-    /// The index has the keys up to this one in hash order, and all keys written since the build began.
+    /// The index is being built. It has the stored keys up to this one in hash order, and all keys written since the build began.
     Building(Option<Bytes>),
     Complete,
 }

@@ -161,7 +161,7 @@ pub enum LeafHash {
     XorWithoutKey,
 }
 
-/// What a key with these versions adds to the sum in its leaf. An absent key adds 0.
+/// The hash of a key with these versions. A leaf holds the sum of these hashes over its keys. An absent key has the hash 0.
 fn hash_of_key(key: &[u8], versions: &Versions) -> u64 {
     if versions.is_empty() {
         return 0;

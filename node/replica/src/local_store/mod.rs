@@ -32,7 +32,7 @@ pub struct LocalStore {
     pub(crate) merges_custom_types: bool,
     pub(crate) hints: HintStore,
     pub(crate) collected: CollectedTombstones,
-    /// `None` if no repair compares hash trees.
+    /// The node's Merkle trees; `None` if no repair strategy compares them.
     pub(crate) forest: Option<MerkleForest>,
     pub(crate) index: KeyIndex,
     /// The writes of the current input; `None` if no watch is interested in them.
@@ -73,8 +73,8 @@ impl LocalStore {
         Ok((joined != stored).then_some(joined))
     }
 
-    /// Returns `versions` as a tombstone if they are one that this node has already garbage-collected, and the node has stored nothing for
-    /// the key since. Otherwise `None`.
+    /// Recognizes a tombstone that this node has already garbage-collected. Returns the tombstone if `versions` are such a tombstone,
+    /// and the node stores nothing for the key. Otherwise returns `None`.
     pub(crate) fn as_collected_tombstone(
         &self,
         key: &Bytes,

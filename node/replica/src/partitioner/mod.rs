@@ -149,9 +149,9 @@ impl MemberList {
         &self.history
     }
 
-    /// Picks the id from which a joining node's position on the ring is derived, normally its own id. If the node was replaced earlier
-    /// and its replacement still uses that id, tries the replacement's id, and so on. The loop terminates because places are unique and
-    /// the joining node holds none.
+    /// Picks the *place* of a joining node: the id from which its position on the ring is derived. This is normally the node's own id.
+    /// If the node was replaced earlier and its replacement still uses that id, the replacement's id is tried next, and so on. The loop
+    /// terminates because no two nodes have the same place, and the joining node has none yet.
     fn free_place(&self, node: NodeId) -> NodeId {
         let mut candidate = node;
         while let Some((holder, _)) = self.places().find(|(_, place)| *place == candidate) {

@@ -32,7 +32,7 @@ pub(super) const ENTRY: Entry<Build> = Entry {
 struct RendezvousOptions {}
 
 struct Rendezvous {
-    /// Each node, after the seed from which its weights are drawn.
+    /// For each node, a pair of the seed from which its weights are drawn, and the node's id.
     nodes: Vec<(u64, NodeId)>,
 }
 

@@ -26,7 +26,8 @@ pub fn own_options<O: Options>(table: &Table) -> Result<O, OptionError> {
     parse(&options)
 }
 
-/// What only a whole protocol declares, in addition to its promises.
+/// The parts of a plugin's declaration that only a replication protocol has: which nodes hold a key, and the assumptions that its
+/// promises depend on.
 pub(super) struct ProtocolNeeds {
     pub(super) placement: ReplicaPlacement,
     pub(super) assumptions: Vec<Assumption>,

@@ -190,9 +190,9 @@ pub(super) fn build<R: Repair>(
 /// Runs a plugin's [`Repair`] as one of the node's own repair strategies.
 struct RepairAdapter<R: Repair> {
     identity: NodeIdentity,
-    /// The first input takes these options, and starts the repair with them.
+    /// The repair strategy's options, kept until the node's first input starts the strategy with them; `None` afterwards.
     options: Option<R::Options>,
-    /// `None` until the first input.
+    /// The running repair strategy; `None` until the node's first input.
     repair: Option<R>,
     runtime: PluginRuntime,
 }

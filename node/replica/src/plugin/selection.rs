@@ -90,9 +90,9 @@ pub(super) fn build<S: Selection>(
 
 /// Runs a plugin's [`Selection`] as the node's own replica selection.
 struct SelectionAdapter<S: Selection> {
-    /// The first input takes these options, and starts the selection with them.
+    /// The selection strategy's options, kept until the node's first input starts the strategy with them; `None` afterwards.
     options: Option<S::Options>,
-    /// `None` until the first input.
+    /// The running selection strategy; `None` until the node's first input.
     selection: Option<S>,
     runtime: PluginRuntime,
     /// For each replica, the reads that it has not answered, oldest first.

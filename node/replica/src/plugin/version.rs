@@ -31,8 +31,8 @@ impl<C> Version<C> {
     }
 }
 
-/// Runs `encode`, and returns its bytes with the IDs of the writes whose versions it serialized. With these, the history can tell which
-/// lost message made a read stale.
+/// Runs `encode`, and returns the encoded bytes together with the write IDs of all versions that it serialized. With these IDs, the
+/// history can tell which lost message made a read stale.
 pub(super) fn with_writes(encode: impl FnOnce() -> Bytes) -> (Bytes, Vec<OperationId>) {
     CARRIED.set(Some(Vec::new()));
     let bytes = encode();

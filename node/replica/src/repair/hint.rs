@@ -368,8 +368,8 @@ impl HintedHandoff {
     }
 }
 
-/// The node that a hint for `replica` is sent to. This is the replica itself, unless this node is leaving the cluster. Then it turns to the
-/// next member after each timeout.
+/// The node that a hint for `replica` is sent to. This is the replica itself, unless this node is leaving the cluster. A leaving
+/// node tries the members that can take the hint in turn, and moves on to the next one after each timeout.
 fn recipient_of_hint(context: &Context<'_>, replica: NodeId, key: &[u8], timeouts: u32) -> NodeId {
     if !context.is_departing() {
         return replica;

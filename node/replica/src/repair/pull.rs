@@ -76,7 +76,7 @@ struct PullRepair {
     options: PullOptions,
     /// The peers that still have pages to send; `None` before the pull begins.
     pulls: Option<BTreeMap<NodeId, PullProgress>>,
-    /// The number of the last request, unique across lives.
+    /// The number of the last request that this node sent. Numbers are not reused, even after a restart.
     last_request: u64,
     /// Postpones answers to other nodes while client requests are queued.
     throttle: BackgroundThrottle,

@@ -71,7 +71,7 @@ impl Replica {
         })))
     }
 
-    /// The event that says how many hints survived a restart; `None` in the node's first life, or if it keeps no hints.
+    /// The event that says how many hints survived a restart; `None` if the node has never restarted, or if hints are disabled.
     fn restored_hints_event(&self, at: Duration) -> Option<Event> {
         let hints = &self.local_store.hints;
         if hints.limits().is_none() || self.life <= 1 {

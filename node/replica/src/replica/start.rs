@@ -32,7 +32,7 @@ use tidemark_core::skew::SteadyClock;
 impl Replica {
     /// Starts a node's `life` with the contents of `storage`.
     ///
-    /// Lives count from 1. Every start begins a new life, even if the storage survived: a coordinator loses its counters for keys
+    /// Every start begins a new life with a higher number, even if the storage survived: a coordinator loses its counters for keys
     /// that it does not store, and peers may already hold versions that a power loss erased here.
     ///
     /// # Errors
@@ -221,7 +221,8 @@ fn check_remove_after(config: &Config, transfer_owner: TransferOwner) -> Result<
     })
 }
 
-/// The options of a quorum strategy that the hand-over must take into account. Other strategies have no timeout and no fallbacks here.
+/// The options of a quorum strategy that the hand-over must take into account. For a strategy without quorums, `request_timeout` is
+/// zero and `shares_fallbacks` is `false`.
 fn quorum_features(config: &Config) -> QuorumFeatures {
     let options = config.replication.quorums();
     QuorumFeatures {

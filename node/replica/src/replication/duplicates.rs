@@ -10,9 +10,9 @@ use tidemark_core::id::{NodeId, OperationId};
 /// Remembers the latest writes that other nodes have forwarded to this one.
 #[derive(Default)]
 pub(crate) struct DuplicateFilter {
-    /// The set is never iterated, so its order cannot affect a run.
+    /// The ids of the remembered writes. The set is never iterated, so its order cannot affect a run.
     known: HashSet<ForwardedId, FixedState>,
-    /// The same ids, oldest first.
+    /// The ids in `known`, oldest first.
     order: VecDeque<ForwardedId>,
 }
 

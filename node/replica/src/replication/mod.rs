@@ -104,8 +104,8 @@ pub trait Replication: Send {
     /// The number of the oldest membership configuration under which an in-flight write started; `None` if no write is in flight.
     fn oldest_write(&self) -> Option<u64>;
 
-    /// How many nodes a membership change may go on without, at no risk of lost writes or stale reads. These nodes must be too few to
-    /// form a write quorum on their own, or a read quorum if quorums overlap.
+    /// How many absent nodes a membership change may skip without a risk of lost writes or stale reads. The skipped nodes must be too
+    /// few to form a write quorum on their own. If R + W > N, they must also be too few to form a read quorum.
     fn may_leave_behind(&self) -> usize;
 
     /// Handles a client's request.

@@ -49,7 +49,7 @@ impl RequestOptions {
         })
     }
 
-    /// Writes the options into a request in wire form, as far as its kind has fields for them.
+    /// Writes the options into a request in wire form. An option is left out if that kind of request has no field for it.
     pub(super) fn write_to(self, call: &mut forward::Call) {
         let Some(fields) = WireFields::of(call) else {
             return;

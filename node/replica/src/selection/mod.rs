@@ -53,6 +53,6 @@ pub static SEAM: OpenSeam<Build> = OpenSeam::new(|| ENTRIES.to_vec());
 /// Every built-in selection strategy.
 pub const ENTRIES: &[Entry<Build>] = &[random::ENTRY];
 
-/// The strategy number in the custom messages of the replica selection. The replication strategy has 0, and repairs have the numbers after
-/// this one.
+/// The number that marks a custom message as belonging to the selection strategy. The replication strategy has number 0, and the
+/// repair strategies are numbered from 2.
 pub(crate) const NUMBER: u32 = 1;

@@ -78,7 +78,8 @@ struct Lsm {
     /// The encoded versions of each key, indexed by the key's hash and then the key.
     keys: StagedKeyspace,
     records: StagedKeyspace,
-    /// The keyspace that names the folder's format and node. `None` once the format has been raised to [`FORMAT_OF_RANGES`].
+    /// The keyspace that records the folder's format version and the node that owns the folder. `None` once the format has been raised
+    /// to [`FORMAT_OF_RANGES`].
     metadata: Option<Keyspace>,
     /// The engine's first fatal error. The engine never recovers from it.
     fatal_error: OnceCell<StorageError>,

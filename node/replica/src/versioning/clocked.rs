@@ -46,7 +46,7 @@ pub(super) trait ClockRules: Send {
         false
     }
 
-    /// Prunes the clock of versions that a message of this method has produced. By default, nothing is pruned.
+    /// Prunes the shared clock of `versions`. `_method` is the method of the message that produced them. By default, nothing is pruned.
     fn prune(&self, versions: Versions, _now: Timestamp, _method: Method) -> Versions {
         versions
     }

@@ -113,7 +113,8 @@ impl TieBreak {
         by_value.then_with(|| rank(a).cmp(&rank(b)))
     }
 
-    /// A version's summary for a session token. Marks sort as their versions do, except that long values with the same beginning are equal.
+    /// Summarizes a version for a session token. The summaries sort in the same order as their versions, except that only the beginning
+    /// of a long value is compared.
     fn mark(self, version: &StoredVersion) -> Vec<u8> {
         match self {
             Self::Node => [&version.clock[..], &version.operation.to_be_bytes()].concat(),
@@ -275,7 +276,8 @@ impl LastWriteWins {
         stamped
     }
 
-    /// The count for a stamp from the wall clock. It numbers the writes that a coordinator stamps in the same instant, so that the later one wins.
+    /// Returns the `count` of a stamp that is taken from the wall clock. It numbers the writes that a coordinator stamps in the same
+    /// instant, so that the later one wins.
     fn count_at(&mut self, Timestamp(time): Timestamp) -> u32 {
         let is_tie = self.options.stamp == TimestampSource::Coordinator && self.last.time == time;
         let count = if is_tie {
@@ -348,9 +350,10 @@ fn rank(version: &StoredVersion) -> (&[u8], u64, Option<&[u8]>) {
     (&version.clock, version.operation, version.value.as_deref())
 }
 
-/// The sort key of a version if values break ties: the later reading wins, then a delete, then the greater value.
+/// The sort key of a version if ties are broken by value. The later timestamp wins. At equal timestamps a delete wins, and
+/// otherwise the greater value.
 ///
-/// Reference: Apache Cassandra, `Cells.resolveRegular`. Departs from it: a value that expires does not beat one that does not.
+/// Reference: Apache Cassandra, `Cells.resolveRegular`. Unlike in Cassandra, a value that expires does not beat one that does not.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct ValueRank<'a> {
     /// The encoded stamp without its node.

@@ -103,8 +103,9 @@ pub trait Versioning: Send {
         true
     }
 
-    /// The actor under which a replica stamps its next write to a key. `first` is the first actor of the replica's current life, and the
-    /// default. `None` if the replica must allocate a new actor, because the stored clock has none from this life.
+    /// Returns the actor (the entry in the clock) under which a replica stamps its next write to a key. `first` is the first actor that
+    /// the replica has had since it last started, and is the default. Returns `None` if the replica must allocate a new actor, because
+    /// the stored clock has none of its actors since that start.
     fn actor(&self, stored: &Versions, first: Actor) -> Option<Actor> {
         let _ = stored;
         Some(first)

@@ -223,7 +223,7 @@ pub(crate) fn describe_dot(clock: &[u8]) -> Vec<(Actor, u64)> {
     }
 }
 
-/// The latest actor in an object's clock that has the same node and life as `actor`.
+/// The latest actor in an object's clock that belongs to the same node as `actor`, and to the same life (incarnation) of that node.
 pub(crate) fn latest_actor_of_life(versions: &Versions, actor: Actor) -> Option<Actor> {
     let counters = clock_of(versions).counters().into_iter();
     counters
@@ -265,10 +265,11 @@ impl<'a> Sibling<'a> {
         }
     }
 
-    /// The sort key that decides between two copies of a version: the lower rank stays.
+    /// The sort key that decides between two copies of a version: the copy with the lower rank stays.
     ///
-    /// An operation that was stamped twice keeps its smaller dot. Two different writes share a dot if a replica lost the key's clock in
-    /// between. One of them is then lost, and the operation and the value make every replica lose the same one.
+    /// An operation that was stamped twice keeps its smaller dot. Two different writes can share a dot if a replica lost the key's
+    /// clock between them. One of the two writes is then lost. Comparing their operations and values makes every replica drop the same
+    /// one.
     fn rank(&self) -> (Dot, Reverse<(u64, &'a Option<Bytes>)>) {
         (
             self.dot,

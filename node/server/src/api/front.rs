@@ -44,7 +44,7 @@ enum ReplySource {
     Refused(Reply),
     /// The driver has the request. The guard makes a shutdown wait for the reply.
     Asked(oneshot::Receiver<Reply>, OwnedRwLockReadGuard<()>),
-    /// A task records the request, and waits for its reply.
+    /// This node records the request in the history itself. This task does so, and waits for the reply.
     Recorded(JoinHandle<Reply>),
 }
 

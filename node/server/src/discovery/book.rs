@@ -21,7 +21,7 @@ pub(crate) struct AddressBook {
 /// Where a node listens. Of two locations for one node, the greater is the current one: a later life wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Location {
-    /// The life in which the node announced this address; 0 if another node was told the address on its command line.
+    /// The life (incarnation) in which the node announced this address. It is 0 if the address comes from another node's command line.
     pub(crate) life: u32,
     pub(crate) address: SocketAddr,
 }
@@ -117,7 +117,7 @@ impl SharedSettings {
         Self { origin, strategies }
     }
 
-    /// The keys of a plan on which two settings differ.
+    /// Lists the plan keys that have different values in `self` and `other`.
     pub(super) fn differences(&self, other: &Self) -> Vec<SettingDifference> {
         let [mine, theirs] =
             [self, other].map(|settings| Value::Object(settings.strategies.clone()));

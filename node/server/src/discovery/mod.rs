@@ -34,7 +34,8 @@ pub struct Discovery {
     own_location: Location,
     settings: SharedSettings,
     book: watch::Sender<AddressBook>,
-    /// The nodes that the plan lists, if this node was given all their addresses. It does not gossip until it knows of another node.
+    /// The nodes that the plan lists, if this node was given all their addresses. This node does not gossip until it learns of a node
+    /// outside this set.
     listed: BTreeSet<NodeId>,
     introducer: Option<SocketAddr>,
     /// The file in which the addresses are stored; `None` without a data folder.
@@ -131,11 +132,11 @@ impl Discovery {
         }
     }
 
-    /// Makes one attempt to advance this node's join. Returns the members once it has joined, `None` if the join was cancelled, and
-    /// otherwise an error that says what it waits for.
+    /// Makes one attempt to advance this node's join. Returns the members once the node has joined, `None` if the join was cancelled,
+    /// and otherwise an error that says what the node is waiting for.
     ///
-    /// `begun_at` remembers the number of a configuration in which the join was under way. It tells a cancellation of this join from that
-    /// of an earlier one.
+    /// `begun_at` remembers the number of a membership configuration in which the join was under way. With it, the cancellation of an
+    /// earlier join is not mistaken for a cancellation of this one.
     async fn ask_to_join(&self, begun_at: &mut Option<u64>) -> Result<Option<Vec<String>>, String> {
         let node = self.id.to_string();
         let newest = self.newest_configuration().await.ok_or("no node answers")?;
@@ -336,7 +337,7 @@ const GOSSIP_PERIOD: Duration = Duration::from_millis(500);
 const RETRY_PERIOD: Duration = Duration::from_millis(100);
 /// How long a peer may take to answer.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
-/// How often a node asks to join before it says why it waits.
+/// How many attempts to join a node makes before it reports the reason for the delay.
 const SILENT_TRIES: u32 = 30;
 /// The most nodes in a cluster. The addresses of this many still fit into one request.
 const MAX_NODES: usize = 256;

@@ -20,7 +20,7 @@ use tonic::Code;
 pub struct DiscoveryOptions<'a> {
     /// The node's id.
     pub id: NodeId,
-    /// The number of this life of the node.
+    /// The number of the node's current life (incarnation).
     pub life: u32,
     /// The address at which the node listens.
     pub address: SocketAddr,
@@ -310,6 +310,6 @@ fn join_obstacle(config: &Config) -> Option<String> {
 
 /// How long a node waits for its introducer.
 const INTRODUCER_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long a node waits for an answer from its previous address. It is shorter than the timeout of a call, which would look like any
-/// other error.
+/// How long a node waits for an answer from its previous address. It is shorter than the timeout of the call itself, because that
+/// timeout could not be told apart from other errors.
 const OLD_ADDRESS_TIMEOUT: Duration = Duration::from_millis(1_500);

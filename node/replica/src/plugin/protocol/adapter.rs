@@ -42,9 +42,9 @@ pub fn build<P: Protocol>(
 
 /// Runs a plugin's [`Protocol`] as the node's replication strategy.
 struct ProtocolAdapter<P: Protocol> {
-    /// The first input takes these options, and starts the protocol with them.
+    /// The protocol's options, kept until the node's first input starts the protocol with them; `None` afterwards.
     options: Option<P::Options>,
-    /// `None` until the first input.
+    /// The running protocol; `None` until the node's first input.
     protocol: Option<P>,
     runtime: PluginRuntime,
     state: ProtocolState,

@@ -126,8 +126,9 @@ impl<P: Protocol> ProtocolNode<'_, P> {
         versions
     }
 
-    /// Replaces the versions of a key. Tidemark takes them as what this node shows to readers, so [save](Self::save) a version that must
-    /// stay hidden for now. Keep siblings in the same order on all nodes, or replicas count as different.
+    /// Replaces the stored versions of a key. Tidemark treats stored versions as visible to readers, so use [save](Self::save) instead
+    /// for a version that must stay hidden for a while. Keep siblings in the same order on all nodes, or the replicas count as
+    /// different.
     ///
     /// # Panics
     /// There are several versions, but the protocol does not promise `KeepsConcurrent`.

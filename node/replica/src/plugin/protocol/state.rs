@@ -317,7 +317,8 @@ impl ProtocolState {
         }
     }
 
-    /// Removes an open request. Returns it with the nodes that took part, if it is a read.
+    /// Removes the open request with this number. Returns the request, and the nodes that have sent a message for it. That list is
+    /// empty unless the request is a read.
     fn close(&mut self, number: u64) -> Option<(OpenRequest, Vec<NodeId>)> {
         let open = self.open.remove(number)?;
         let responders = self.responders.remove(&open.request.operation);

@@ -213,7 +213,7 @@ impl AntiEntropy {
         }
     }
 
-    /// Schedules the next exchange after a random number of periods from this range.
+    /// Schedules the next exchange. The wait is the option `period`, multiplied by a random factor from the range `periods`.
     fn schedule_exchange(&mut self, context: &Context<'_>, periods: Range<f64>) {
         let factor = self.rng.random_range(periods);
         self.next_exchange_at = context.now.elapsed + self.options.period.0.mul_f64(factor);

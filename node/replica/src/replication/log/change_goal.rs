@@ -72,8 +72,8 @@ impl<'a> ChangeGoal<'a> {
             .collect()
     }
 
-    /// The absent (`missing`) members that an operator has not yet told the membership change to go on without. Empty if too few members
-    /// are absent to cost any partition its majority.
+    /// The absent members (`missing`) that an operator has not yet excluded from the membership change. The result is empty if too few
+    /// members are absent to cost any partition its majority.
     pub(super) fn not_given_up(&self, missing: &[NodeId]) -> Vec<NodeId> {
         if !self.may_cost_the_majority(missing.len()) {
             return Vec::new();

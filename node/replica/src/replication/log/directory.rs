@@ -17,7 +17,7 @@ pub(super) struct PartitionDirectory {
     known: BTreeMap<u64, PartitionInfo>,
     /// The name of each partition, by its first rank.
     names: BTreeMap<KeyRank, u64>,
-    /// True if a shape or a leader has changed, so that waiting requests may have a new destination.
+    /// True if a partition's keys, hosts or leader have changed, so that waiting requests may have a new destination.
     pub(super) has_changed: bool,
 }
 
@@ -39,8 +39,8 @@ pub(super) struct KeyPartition<'a> {
 }
 
 impl PartitionDirectory {
-    /// Records a partition's committed shape, unless a later one is known. Until an election is heard of, the first host of an initial
-    /// partition counts as its leader.
+    /// Records a partition's committed shape (its keys and hosts), unless a later shape is known. For one of the cluster's initial
+    /// partitions, the first host counts as the leader until this node hears of an election.
     pub(super) fn record_shape(&mut self, partition: u64, shape: &LogShape) {
         let Some(info) = self.known.get_mut(&partition) else {
             let is_initial = shape.index == 0;
@@ -66,8 +66,8 @@ impl PartitionDirectory {
         }
     }
 
-    /// Records the leader of a partition's term. An older term is accepted only if the known leader was last heard of before `outdated`,
-    /// because terms start again when hosts lose their storage.
+    /// Records that `leader` leads the partition in `term`. A term older than the known one is accepted only if this node last heard of
+    /// the known leader before the time `outdated`. That exception is needed because terms start again when hosts lose their storage.
     pub(super) fn record_leader(
         &mut self,
         partition: u64,

@@ -242,8 +242,8 @@ impl LogReplication {
         }
     }
 
-    /// Runs at the end of every input: sends requests again whose partition has a new leader or shape, delivers the queued replies, and
-    /// restores damaged keys.
+    /// Runs at the end of every input. It resends the requests whose partition has a new leader, new hosts or a new range of keys,
+    /// delivers the queued replies, and restores damaged keys.
     pub(super) fn finish_input(&mut self, context: &mut Context<'_>) {
         while std::mem::take(&mut self.shared.directory.has_changed) {
             self.deliver_replies(context);

@@ -10,7 +10,7 @@ use tidemark_core::wire::{KeyRange, LogBase, LogShape};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Extent {
     pub(super) first: KeyRank,
-    /// `None` for the last partition.
+    /// The first rank after the extent; `None` for the last partition, which has no upper bound.
     pub(super) until: Option<KeyRank>,
 }
 
@@ -27,12 +27,12 @@ impl Extent {
         Self { first, until }
     }
 
-    /// The keys that a shape gives to a partition.
+    /// The keys that a partition has according to `shape`, which lists the partition's keys and hosts.
     pub(super) fn of_shape(partition: u64, shape: &LogShape) -> Self {
         Self::new(partition, shape.end, shape.keys.as_ref())
     }
 
-    /// The keys that a partition still has, according to the base of its log.
+    /// The keys that a partition still has according to `base`, the record that stands for the compacted entries of its log.
     pub(super) fn of_base(partition: u64, base: &LogBase) -> Self {
         Self::new(partition, base.end, base.keys.as_ref())
     }

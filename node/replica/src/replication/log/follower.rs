@@ -82,7 +82,8 @@ impl RaftGroup {
         true
     }
 
-    /// Replies to the leader's message that had this stamp.
+    /// Sends the leader this follower's reply. The reply echoes `stamp`, which identifies the leader's round of messages that it
+    /// answers.
     fn reply_to_leader(
         &self,
         context: &mut Context<'_>,
@@ -184,7 +185,8 @@ impl RaftGroup {
             .unwrap_or(lowest)
     }
 
-    /// Stores the keys in a page of a snapshot. After the last page, the snapshot's base replaces the log.
+    /// Stores the keys in a page of a snapshot. After the last page, the follower drops its log, and starts a new one at the log
+    /// position that the snapshot stands for.
     fn store_page(
         &mut self,
         context: &mut Context<'_>,

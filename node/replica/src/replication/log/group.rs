@@ -30,9 +30,10 @@ use tidemark_core::wire::{LogBase, LogShape, StoredVersion};
 pub(super) struct RaftGroup {
     pub(super) raft_log: RaftLog,
     pub(super) role: Role,
-    /// The last index that is known to be committed. After a restart, it begins at the log's base, like `applied`.
+    /// The last index that is known to be committed. After a restart, it begins at the last compacted entry, like `applied`.
     ///
-    /// Invariant: `applied <= commit <= raft_log.last().index`. It falls only if most hosts lost their storage, or the copy is discarded.
+    /// Invariant: `applied <= commit <= raft_log.last().index`. The commit index falls only if most hosts lost their storage, or this
+    /// node discards its copy of the partition.
     pub(super) commit: u64,
     /// The last index whose write has been applied to the stored keys.
     ///
@@ -43,7 +44,8 @@ pub(super) struct RaftGroup {
     /// When to start an election.
     pub(super) election_due: Duration,
     pub(super) lease: GrantedLease,
-    /// The snapshot that is arriving. It outlasts a few lost heartbeats, or a long snapshot would never arrive on a lossy network.
+    /// The snapshot that this follower is receiving, if any. It is kept even if a few heartbeats are lost. Otherwise, a long snapshot
+    /// would never be completed on a lossy network.
     pub(super) receiving: Option<IncomingSnapshot>,
     pub(super) leftovers: Option<LeftoverKeys>,
     pub(super) recency: Recency,
@@ -52,7 +54,7 @@ pub(super) struct RaftGroup {
 /// A host's commitment to the leader that it last heard from: for a while, the host may refuse to vote for any other node.
 #[derive(Clone, Copy, Default)]
 pub(super) struct GrantedLease {
-    /// `None` after a restart, when the host no longer knows which node it was committed to.
+    /// The leader that the host is committed to; `None` after a restart, when the host no longer knows which node that was.
     pub(super) leader: Option<NodeId>,
     pub(super) until: Duration,
 }
@@ -116,9 +118,9 @@ pub(super) struct QueuedReply {
 
 /// A committed entry that splits a partition. The node must create a group for the new partition before it applies later entries.
 pub(super) struct PartitionSplit {
-    /// The first rank of the new partition.
+    /// The lowest rank (key hash, or key) that belongs to the new partition.
     pub(super) first: KeyRank,
-    /// The base from which the new partition's log starts.
+    /// The starting point of the new partition's log: the position of the splitting entry, and the new partition's keys and hosts.
     pub(super) base: LogBase,
     /// The IDs of the parent's latest writes, by which the new partition recognizes their retries.
     pub(super) operations: Vec<u64>,
@@ -162,7 +164,8 @@ impl GroupContext {
 }
 
 impl RaftGroup {
-    /// Creates a follower with this log, and adds the log's committed shapes to the directory.
+    /// Creates a follower with this log. Also records in the directory which keys and hosts the partition has, as far as the log shows
+    /// them to be committed.
     pub(super) fn new(raft_log: RaftLog, context: &Context<'_>, shared: &mut GroupContext) -> Self {
         let now = context.now.elapsed;
         for shape in raft_log.committed_shapes() {
@@ -205,7 +208,7 @@ impl RaftGroup {
         matches!(self.role, Role::Leader(_))
     }
 
-    /// True if the node is a voting host of this partition, according to the latest shape in the log, committed or not.
+    /// True if the node is a voting host of this partition, according to the latest list of hosts in the log, committed or not.
     pub(super) fn is_voter(&self, node: NodeId) -> bool {
         self.raft_log
             .shape()
@@ -358,7 +361,8 @@ impl RaftGroup {
         result.map_err(|_| DiskFull)
     }
 
-    /// The split that a new shape causes; `None` if the shape keeps all keys, or this copy has made the split already.
+    /// The split that results from applying `shape`, the partition's new keys and hosts. `None` if the partition keeps all its keys, or
+    /// this node's copy has made the split already.
     fn split_by(&self, shape: &LogShape, shared: &GroupContext) -> Option<PartitionSplit> {
         let rest = Extent::of_shape(self.partition(), shape);
         let child = self.raft_log.stored_extent()?.split_off_part(&rest)?;
@@ -382,8 +386,8 @@ impl RaftGroup {
         })
     }
 
-    /// Replaces the whole log by `base`, after a snapshot or a split. The keys must already be stored up to that base. `operations` are the
-    /// IDs of the latest writes before it.
+    /// Drops all log entries and starts the log again at the position `base`, after a snapshot or a split. The stored keys must already
+    /// include all writes up to that position. `operations` are the IDs of the latest of those writes.
     pub(super) fn restart_from(
         &mut self,
         context: &mut Context<'_>,
@@ -404,7 +408,8 @@ impl RaftGroup {
         Ok(())
     }
 
-    /// Compacts the log if it has too many applied entries. `awaited` is the index of a split that other hosts may still need.
+    /// Compacts the log if it has too many applied entries. `awaited` is the index of an entry that split the partition, if other hosts
+    /// may still need that entry.
     pub(super) fn compact(
         &mut self,
         context: &mut Context<'_>,

@@ -20,7 +20,7 @@ pub(super) struct LogPosition {
 }
 
 impl LogPosition {
-    /// The position of the entry that set a shape.
+    /// The position of the log entry that gave a partition this shape (its keys and hosts).
     pub(super) fn of(shape: &wire::LogShape) -> Self {
         Self {
             term: shape.term,

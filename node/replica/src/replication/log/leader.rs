@@ -268,8 +268,8 @@ impl RaftGroup {
         }
     }
 
-    /// Does the leader's periodic work, if a heartbeat is due: changes the partition's shape if need be, sends heartbeats, and announces
-    /// the partition.
+    /// Does the leader's periodic work, if a heartbeat is due: changes the partition's hosts or splits it if need be, sends heartbeats,
+    /// and announces the partition to the other nodes.
     pub(super) fn on_leader_timeout(
         &mut self,
         context: &mut Context<'_>,

@@ -86,7 +86,8 @@ pub(super) struct LogReplication {
     /// The cluster's initial members. The first input takes them, so `None` means that the groups have been loaded.
     founders: Option<Vec<NodeId>>,
     scrubber: Scrubber,
-    /// The first input from this time on checks a page of keys for damage. Heartbeats bring enough inputs, so this needs no timer.
+    /// When the next page of keys is to be checked for damage. The first input at or after this time does the check. Heartbeats bring
+    /// enough inputs, so no timer is needed.
     scrub_due: Duration,
 }
 

@@ -33,7 +33,8 @@ pub(super) struct FollowerProgress {
     is_matching: bool,
     /// The latest stamp that the follower has echoed in a reply. A stamp is the leader's clock when it sent a round of messages.
     pub(super) acknowledged_stamp: u64,
-    /// The leader's stamp when it last started over with this follower. Refusals with this stamp or an earlier one are out of date.
+    /// The stamp (the leader's clock) of the latest round of messages when the leader last went back to probing this follower. Refusals
+    /// that echo this stamp or an earlier one are out of date.
     restart_stamp: u64,
     /// When the follower last replied, or was first asked.
     pub(super) last_contact: Duration,
@@ -55,7 +56,8 @@ struct SnapshotTransfer {
 
 /// A snapshot page that was sent, perhaps several times.
 struct SentPage {
-    /// The stamp with which a page that ends at `last_key` was first sent. A reply with this stamp or a later one confirms it.
+    /// The stamp of the round of messages in which a page that ends at `last_key` was first sent. A reply that echoes this stamp or a
+    /// later one confirms the page.
     first_stamp: u64,
     last_key: Option<Bytes>,
 }
@@ -67,7 +69,7 @@ pub(super) struct SendRound<'a> {
     /// The leader's clock in nanoseconds. It grows with every round, and replies echo it.
     pub(super) stamp: u64,
     pub(super) commit: u64,
-    /// Every write that was committed before this wall time is within `commit`; 0 if unknown.
+    /// A wall time such that the log up to `commit` has every write that was committed before that time; 0 if no such time is known.
     pub(super) complete_at: u64,
     pub(super) applied: u64,
     pub(super) reason: SendReason,

@@ -22,20 +22,23 @@ pub(super) struct RaftLog {
     pub(super) partition: u64,
     by: PartitionBy,
     state: LogState,
-    /// The entries after the base, without gaps. Invariant: there are none without a base.
+    /// The entries that have not been compacted, without gaps. Invariant: empty if the log has no base, which means that the node has
+    /// no copy of the partition.
     entries: VecDeque<LogEntry>,
     /// The encoded size of `entries`. Invariant: 0 if there are none.
     pub(super) bytes: usize,
-    /// The shape at the base, then those of the entries. Invariant: sorted by index, and none is beyond the last entry.
+    /// The partition's shapes (its keys and hosts) over time: first the shape as of the last compacted entry, then each shape that a
+    /// later entry sets. Invariant: sorted by index, and none is beyond the last entry.
     shapes: Vec<LogShape>,
     /// The operation IDs of the latest compacted writes, oldest first. They are kept so that a late retry is not applied again.
     compacted: VecDeque<u64>,
-    /// The index of each operation's entry; 0 if it is compacted. Never iterated.
+    /// The log index of each operation's entry, by operation ID; 0 if the entry is compacted. The map is never iterated.
     indexes: HashMap<u64, u64, FixedState>,
 }
 
 impl RaftLog {
-    /// Creates a log that is not stored yet. Without a base, the node has no copy of the partition.
+    /// Creates a log that is not stored yet. `base` is the log's starting point, which stands for all compacted entries; `None` means
+    /// that the node has no copy of the partition.
     pub(super) fn new(partition: u64, by: PartitionBy, base: Option<LogBase>) -> Self {
         let state = LogState {
             base,
@@ -125,7 +128,7 @@ impl RaftLog {
         self.base().map_or(0, |base| base.index)
     }
 
-    /// The position of the last entry, or of the base if there are no entries.
+    /// The position of the last entry. If the log has no entries, this is the position of the last compacted one.
     pub(super) fn last(&self) -> LogPosition {
         let index = self.base_index() + self.entries.len() as u64;
         let term = self.term_at(index).unwrap_or(0);
@@ -139,7 +142,8 @@ impl RaftLog {
         self.last().max(removal.unwrap_or_default())
     }
 
-    /// The term of the entry or base at this index; `None` if the index is before the base or beyond the last entry.
+    /// The term of the entry at this index, which may be the last compacted entry. `None` if the index is before that entry, or beyond
+    /// the end of the log.
     pub(super) fn term_at(&self, index: u64) -> Option<u64> {
         match self.base()? {
             base if base.index == index => Some(base.term),
@@ -174,7 +178,8 @@ impl RaftLog {
         self.shapes.last()
     }
 
-    /// The shapes that are known to be committed without asking a leader: that of the base, and the one that removed this node.
+    /// The partition's shapes (keys and hosts) that are known to be committed without asking a leader: the shape as of the last
+    /// compacted entry, and the shape that removed this node from the hosts, if any.
     pub(super) fn committed_shapes(&self) -> impl Iterator<Item = &LogShape> {
         self.shapes.first().into_iter().chain(&self.state.removal)
     }
@@ -310,8 +315,8 @@ impl RaftLog {
         is_too_large.then(|| self.base_index() + applied_entries.div_ceil(5))
     }
 
-    /// Moves the base up to `index`, which must be applied, and removes the entries before it. The operation IDs of the last `remember`
-    /// writes are kept.
+    /// Removes the entries up to `index`, which must have been applied, and makes that index the log's new base (its starting point).
+    /// The operation IDs of the last `remember` writes are kept.
     pub(super) fn compact(
         &mut self,
         storage: &mut dyn Storage,
@@ -366,7 +371,8 @@ impl RaftLog {
         Ok(())
     }
 
-    /// Discards the log, because the committed shape `removal` no longer has this node as a host.
+    /// Discards the log, because this node is no longer a host of the partition. `removal` is the committed shape (keys and hosts) that
+    /// removed the node.
     pub(super) fn discard(
         &mut self,
         storage: &mut dyn Storage,
@@ -376,7 +382,8 @@ impl RaftLog {
         self.restart_from(storage, None, Vec::new())
     }
 
-    /// Stores a new base, with the operation IDs of the latest writes before it.
+    /// Stores a new base (the log's starting point, which stands for all compacted entries), with the operation IDs of the latest
+    /// writes before it.
     fn store_base(
         &mut self,
         storage: &mut dyn Storage,
@@ -436,7 +443,7 @@ impl RaftLog {
     }
 }
 
-/// The nodes that host a partition with this shape.
+/// The hosts that `shape` lists for a partition, as node IDs.
 pub(super) fn hosts(shape: &LogShape) -> impl ExactSizeIterator<Item = NodeId> + Clone + '_ {
     shape.hosts.iter().copied().map(node)
 }

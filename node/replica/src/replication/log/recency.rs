@@ -166,8 +166,9 @@ impl RaftGroup {
         complete_at.saturating_add(nanoseconds(bound.0)) >= context.now.wall.0
     }
 
-    /// The wall time before which every committed write is within this leader's commit index, in nanoseconds since 1970. Returns 0 if there
-    /// is no such time yet, if this host is not the leader, or if `max_staleness` is not set.
+    /// Returns a wall time, in nanoseconds since 1970, such that this leader's log up to its commit index has every write that was
+    /// committed before that time. Returns 0 if there is no such time yet, if this host is not the leader, or if `max_staleness` is not
+    /// set.
     pub(super) fn complete_at(&self, context: &Context<'_>, shared: &GroupContext) -> u64 {
         let (Role::Leader(leader), Some(_)) = (&self.role, shared.options.max_staleness) else {
             return 0;

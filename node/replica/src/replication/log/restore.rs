@@ -53,10 +53,10 @@ impl LogReplication {
         }
     }
 
-    /// Answers a host whose copy of a key is damaged with this host's copy, if that is intact and recent enough.
+    /// Answers a host whose copy of a key is damaged. Sends it this host's copy, if that is intact and recent enough.
     ///
-    /// In both messages, the field `request` holds a log index: the asking host's base in the fetch, and this host's applied index in the
-    /// repair.
+    /// In both messages, the field `request` holds a log index. In the fetch, it is the index of the asking host's last compacted
+    /// entry. In the repair, it is the index up to which this host has applied the log.
     pub(super) fn on_fetch(&self, context: &mut Context<'_>, from: NodeId, fetch: wire::Fetch) {
         let group = self.group_of(&fetch.key);
         if let Some(group) = group.filter(|group| group.applied >= fetch.request)

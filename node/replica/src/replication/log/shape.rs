@@ -228,8 +228,9 @@ impl RaftGroup {
         Some(keys.iter().map(|key| extent.first.of_key(key)).collect())
     }
 
-    /// If the leader has just applied a new shape or the first entry of its term, records in the history which hosts hold the keys, and has
-    /// the shape announced to all nodes. The initial shape needs neither.
+    /// At a leader, reports the partition's shape (its keys and hosts): records in the history which hosts hold the keys, and schedules
+    /// an announcement to all nodes. This happens only right after the leader has applied a new shape, or the first entry of its term.
+    /// The initial shape is never reported.
     pub(super) fn report_shape(&mut self, context: &mut Context<'_>) {
         let (Role::Leader(leader), Some(extent)) = (&mut self.role, self.raft_log.stored_extent())
         else {

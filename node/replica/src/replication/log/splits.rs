@@ -74,8 +74,9 @@ impl LogReplication {
         });
     }
 
-    /// The index of the first entry in `parent`'s log that split off a partition which has not committed anything yet. Until it has, the
-    /// new partition may exist only on this node, and the other hosts need that entry to create it.
+    /// The index of the first entry in `parent`'s log that split off a new partition, where that partition has not committed anything
+    /// yet. Until it commits something, the new partition may exist only on this node, and the other hosts need that entry to create
+    /// it.
     pub(super) fn awaited_split(&self, parent: u64) -> Option<u64> {
         let is_awaited = |shape: &&LogShape| {
             let until = Extent::of_shape(parent, shape).until;

@@ -34,7 +34,8 @@ pub(super) fn partition(context: &Context<'_>, by: PartitionBy, message: &Messag
     (is_valid && term < TERM_AND_INDEX_LIMIT).then_some(partition)
 }
 
-/// True if the indexes cannot overflow, the writes have valid operation IDs, and each shape is valid and names its own index.
+/// True if an `Append` message is well formed: its indexes cannot overflow, its writes have valid operation IDs, and each entry
+/// that sets the partition's shape (keys and hosts) is valid and states its own log index.
 fn is_valid_append(context: &Context<'_>, by: PartitionBy, append: &Append) -> bool {
     let first_index = append.previous_index.min(TERM_AND_INDEX_LIMIT) + 1;
     let mut entries = (first_index..).zip(&append.entries);
@@ -50,7 +51,8 @@ fn is_valid_append(context: &Context<'_>, by: PartitionBy, append: &Append) -> b
     are_entries_valid && first_index < TERM_AND_INDEX_LIMIT
 }
 
-/// True if a snapshot page has a base that agrees with its own shape, and only valid keys.
+/// True if a snapshot page has only valid keys, and its base (the log position that the snapshot stands for) agrees with the shape
+/// (keys and hosts) that the base contains.
 fn is_valid_page(context: &Context<'_>, by: PartitionBy, page: &Snapshot) -> bool {
     let Some(base) = &page.base else { return false };
     let Some(shape) = &base.shape else {

@@ -173,7 +173,8 @@ impl RaftGroup {
         }
     }
 
-    /// Called after each entry is applied. A leader reports a new shape, or replies to the requesters that wait for the entry's write.
+    /// Called after each entry is applied. A leader reports the partition's keys and hosts if the entry changed them, or replies to the
+    /// requesters that wait for the entry's write.
     pub(super) fn on_entry_applied(
         &mut self,
         context: &mut Context<'_>,

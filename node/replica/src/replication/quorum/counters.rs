@@ -14,10 +14,11 @@ use foldhash::fast::FixedState;
 use std::collections::HashMap;
 use tidemark_core::id::Actor;
 
-/// Hands out the actors and counters for a coordinator's writes. Its epochs count from 0, and those in an [`Actor`] from 1.
+/// Hands out the actors and counters for a coordinator's writes. An actor is one node during one *epoch*: the node begins a new
+/// epoch whenever it needs an actor that has no dots yet. The epochs in this struct count from 0, and those in an [`Actor`] from 1.
 #[derive(Default)]
 pub(super) struct VersionCounters {
-    /// The highest epoch that was begun in this life.
+    /// The highest epoch that this node has begun since it last started.
     latest_epoch: u32,
     /// The epoch for keys that this node does not replicate.
     outside_epoch: u32,

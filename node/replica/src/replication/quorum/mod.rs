@@ -65,11 +65,11 @@ pub struct Coordinator {
     routing: RoutingFn,
     /// Decides which targets a read asks first; `None` to follow the preference list.
     selection: Option<Box<dyn Selection>>,
-    /// `None` if session guarantees are off.
+    /// The settings for sessions; `None` if session guarantees are off.
     sessions: Option<SessionPolicy>,
     outages: Outages,
     failover: Failover,
-    /// `None` unless the option `relay_writes` is on.
+    /// Chooses the replica that passes a write on within each remote site; `None` unless the option `relay_writes` is on.
     relay_selector: Option<RelaySelector>,
     /// The requests in flight, by request number.
     pending: PendingRequests<PendingRequest>,

@@ -27,14 +27,14 @@ pub(super) struct RequestState {
     pub(super) targets: Targets,
     /// The nodes of the route that are not asked, because they are down or in another site.
     pub(super) left_out: Vec<Target>,
-    /// With `share_fallbacks`, a target also stands in for replicas that got no fallback of their own. This has an entry for each such
-    /// replica.
+    /// One entry for each replica that got no fallback of its own, naming the target that also stands in for it. Empty unless the
+    /// option `share_fallbacks` is on.
     pub(super) extra_stand_ins: Vec<Target>,
     /// During a membership change: the key's old or new replicas, whichever set does not serve reads. Only writes fill this in.
     pub(super) other_side_replicas: PreferenceList,
     /// True if the request is a read that asks only the coordinator's site.
     pub(super) is_site_local: bool,
-    /// `None` if session guarantees are off.
+    /// The client's session; `None` if session guarantees are off.
     pub(super) session: Option<Box<Session>>,
     /// The time of a write by its client's clock, if the client sent one.
     pub(super) client_timestamp: Option<Timestamp>,
@@ -154,7 +154,8 @@ impl RequestState {
         self.targets.iter().position(|target| target.node == node)
     }
 
-    /// Every place that the route has for a copy of the key: the targets, the nodes that were left out, and the extra stand-ins.
+    /// All entries of the request's route, one for each copy of the key: the targets, the nodes that were left out, and the extra
+    /// stand-ins.
     pub(super) fn all_placements(&self) -> impl Iterator<Item = &Target> {
         self.targets
             .iter()

@@ -17,10 +17,11 @@ use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_core::wire::{StoredVersion, Stream, StreamWrite};
 
-/// Identifies a hidden write among those that wait for one member. The order of the fields puts the write that can be shown soonest first.
+/// The sort key of a write from another site that stays hidden until more writes of one member have reached every node of this
+/// site. The order of the fields puts the write that can be made visible soonest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct WaitKey {
-    /// The write waits until the member's stable number reaches this.
+    /// The write waits until every node of this site has the awaited member's writes up to this number (the member's `stable` number).
     needed: u64,
     /// The index of the member that made the write.
     writer: usize,
@@ -28,11 +29,11 @@ pub(super) struct WaitKey {
     number: u64,
 }
 
-/// A part of a causal past that is not stable in this site yet.
+/// Writes of one member that a causal past includes, but that have not yet reached every node of this site.
 pub(super) struct MissingCause {
     /// The index of the member whose writes are missing.
     pub(super) member: usize,
-    /// The number that the member's stable number must reach.
+    /// The causal past includes the member's writes up to this number, so the member's `stable` number must reach it.
     needed: u64,
 }
 
@@ -142,8 +143,8 @@ impl StreamReplication {
         }
     }
 
-    /// With causal replication, raises the stable numbers to what all nodes of this site have received, and makes the writes that they
-    /// cover visible.
+    /// With causal replication, updates each member's `stable` number, up to which all nodes of this site have that member's writes.
+    /// Then makes visible the hidden writes whose causes have all arrived.
     pub(super) fn stabilize(&mut self, context: &mut Context<'_>) {
         if !self.is_causal() {
             return;
@@ -195,7 +196,8 @@ impl StreamReplication {
         Ok(())
     }
 
-    /// The first member in another site whose writes in `past` are not all stable in this site; `None` if the whole past is stable.
+    /// Finds the first member in another site of which `past` includes writes that have not reached every node of this site. Returns
+    /// `None` if there is no such member.
     pub(super) fn first_missing(&self, past: &CausalPast) -> Option<MissingCause> {
         for (index, (&needed, member)) in past.numbers.iter().zip(&self.members).enumerate() {
             if !member.is_same_site && member.stable < needed {
@@ -224,7 +226,8 @@ impl Member {
 
 /// Stores a write under its key, where reads see it, unless the key holds a later one. A damaged copy is replaced.
 ///
-/// `method` is what the history shows as the cause. Pass the method of batches only while handling the batch that brought the write.
+/// `method` is what the history shows as the cause. Pass `StreamMessage::BATCH_METHOD` only while handling the batch that brought
+/// the write.
 pub(super) fn store(
     context: &mut Context<'_>,
     write: &StreamWrite,

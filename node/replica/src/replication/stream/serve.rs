@@ -390,7 +390,8 @@ impl StreamReplication {
         (0..self.members.len()).filter(is_remote_replica).collect()
     }
 
-    /// Refuses a write if one of its receivers already has `backlog` unacknowledged writes. `receivers` are indexes among the members.
+    /// Refuses a write if one of its receivers already has as many unacknowledged writes as the option `backlog` allows. `receivers`
+    /// are indexes among the members.
     fn check_backlog(&self, receivers: &[usize]) -> Result<(), Refusal> {
         let backlog = self.options.backlog as usize;
         for index in receivers {

@@ -73,7 +73,8 @@ impl StagedKeyspace {
         Ok(Some(value))
     }
 
-    /// Up to `limit` entries, starting at `first` or just past `after`, for as long as `is_within` holds.
+    /// Lists up to `limit` entries in order of their names, from `first` or from just past `after`. Stops at the first name for which
+    /// `is_within` is false.
     pub(super) fn range(
         &self,
         first: Bytes,

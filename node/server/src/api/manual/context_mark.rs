@@ -24,8 +24,9 @@ pub(super) fn mark(context: &mut Bytes, operation: OperationId) {
     *context = marked.freeze();
 }
 
-/// Strips the suffix added by [`mark`] from a request's context, and returns the operation id in it. Returns `None` if the context is absent
-/// or empty, and [`OperationId::NONE`] if it has no mark: then nothing recorded the answer that it came from.
+/// Strips the suffix added by [`mark`] from a request's context, and returns the operation id in it. Returns `None` if the context
+/// is absent or empty. Returns [`OperationId::NONE`] if the context has no such suffix, which means that the answer it came from
+/// was not recorded.
 pub(in crate::api) fn unmark(request: &mut Request) -> Option<OperationId> {
     let context = match &mut request.call {
         RequestKind::Get { .. }

@@ -21,7 +21,7 @@ use tokio::time::timeout;
 /// Assigns ids to one node's manual operations and records them.
 pub(in crate::api) struct NodeRecorder {
     reporter: Reporter,
-    /// The node in its current life, after which its operations are named.
+    /// This node and its current life (incarnation). The ids of the operations that it records are built from both.
     life: Actor,
     limits: Limits,
     /// The number of the latest operation that got an id.
@@ -29,7 +29,7 @@ pub(in crate::api) struct NodeRecorder {
 }
 
 impl NodeRecorder {
-    /// Creates the recorder for one life of a node. The first `reserved` operation numbers are left to the proxy.
+    /// Creates the recorder for one life (incarnation) of a node. The first `reserved` operation numbers are left to the fault proxy.
     pub(in crate::api) fn new(
         reporter: Reporter,
         life: u32,

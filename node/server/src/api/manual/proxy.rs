@@ -28,12 +28,13 @@ pub struct RecorderSettings {
     pub limits: Limits,
     /// The protocols of the front ends to which the proxy's TCP links lead.
     pub protocols: Vec<Protocol>,
-    /// Set for a proxy that was started by hand, and so cannot know the lives of the nodes. It then names operations after this life of
-    /// its own, and its times count from 0 on CLOCK_MONOTONIC.
+    /// The life (incarnation number) to put into operation ids. It is set only for a proxy that was started by hand, which cannot know
+    /// the lives of the nodes. The times of such a proxy count from 0 on CLOCK_MONOTONIC.
     pub own_life: Option<u32>,
 }
 
-/// Names and records the manual calls that pass the fault proxy. An operation is named after the node that was asked.
+/// Assigns operation ids to the manual calls that pass the fault proxy, and records those calls. Each id contains the name of the
+/// node that was asked.
 pub struct ProxyRecorder {
     pub(in crate::api) settings: RecorderSettings,
     /// Receives the recorded events.
@@ -46,7 +47,8 @@ pub struct ProxyRecorder {
     open_calls: watch::Sender<()>,
 }
 
-/// A node's current life, and the number of the latest operation that was named after it.
+/// The source of the operation ids for calls to one node: the node's current life (incarnation), and the last number that was
+/// assigned.
 #[derive(Default)]
 struct OperationCounter {
     life: u32,
@@ -62,7 +64,7 @@ pub(super) struct OpenCall {
 }
 
 impl ProxyRecorder {
-    /// How many operation numbers of each life the nodes of a run leave to its proxy.
+    /// How many operation numbers each node of a run reserves for the fault proxy, in each of its lives (incarnations).
     pub const RESERVED: u32 = 1_000_000_000;
 
     /// Creates a recorder that passes its events to `note`, which must not block.
@@ -118,7 +120,8 @@ impl ProxyRecorder {
         Box::new(call)
     }
 
-    /// Gives a request to `node` an operation id, and records the start of a write. The outcome is recorded when the result is dropped.
+    /// Gives an operation id to a request that is sent to `node`, and records its start if it is a write. The outcome is recorded when
+    /// the returned `OpenCall` is dropped.
     pub(super) fn begin(
         self: &Arc<Self>,
         node: NodeId,
@@ -193,6 +196,7 @@ impl Drop for OpenCall {
     }
 }
 
-/// A proxy that was started by hand numbers its operations from here on. A node that was started in the same second has the same life, so
-/// the two must share that life's 2^24 numbers.
+/// How many operation numbers a proxy that was started by hand leaves to the nodes; its own numbers come after them. A node that
+/// was started in the same second gets the same life (incarnation number) as the proxy, so the two must share that life's 2^24
+/// numbers.
 const NUMBERS_LEFT_TO_NODES: u32 = 10_000_000;

@@ -35,8 +35,8 @@ pub(in crate::api) enum ValueForm {
 }
 
 impl CallRecord {
-    /// Begins the record of a request that already has its operation id, and removes the mark from its context. `asked` is the node that
-    /// got it.
+    /// Begins the record of a request that already has its operation id. Also strips from the request's context the suffix that says
+    /// which operation the context came from. `asked` is the node that got the request.
     pub(in crate::api) fn begin(
         request: &mut Request,
         asked: NodeId,

@@ -12,7 +12,8 @@ pub(super) struct TargetAnswer {
 }
 
 impl TargetAnswer {
-    /// True if the target holds exactly the versions `merged`. A digest always passes: the read has compared digests before it asks this.
+    /// True if the target holds exactly the versions `merged`. Always true if the target sent only a digest, because the read has
+    /// already compared the digests when it calls this.
     pub(super) fn holds(&self, merged: &Versions) -> bool {
         self.response
             .versions()

@@ -39,7 +39,7 @@ impl PendingWrite {
         );
     }
 
-    /// True if the write would reach its quorum if every target acknowledged that has not refused it.
+    /// True if the write can still reach its quorum, assuming that every target which has not refused it acknowledges it.
     fn quorum_is_possible(&self, context: &Context<'_>) -> bool {
         let may_acknowledge = |node| !self.refused_by.contains(&node);
         self.quorum

@@ -159,8 +159,8 @@ impl PendingWrite {
     }
 }
 
-/// The operation id of a rollback. It has the highest bit of this life's sequence numbers set, which distinguishes it from the ids that
-/// the node assigns to client requests.
+/// The operation id of a rollback: `sequence` with one extra bit set, the highest that a sequence number can have between two
+/// restarts of the node. That bit distinguishes the id from those that the node assigns to client requests.
 pub(super) fn rollback_id(context: &Context<'_>, sequence: u64) -> OperationId {
     // A life that is a second of the wall clock takes more bits of the id than a life that is counted from 1.
     let rollback_bit: u64 = if context.life < Actor::TIMED {
