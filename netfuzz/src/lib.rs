@@ -77,7 +77,7 @@ pub mod rule {
         LinkState as Line, PartitionSide as Side, Rule, RuleContext as Setting,
     };
 
-    /// The rules as plans write them in `[network]` and `[fault]`, and as the proxy receives them.
+    /// The rules as plans write them in `[[network]]` and `[[fault]]`, and as the proxy receives them.
     pub mod spec {
         pub use tidemark_network::rule::spec::{
             NetworkSpec as Spec, PlanSection as Part, RuleSpec, SpecError,
@@ -104,7 +104,7 @@ pub mod timer {
     pub use tidemark_proxy::timer::{Timer, now};
 }
 
-/// The rules as plans write them in `[network]` and `[fault]`, and as the proxy receives them.
+/// The rules as plans write them in `[[network]]` and `[[fault]]`, and as the proxy receives them.
 pub mod spec {
     pub use tidemark_network::rule::spec::{
         NetworkSpec as Spec, PlanSection as Part, RuleSpec, SpecError,

@@ -3,7 +3,7 @@
 use mimalloc::MiMalloc;
 use std::process::ExitCode;
 
-/// Every call makes a dozen small allocations, which this allocator does fast.
+/// The global allocator. Every call through the proxy makes a dozen small allocations, and mimalloc handles those fast.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 

@@ -221,8 +221,8 @@ pub(crate) fn describe_links(links: &[LinkPattern], spec: &NetworkSpec) -> Strin
     descriptions.join(", ")
 }
 
-/// Widens one or both ends of `link` to their sites, so that it stands for several of `links`, and for no link outside them. Returns
-/// `None` if there is no such way.
+/// Replaces one or both ends of `link` with their sites, so that one pattern stands for `link` and for others of `links`. Returns
+/// `None` if every such pattern would match only `link`, or would also match a link that is not in `links`.
 fn widest_site_link(
     link: LinkPattern,
     links: &[LinkPattern],

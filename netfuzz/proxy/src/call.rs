@@ -44,7 +44,8 @@ pub(super) struct ClientConnection {
 
 /// A request that has arrived at the proxy.
 pub(super) struct IncomingRequest {
-    /// The head is boxed, because every future that it passes through would otherwise hold a copy.
+    /// The request's head: its method, URI and headers. It is boxed, because every future that it passes through would otherwise hold a
+    /// copy.
     parts: Box<Parts>,
     body: RecvStream,
 }

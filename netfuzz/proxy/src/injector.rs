@@ -187,7 +187,7 @@ impl FaultInjector {
         }
     }
 
-    /// Returns whether a lane refuses every new connection now, and for how long that will not change.
+    /// Returns whether a lane refuses every new connection at this moment, and for how long that answer stays valid.
     pub(super) fn refusal(&self, lane: &mut Lane) -> ConnectionRefusal {
         let mut state = self.state();
         let id = state.lane_id(lane);
@@ -263,7 +263,7 @@ impl InjectorState {
 /// Whether the rules refuse every new connection on a lane.
 pub(super) struct ConnectionRefusal {
     pub(super) is_refusing: bool,
-    /// How long `is_refusing` stays as it is at least, unless another network is loaded.
+    /// The shortest time for which `is_refusing` stays valid, unless another network is loaded.
     pub(super) valid_for: Duration,
 }
 
@@ -299,7 +299,7 @@ pub(super) struct FateReporter {
     injector: Arc<FaultInjector>,
     /// When the message arrived at the proxy, on CLOCK_MONOTONIC.
     arrival: Duration,
-    /// `None` if the journal does not keep this message, or if it has been reported already.
+    /// The record to send to the journal; `None` if the journal does not keep this message, or if it has been reported already.
     message_record: Option<Box<MessageRecord>>,
 }
 

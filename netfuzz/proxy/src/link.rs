@@ -206,7 +206,8 @@ impl Link {
 /// The arrays are indexed by [`Direction`].
 pub(super) struct MessageCounter {
     pub(super) name: Arc<str>,
-    /// The lanes that unary calls share, so that each need not look them up.
+    /// The lane for each direction. All unary calls of the method share it, so that no call has to look up the lane in the network
+    /// again.
     lanes: [Mutex<Lane>; 2],
     /// The last sequence number given to a request.
     requests: AtomicU64,

@@ -80,7 +80,7 @@ impl TappedCall {
 
 /// The tap of a TCP connection, which both directions share.
 pub(super) struct SharedTap {
-    /// `None` if the connection is not recorded, which is the usual case.
+    /// The tap that records the connection; `None` if the connection is not recorded, which is the usual case.
     tap: Option<Mutex<Box<dyn ConnectionTap>>>,
 }
 
@@ -88,7 +88,8 @@ pub(super) struct SharedTap {
 pub(super) struct RewrittenBytes<'a> {
     /// The bytes to forward.
     pub(super) bytes: Cow<'a, [u8]>,
-    /// The size that the rules see: as the client sends or receives the bytes, without what the tap and the node tell each other.
+    /// The size that the rules see: the number of bytes that the client itself sends or receives. Data that passes only between the tap
+    /// and the node is not counted.
     pub(super) client_size: usize,
 }
 

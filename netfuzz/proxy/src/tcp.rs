@@ -37,7 +37,8 @@ struct DelayedBytes {
     /// The fate of the first transmission. If that loses the bytes, each retransmission gets a fate of its own.
     fate: Fate,
     reporter: FateReporter,
-    /// If TCP could not send the bytes because acknowledgements were missing: the time at which it had last sent something.
+    /// Set if TCP could not send these bytes because it was waiting for acknowledgements. The value is the time at which TCP last sent
+    /// something.
     blocked_since: Option<Duration>,
     /// The share of the link's `held_bytes` that these bytes take.
     _room: OwnedSemaphorePermit,
@@ -125,8 +126,10 @@ struct SocketWriter<'a> {
     to: Mutex<WriteHalf<'a>>,
     /// How many messages are delayed now. While there are any, newer bytes must queue behind them.
     held: AtomicUsize,
-    /// The message number that is reserved for the connection's next response; 0 if there is none. A request that does not arrive reserves
-    /// one, so that a rule with `first = 2` affects the first two requests and their responses, and not also the responses to two more.
+    /// The message number that is reserved for the connection's next response; 0 if there is none.
+    ///
+    /// A request that is lost or reset reserves a number for its response. Otherwise, a rule with `first = 2` would affect the first
+    /// two requests, and then also the responses to the next two.
     reserved_response: &'a AtomicU64,
     tap: &'a SharedTap,
 }

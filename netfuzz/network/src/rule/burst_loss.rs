@@ -98,7 +98,8 @@ fn build(options: &Options, _context: RuleContext<'_>) -> BuildResult {
     Ok(Box::new(loss))
 }
 
-/// The limit on the mean length of a burst. Finding the state of a link goes back about one burst length, for every message.
+/// The limit on the mean length of a burst. For every message, the rule looks back over about that many earlier messages to find
+/// the link's state.
 const MAX_BURST: f64 = 1000.0;
 
 pub(super) const ENTRY: Entry<Build> = Entry {

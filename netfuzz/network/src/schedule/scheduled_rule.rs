@@ -118,7 +118,8 @@ impl ScheduledRule {
     }
 }
 
-/// Returns the period in which a rule is in force, after time scaling. Fails unless exactly the faults have a period.
+/// Returns the period in which a rule is in force, after time scaling. Fails if a fault has no period, or if a normal network
+/// condition has one.
 fn active_period(
     part: PlanSection,
     spec: &RuleSpec,

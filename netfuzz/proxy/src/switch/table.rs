@@ -13,7 +13,7 @@ use tidemark_network::schedule::{LaneId, Network};
 /// are on CLOCK_MONOTONIC.
 pub(super) struct ForwardingTable {
     hosts: Vec<Host>,
-    /// `None` until a network is loaded.
+    /// The rules that apply to packets; `None` until a network is loaded.
     rules: Option<LoadedRules>,
     pub(super) journal: Option<FateJournal>,
     /// How many packets each host has sent to each other host since the epoch.

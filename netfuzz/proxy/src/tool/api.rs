@@ -182,8 +182,8 @@ fn parse_endpoints(from: &str, to: &str) -> Result<LinkEndpoints, ApiError> {
     })
 }
 
-/// Returns a function that removes `table`, like `rule[0]`, from the start of an error's path. A request adds only one link or rule, so
-/// its sender knows of no list.
+/// Returns a function that removes the prefix `table`, like `rule[0]`, from the option path in an error. An API request adds only
+/// one link or rule, so an index into a list would mean nothing to its sender.
 fn without_path_prefix(table: &'static str) -> impl Fn(ApiError) -> ApiError {
     move |mut api_error: ApiError| {
         let option = api_error.error.option.take();

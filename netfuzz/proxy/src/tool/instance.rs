@@ -288,7 +288,8 @@ impl ProxyInstance {
         Ok(LinkEndpoints { from, to })
     }
 
-    /// Replaces all rules with these, which must have been checked. Links with a `throttle` forget how much they have queued.
+    /// Replaces the instance's rules with `rules`, which must have passed `check_rules`. Links with a `throttle` forget how much they
+    /// have queued.
     fn put_into_force(
         &self,
         state: &mut State,
@@ -409,7 +410,7 @@ struct NewLink {
     spec: LinkSpec,
     /// Where the link is in the request, like `link[0]`, for error messages.
     path: String,
-    /// `None` until the link's address is bound, and for a link that starts paused.
+    /// The link's listener; `None` until the link's address is bound, and for a link that starts paused.
     listener: Option<TcpListener>,
 }
 

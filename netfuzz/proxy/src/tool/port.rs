@@ -18,7 +18,7 @@ pub(super) struct ListenPort {
 }
 
 struct State {
-    /// `None` while connections are refused.
+    /// The listening socket; `None` while connections are refused.
     listener: Option<TcpListener>,
     /// Keeps the system from assigning the port to another socket while there is no listener.
     reserved: Option<TcpSocket>,

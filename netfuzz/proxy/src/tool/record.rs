@@ -13,7 +13,7 @@ use tidemark_core::time::nanoseconds;
 /// Counts the fates of messages for `/metrics`, and writes them to the journal file.
 pub(super) struct FateLog {
     counts: Mutex<FateCounts>,
-    /// `None` if there is no journal file, or if writing to it has failed.
+    /// The journal file; `None` if there is none, or if writing to it has failed.
     journal: Mutex<Option<LineWriter<File>>>,
 }
 

@@ -65,7 +65,8 @@ impl RunArguments {
     }
 }
 
-/// Starts an instance with the links and rules of a file. Also returns these with their defaults filled in, such as ports and names.
+/// Starts an instance with the links and rules of a file. Returns the instance, and those links and rules with their defaults
+/// filled in, such as ports and names.
 pub(super) async fn open(
     file: &SourceFile,
     record: FateLog,
