@@ -191,5 +191,6 @@ impl Display for Call {
     }
 }
 
-/// Tags a refused compare-and-set. [`Call`] is released, so it cannot get another variant.
+/// The text that marks a read's result as standing for a refused compare-and-set. [`Call`] is part of a released API, so it cannot
+/// get another variant for this.
 const OTHER_THAN: &str = "\0other than";

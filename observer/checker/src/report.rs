@@ -23,9 +23,9 @@ pub struct Report {
 pub struct KeyReport {
     /// Whether some order explains what the operations returned, with each operation taking effect between its start and its end.
     pub linearizable: Verdict,
-    /// If not linearizable: the operation that cannot be placed, as its index in the recording. It is the first whose return
-    /// leaves no order that explains all operations returned so far. If that takes a long search, it may be a later one
-    /// that found a value which was never written; `prefix` is then empty.
+    /// If the key is not linearizable: the operation that cannot be placed, as its index in the recording. It is the first operation
+    /// after whose return no order explains all operations returned so far. If finding that one takes a long search, this may instead
+    /// be a later operation that observed a value which was never written; `prefix` is then empty.
     pub failing: Option<usize>,
     /// If the key is not shown to be linearizable: the longest prefix of its history that is, as indices in the order of a linearization.
     /// It may include operations still running at its end, but never reads of unknown value.

@@ -30,8 +30,8 @@ impl Fingerprint {
     }
 }
 
-/// Hashes one number at a time. The hashers of libraries are either slow on such short inputs, or may change with their versions.
-/// Each step can be undone, so events that differ in one field never have the same hash.
+/// A hasher that takes one number at a time. The hashers of libraries are either slow on such short inputs, or may change with
+/// their versions. Each step of this hash is invertible, so events that differ in one field never have the same hash.
 #[derive(Default)]
 struct WordHasher(u64);
 

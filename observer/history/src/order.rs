@@ -169,8 +169,9 @@ struct SortKey {
     line: u64,
 }
 
-/// Orders events that have the same time; a lower rank comes first. Faults are first, then the returns of operations (after which others
-/// may begin), what nodes saw, the fates of messages, and maintenance.
+/// The tie-breaker for events that have the same time; a lower rank comes first. The order is: faults, the returns of operations,
+/// the events that have no rank of their own (such as invocations and what nodes observed), the fates of messages, and maintenance.
+/// Returns come early because other operations may begin after them.
 #[inline]
 pub fn rank(event: &Event) -> u8 {
     match event {

@@ -32,7 +32,8 @@ impl HistoryError {
 pub(super) struct RowReader<'a> {
     file: &'static str,
     columns: &'static [&'static str],
-    /// The number of columns in the header. A history that was resumed after an upgrade also has rows with all columns.
+    /// The number of columns in the file's header, which may be that of an earlier format. If the history was resumed after an upgrade,
+    /// the file also has rows with all columns of the current format.
     width: usize,
     reader: Reader<LastByteReader<'a>>,
     /// The current row.

@@ -205,8 +205,8 @@ impl<S: EventSink> IngestState<S> {
         Ok(*next)
     }
 
-    /// If `event` is a gap that `source` reports for another source that died, lets the gap begin at that source's last event. Only the
-    /// observer knows how far the dead source had reported.
+    /// If `event` is a gap that `source` reports on behalf of another source that died, moves the start of the gap forward to the dead
+    /// source's last event. Only the observer knows how far the dead source had reported.
     fn narrow_gap(&self, source: &str, event: &mut Event) {
         if let Event::Gap(gap) = event
             && gap.source != source

@@ -35,7 +35,7 @@ pub struct DependencyTracker {
     writes: ByOperation<WriteDependencies>,
     /// The remembered writes, oldest first.
     order: VecDeque<OperationId>,
-    /// Indexed by the judge's number of a key.
+    /// The remembered writes of each key, indexed by the number that the `StalenessJudge` has given the key.
     keys: Vec<KeyWrites>,
     /// Writes that began at `now`. Their pasts are not fixed yet, because their clients may still learn something at the same time.
     starting: Vec<OperationId>,
@@ -57,7 +57,8 @@ pub enum CausalityResult {
 /// How a client came to depend on a write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DependencyChain {
-    /// The cause, and the operation by which the first client of the chain learned it: the write itself, or a read.
+    /// The write that the reader should have seen, and the operation by which the first client of the chain learned of it: the write
+    /// itself, or a read.
     pub cause: ChainLink,
     /// When a client first learned the cause.
     pub known_at: Duration,
@@ -377,7 +378,8 @@ impl WriteDependencies {
 const MAX_WRITES: usize = 1 << 17;
 /// The most entries in the vector clocks of all writes, and in those of all clients.
 const MAX_CLOCK_ENTRIES: usize = 1 << 23;
-/// The least number of steps that are remembered for each client. An operation is judged only if its client took fewer steps while it ran.
+/// The least number of steps (moments at which a client learned of a write) that are remembered for each client. An operation is
+/// judged only if its client took fewer steps than are remembered while the operation ran.
 const MIN_STEPS: usize = 8;
 /// The largest number of steps that are remembered for each client.
 const MAX_STEPS: usize = 1 << 10;

@@ -142,7 +142,8 @@ impl ChanceCounter {
         tally.add(Chance::Event, None, |_| true);
     }
 
-    /// Counts the chances that an operation gives by itself. `key` is a number for its key.
+    /// Counts the chances to break a claim that a returned operation gives by itself, such as being an answered read or an acknowledged
+    /// write. `key` is the number of the operation's key.
     fn count_request(&mut self, operation: &Operation, key: Option<usize>) {
         let is_read = operation.kind == OperationKind::Get;
         let is_written = is_acknowledged_write(operation);

@@ -28,7 +28,7 @@ pub struct FigureDefinition<'a> {
     pub over_seeds: Aggregation,
     /// How two values are compared in words.
     pub compared: ComparisonStyle,
-    /// When tables for people show it. CSV and JSON files always contain it.
+    /// When the tables that people read show this figure. CSV and JSON files always contain it.
     pub shown: Visibility,
     /// Whether a value above 0 is an error of the store, which the verdict on a run reports.
     pub is_wrong: bool,
@@ -273,7 +273,8 @@ impl<'a> FigureDefinition<'a> {
         }
     }
 
-    /// Whether `count` observations are too few: a share needs [`FEW`], and a quantile needs one observation beyond it.
+    /// True if `count` observations are too few for this figure. A share needs at least [`FEW`]. A quantile needs enough for one
+    /// observation to lie above it, such as 100 for p99.
     #[must_use]
     pub fn is_thin(&self, count: u64) -> bool {
         match self.percentile {
@@ -330,7 +331,8 @@ impl FigureDefinition<'static> {
 
 /// The prefix of figure names that end with an age.
 pub const FRESH_AT: &str = "fresh_at_";
-/// The prefix of the figures for all greater ages together.
+/// The prefix of the figures for the share of fresh reads at a given age of the newest write or any greater age, as in
+/// `fresh_after_50ms`.
 pub const FRESH_AFTER: &str = "fresh_after_";
 /// Separates the name of a figure from the phase that it is limited to, as in `stale during partition-1`.
 pub const DURING: &str = " during ";
@@ -464,7 +466,7 @@ const fn fresh_after(name: &str, age: Span) -> FigureDefinition<'_> {
     }
 }
 
-/// A t-visibility: the age of a write from which the share `quantile` of reads sees it.
+/// Defines a t-visibility: the time after a write from which the share `quantile` of reads sees that write.
 const fn visible(
     name: &'static str,
     label: &'static str,

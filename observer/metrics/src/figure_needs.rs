@@ -12,7 +12,7 @@ use tidemark_verdict::{Chance, Coverage, MissingObservations, ObservationKind};
 pub struct FlawIndicator {
     /// The figure's name, such as `stale`.
     pub figure: String,
-    /// Its value in a run without the flaw.
+    /// The value of that figure in a run without the flaw.
     pub flawless_value: f64,
     /// Says that there was no such flaw, like `no read was stale`.
     pub absence: &'static str,
@@ -20,14 +20,15 @@ pub struct FlawIndicator {
 
 #[doc(hidden)]
 impl FigureDefinition<'_> {
-    /// What gives a goal or a limit on it a chance to break. The figure of a phase counts its own observations.
+    /// The kind of event that gives a goal or a limit on this figure a chance to break, such as an answered read. A figure that is
+    /// limited to a phase gets the default kind, because it counts its own observations.
     pub fn chance(&self) -> Chance {
         self.look_up(CHANCES)
             .filter(|_| self.phase().is_none())
             .unwrap_or_default()
     }
 
-    /// The level of `events` without which Tidemark's own nodes give it no value.
+    /// The lowest level of detail (the setting `events`) at which this figure has a value, in a run with Tidemark's own nodes.
     pub fn detail(&self) -> DetailLevel {
         // A distribution is listed by its mean.
         let is_own = |figure: &FigureDefinition<'_>| {
@@ -164,7 +165,7 @@ impl FigureDefinition<'_> {
     }
 }
 
-/// True if the name begins with one of these stems, which spaces separate.
+/// True if `name` begins with one of the prefixes in `stems`, which is a list separated by spaces.
 fn starts_with_any(name: &str, stems: &str) -> bool {
     stems.split(' ').any(|stem| name.starts_with(stem))
 }
@@ -208,7 +209,7 @@ const CHANCES: &[(Chance, &str)] = &[
     ),
 ];
 
-/// The events that figures need, in the same form.
+/// The level of detail that each figure needs, by the beginning of its name. The first match counts.
 const DETAILS: &[(DetailLevel, &str)] = &[
     (
         DetailLevel::Faults,

@@ -198,7 +198,7 @@ pub struct RunFigures {
     pub seed: u64,
     /// How much detail of the run's events was kept.
     pub detail: DetailLevel,
-    /// The last milestone seen; `Started`, `Healed` or `None` if the run broke off.
+    /// The last milestone that the run reached. If the run was interrupted, it is `Started`, `Healed` or `None`.
     pub ended: Option<Milestone>,
     /// When measured time began.
     pub from_s: f64,
@@ -316,7 +316,7 @@ pub struct RateFigure {
     pub metric: String,
     pub phase: String,
     pub value: Option<f64>,
-    /// The operations that the workload offered in that phase.
+    /// The number of operations that the workload offered in the figure's phase.
     pub count: u64,
 }
 

@@ -65,8 +65,8 @@ pub(crate) fn write(
     String::from_utf8(text).expect("it is base64 and figures")
 }
 
-/// Names the distributions of one quantity: the merged `parts` get `tag`, and each phase gets a [`phase_tag`]. Phases are left out if they
-/// are empty, or if the run has only one.
+/// Tags the distributions of one quantity for the log. `parts` has one distribution for each phase. Their merger gets `tag`, and
+/// each part gets a [`phase_tag`]. A part is left out if it is empty, or if the run has only one phase.
 pub(crate) fn tagged<'a>(
     tag: &str,
     parts: impl Iterator<Item = &'a Distribution> + Clone,

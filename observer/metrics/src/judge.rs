@@ -105,7 +105,7 @@ pub struct StalenessJudge {
     /// Whether the last read needed a delete that timed out to explain an empty answer.
     excuse: EmptyReadExplanation,
 
-    /// How often an operation beyond the horizon was needed.
+    /// How often the judge needed an operation that it no longer remembered.
     forgotten: u64,
     /// True if some operations were issued by hand, and not by the clients of a run.
     is_by_hand: bool,
@@ -281,7 +281,8 @@ impl StalenessJudge {
         }
     }
 
-    /// Stores the answer of an operation. If that exceeds the horizon, the oldest operation is retired.
+    /// Stores the answer of an operation. If the judge then remembers more operations than its horizon allows, it retires the oldest
+    /// one.
     fn remember(&mut self, id: OperationId, answer: ReturnedVersions) {
         self.is_by_hand |= id.issuer().role() != Role::Client;
         let Some(oldest) = self.answers.insert(id, answer) else {

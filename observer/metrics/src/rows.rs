@@ -271,7 +271,8 @@ impl Rows {
         }
     }
 
-    /// Sets the rate of leader changes to 0 if no leader was ever elected, and the nodes would have said so.
+    /// Sets the rate of leader changes to 0 if it has no value because no leader was ever elected. It stays without a value if the
+    /// history would not have shown an election.
     fn without_elections(&mut self, figures: &Figures) {
         let is_measured =
             figures.would_show(DetailLevel::Faults) && !figures.store_traits().is_protocol;

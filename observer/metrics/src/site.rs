@@ -7,7 +7,8 @@ use tidemark_core::id::NodeId;
 pub(crate) struct Sites {
     /// The distinct names of the sites.
     names: Vec<String>,
-    /// The plan's list of sites, as indices into `names`. Participants are assigned to its entries in turn, by their numbers.
+    /// The plan's list of sites, as indices into `names`. Participants are assigned to the entries of this list round-robin, in the
+    /// order of their numbers.
     turns: Vec<usize>,
 }
 

@@ -137,7 +137,7 @@ impl BlockCounts {
 pub(crate) struct RatesByPhase {
     pub(crate) parts: Vec<Rate>,
     pub(crate) whole: Rate,
-    /// How many observations are worth one independent observation, averaged over the phases.
+    /// The design effect, averaged over the phases: how many observations are as informative as one independent observation.
     pub(crate) design_effect: f64,
 }
 
@@ -145,7 +145,7 @@ pub(crate) struct RatesByPhase {
 #[derive(Clone, Copy)]
 struct Resampled {
     rate: Rate,
-    /// How many observations are worth one independent observation.
+    /// The design effect: how many observations are as informative as one independent observation.
     design_effect: f64,
 }
 
@@ -248,7 +248,7 @@ fn total(parts: &[BlockCounts]) -> Tally {
 const RECENT_BLOCKS: usize = 8;
 /// The maximum number of blocks of one part that are resampled. Beyond this, neighbouring blocks are joined.
 const MAX_BLOCKS: u32 = 400;
-/// With fewer blocks, resampling is pointless.
+/// The minimum number of blocks for a bootstrap. With fewer, resampling is pointless.
 const MIN_BLOCKS: usize = 8;
 
 #[cfg(test)]

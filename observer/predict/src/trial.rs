@@ -78,7 +78,8 @@ impl Batch {
         self.order(model.read_set);
     }
 
-    /// Turns the rows from one for each replica into one for each quorum size.
+    /// Converts the results from one row for each replica to one row for each quorum size. For example, the write latency for a quorum
+    /// of W is that of the W-th fastest replica.
     fn order(&mut self, read_set: ReadSet) {
         let n = self.write_latencies.len();
 

@@ -45,7 +45,8 @@ pub fn incidents(figures: &Figures) -> Vec<Incident> {
     all
 }
 
-/// A verdict without claims. `planned` are the names of the faults that were asked for.
+/// Starts the verdict on a run, with its incidents and its coverage but without claims. `planned` has the names of the faults that
+/// the plan asked for.
 #[must_use]
 pub fn begin(figures: Option<&Figures>, incidents: Vec<Incident>, planned: &[String]) -> Verdict {
     let counted = figures.and_then(|figures| figures.coverage.clone());
@@ -86,7 +87,7 @@ pub fn begin(figures: Option<&Figures>, incidents: Vec<Incident>, planned: &[Str
     Verdict::new(incidents).covering(coverage)
 }
 
-/// The same for a result of which only estimates are known.
+/// Starts a verdict without claims, like `begin`, for a result of which only the estimates of figures are known.
 pub(crate) fn of_estimates() -> Verdict {
     begin(None, Vec::new(), &[])
 }
@@ -110,7 +111,8 @@ fn withdraw_for_incident(chances: &mut Chances, incident: &Incident) {
     }
 }
 
-/// A fault that can only hold new writes back does not test freshness if clients have stopped writing before it begins.
+/// Sets the chances for a stale read to zero under each fault that did not test freshness. That is a fault which can only keep new
+/// writes from replicas, if clients had stopped writing before it began.
 fn withdraw_faults_without_writes(figures: &Figures, coverage: &mut Coverage) {
     let Some(chances) = coverage.chances.get_mut(&Chance::ReadAfterWrite) else {
         return;
@@ -142,5 +144,6 @@ fn late_messages(figures: &Figures) -> Option<Overload> {
     })
 }
 
-/// On a machine with little else to do, nine of ten messages are less than 0.3 ms late.
+/// The machine counts as overloaded if the 90th percentile of message lateness exceeds this many milliseconds. On a machine with
+/// little else to do, nine of ten messages are less than 0.3 ms late.
 const MOST_LATE_MS: f64 = 1.0;

@@ -30,13 +30,14 @@ use tidemark_verdict::{Chance, Chances, Coverage, NotJudgedReason, ReasonKind, S
 /// The runs that a goal is judged by: a single one, or those of a cell.
 #[derive(Clone, Copy)]
 pub struct GoalRuns<'a> {
-    /// By seed. Empty if only the estimates of figures are known.
+    /// The summary of each run, by seed. Empty if only the estimates of figures are known.
     pub runs: &'a BTreeMap<u64, RunSummary>,
     /// Where more data would come from.
     pub source: DataSource,
 }
 
-/// The status of a goal. If its figure has no value of its own but the histograms of the runs give one, that is stored in `checked`.
+/// Judges a goal: held, broken or not judged. If the goal's figure has no value, but one can be computed from the histograms of the
+/// runs, that value is stored in `checked`.
 pub(crate) fn status(checked: &mut OracleResult, coverage: &Coverage, data: GoalRuns) -> Status {
     let goal = &checked.oracle;
     let Some(figure) = FigureDefinition::named(&goal.metric) else {
@@ -98,7 +99,8 @@ pub(crate) fn status(checked: &mut OracleResult, coverage: &Coverage, data: Goal
     Status::held(evidence + &other_phases(&figure, coverage), chances)
 }
 
-/// The chances of a goal or a limit on a figure that rests on this many observations.
+/// The chances that a goal or a limit on the figure `metric` had to break. `observations` is the number of observations behind the
+/// figure, which serves as the count if `coverage` has none that fits the figure.
 #[must_use]
 pub fn chances_of(metric: &str, observations: u64, coverage: &Coverage) -> Chances {
     let figure = FigureDefinition::named(metric);
@@ -119,7 +121,7 @@ pub fn chances_of(metric: &str, observations: u64, coverage: &Coverage) -> Chanc
     chances
 }
 
-/// The level of `events` that a figure needs, as a plan says it.
+/// The setting with which a plan asks for this level of detail, such as `events = "arrivals"`.
 #[must_use]
 pub fn events_setting(level: DetailLevel) -> String {
     format!("events = \"{level:?}\"").to_lowercase()
@@ -175,7 +177,7 @@ fn cannot_be_missed(
     None
 }
 
-/// The evidence for a goal that its figure meets by its interval or its value.
+/// Words the evidence for a goal that is met, whether by the interval of its figure or by the value.
 fn describe_pass(goal: &Oracle, figure: &FigureDefinition<'_>, measured: &Estimate) -> String {
     // No run can prove "never" or "always", so such a goal claims no more than was seen.
     match figure.unit {
@@ -188,7 +190,8 @@ fn describe_pass(goal: &Oracle, figure: &FigureDefinition<'_>, measured: &Estima
     }
 }
 
-/// The name of a fault means only its first phase. This names the others, which a reader may take to be covered.
+/// For a figure of a fault's phase: clauses that name the fault's other phases, which the figure does not cover. A fault's name
+/// refers only to its first phase, but a reader may take it to cover all of them.
 fn other_phases(figure: &FigureDefinition<'_>, coverage: &Coverage) -> String {
     let phases = figure
         .phase()

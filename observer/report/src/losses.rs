@@ -20,7 +20,7 @@ pub fn of_seed(episodes: &[LossEpisode], seed: u64, folder: &str) -> Vec<String>
     sentences
 }
 
-/// A sentence about the losses that `lost_writes` cannot see, if anything suggests them.
+/// A sentence that warns of lost writes which the figure `lost_writes` cannot count. `None` if nothing suggests such losses.
 pub(crate) fn hidden(figures: &Figures) -> Option<String> {
     let coverage = figures.coverage.as_ref()?;
     let mut all = coverage.all_missing().into_iter();

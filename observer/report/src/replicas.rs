@@ -9,7 +9,7 @@ use crate::table::{Table, marked};
 use serde::{Deserialize, Serialize};
 use tidemark_stats::words::{count, counted, milliseconds, none, number, seconds};
 
-/// The servers of a measurement.
+/// The servers of a store that `tidemark measure` has measured, with what it found out about them.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct MeasuredServers {
     /// The primary of each shard.
@@ -36,7 +36,7 @@ pub struct MeasuredServers {
     pub length_s: f64,
 }
 
-/// A server, and what the measurement has asked of it. Servers behind one address have the same counts.
+/// A server, and the requests that the measurement has sent to it. Servers behind one address have the same counts.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Server {
     /// The address at which the server answered.
@@ -52,7 +52,7 @@ pub struct Server {
     /// Operations per second, during the time in which probes were made.
     pub per_second: f64,
     pub failed: u64,
-    /// The server's words for the failures, the most frequent first.
+    /// The server's error messages for the failed operations, each with its count, the most frequent first.
     pub errors: Vec<Failure>,
 }
 
@@ -68,7 +68,7 @@ pub struct Failure {
 pub struct Replica {
     #[serde(flatten)]
     pub server: Server,
-    /// `None` if no write could be followed.
+    /// The replica's measured lag; `None` if it could not be measured for any write.
     pub lag: Option<Lag>,
     /// Writes whose lag is not known, because reads failed meanwhile.
     pub unjudged: u64,
@@ -81,7 +81,8 @@ pub struct Replica {
 /// The time from the acknowledgement of a write to the start of the first read that returned it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Lag {
-    /// How many writes were followed. In a read-only measurement, these are positions: all writes that one poll has found count as one.
+    /// The number of writes whose lag was measured. A read-only measurement counts replication positions instead, so all writes that
+    /// one poll has found count as one.
     pub writes: u64,
     pub p50: LagTime,
     pub p99: LagTime,
@@ -108,7 +109,7 @@ pub struct ReportedLag {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ReplicaProblem {
     pub kind: ProblemKind,
-    /// Continues a sentence that begins with the replica's name.
+    /// The problem in words, which continue a sentence that begins with the replica's name.
     pub words: String,
 }
 
@@ -127,7 +128,7 @@ pub enum ProblemKind {
     Behind,
     /// Several servers seem to answer at the replica's address, and cannot be told apart.
     Ambiguous,
-    /// The primary wrote too little.
+    /// The primary had too few writes to measure the lag.
     Idle,
 }
 
@@ -186,7 +187,7 @@ impl MeasuredServers {
         self.replicas.len() > self.primaries.len() || !self.replicas.iter().all(is_primary)
     }
 
-    /// The instruction to measure for long enough to follow this many writes to every replica.
+    /// Tells the user how long to measure so that the lag of every replica is known for this many `writes`.
     pub(crate) fn longer_measurement(&self, writes: u64) -> String {
         let followed = self
             .replicas

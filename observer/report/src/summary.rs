@@ -162,7 +162,7 @@ fn ended(lines: &[String]) -> String {
     text.replace(SPACE, " ")
 }
 
-/// The table of phases in at most `lines` lines. If there are more phases, the last line but one says so.
+/// The table of phases in at most `lines` lines. If not all phases fit, the second-to-last line says how many more there are.
 fn phases(figures: &Figures, lines: usize, style: ColourMode) -> Vec<String> {
     let heads = [
         "",
@@ -252,7 +252,7 @@ fn head(title: &str, question: &str, style: ColourMode) -> Vec<String> {
     title.chain(question).chain([String::new()]).collect()
 }
 
-/// A title in one line, without its last parts if it is too long.
+/// Formats a title as one bold line. If it is too long, parts are dropped from its end; parts are separated by " · ".
 fn heading(title: &str, style: ColourMode) -> String {
     let mut title = title;
     while title.chars().count() > COLUMNS

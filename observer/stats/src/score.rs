@@ -18,8 +18,9 @@ pub enum Domain {
 }
 
 impl Domain {
-    /// The confidence interval around `value`, where `margin` is the half-width of Student's interval. Each side is the wider of
-    /// Student's and the score interval's. A value above 0 keeps a lower end above 0, and a share below 1 an upper end below 1.
+    /// The confidence interval around `value`, where `margin` is the half-width of Student's interval. On each side, it reaches as far
+    /// as Student's interval or the score interval, whichever is wider. However, the lower end stays above 0 if the value is above 0,
+    /// and the upper end stays below 1 for a share below 1.
     #[must_use]
     pub fn interval(self, value: f64, margin: f64) -> (f64, f64) {
         self.mirrored(value, margin, |value| {
@@ -78,8 +79,8 @@ impl Domain {
     }
 }
 
-/// How many events all seeds together may have missed by chance. A Poisson count with a mean of 3.7 is 0 in 2.5% of all tries, and
-/// rare events come in bursts of about three.
+/// The number of events that all seeds together may have missed by chance. It is about 3.7 × 3: a Poisson count with a mean of 3.7
+/// is 0 in 2.5% of all tries, and rare events come in bursts of about three.
 pub const UNSEEN_EVENTS: f64 = 11.0;
 
 #[cfg(test)]

@@ -23,7 +23,8 @@ pub(super) struct Contrast<'a> {
     cells: [Vec<&'a RunsBySeed>; 2],
     /// Whether both sides are the very same runs.
     is_identical: bool,
-    /// Whether a single run's own interval may stand in for one over seeds.
+    /// True if the intervals of the runs themselves may be used when each side has only one run, so that there is no interval over
+    /// seeds.
     takes_single_runs: bool,
 }
 
@@ -194,7 +195,8 @@ const UNCORRELATED: ErrorCorrelation = ErrorCorrelation::Correlation(0.0);
 
 /// The 95% interval of the difference between two sides, after applying `scale` to each (the logarithm for a ratio).
 ///
-/// It allows for events that the seeds missed. Those do not cancel out, however alike the seeds are.
+/// The interval allows for rare events that the seeds happened to miss. That uncertainty does not cancel out between the two sides,
+/// however strongly their seeds are correlated.
 fn combined(
     sides: [&Statistic; 2],
     link: ErrorCorrelation,
@@ -238,7 +240,8 @@ fn reach(
     ))
 }
 
-/// The largest difference at which two shares are equivalent. It shrinks near 0% and 100%, where 3 points can be a large factor.
+/// The largest difference at which two shares are equivalent. It shrinks near 0% and 100%, where the usual margin of 3 percentage
+/// points can be a large factor.
 fn margin(one: f64, other: f64) -> f64 {
     let mean = f64::midpoint(one, other);
     (super::RELATIVE_MARGIN * mean.min(1.0 - mean)).clamp(0.0, super::MARGIN)

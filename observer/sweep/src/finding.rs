@@ -9,7 +9,8 @@ impl Difference {
         self.margins() > 1.0
     }
 
-    /// How far the difference is from “no change”, as a multiple of its interval's width on that side; 0 without an interval.
+    /// How far the difference is from “no change”, divided by how far its interval reaches in that direction. Above 1, the interval
+    /// excludes “no change”. 0 without an interval.
     pub(super) fn margins(&self) -> f64 {
         let (shown, scale): (_, fn(f64) -> f64) = match shown_ratio(self) {
             Some(ratio) => (ratio, f64::ln),
@@ -25,7 +26,7 @@ impl Difference {
         }
     }
 
-    /// How many times the larger of two figures exceeds the smaller; infinite if only one of them is 0.
+    /// The larger of the two figures divided by the smaller; infinite if only one of them is 0.
     pub(super) fn factor(&self) -> f64 {
         match self.ratio.as_ref().and_then(|ratio| ratio.value) {
             Some(ratio) => ratio.max(1.0 / ratio),

@@ -21,7 +21,7 @@ use tidemark_stats::rate::FEW;
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum PassWithoutInterval {
-    /// The figure measures a flaw that no run had. The words say which: `no read was stale`.
+    /// The figure measures a flaw, such as t-staleness, that no run had. The text says so, as in `no read was stale`.
     Flawless(&'static str),
     /// No single observation exceeds the limit.
     AllWithinLimit,
@@ -62,9 +62,11 @@ pub fn pass_without_interval(
     is_decided.then_some(PassWithoutInterval::EverySeedFarBelow)
 }
 
-/// The percentile that a figure would have at worst, if `missing` more observations were larger than all that were made.
+/// The worst value that a percentile can have if `missing` observations are added to the `observed` ones, and are larger than all
+/// of them.
 ///
-/// Returns `None` if those could make it arbitrarily large: there are too many of them, or the figure is a mean or a maximum.
+/// Returns `None` if the missing observations could make the figure arbitrarily large: there are too many of them, or the figure is
+/// a mean or a maximum.
 #[must_use]
 pub fn worst_case(
     figure: &FigureDefinition<'_>,
@@ -99,15 +101,16 @@ pub fn worst_case(
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct WorstCase {
-    /// Its value and its interval.
+    /// The worst-case value of the percentile, and its interval.
     pub estimate: Estimate,
-    /// The percentile of the observed values that it corresponds to, from 0 to 1.
+    /// The percentile of the observed values alone at which the worst case lies, from 0 to 1.
     pub percentile: f64,
-    /// False if `estimate` is only an upper bound of it.
+    /// False if `estimate` is only an upper bound of the worst case.
     pub is_exact: bool,
 }
 
-/// Says which flaw the runs did not have, if the figure measures one and the runs had chances to show it.
+/// If the figure measures a flaw that no run had, although the runs had chances to show it, returns a text that says so, such as
+/// `no read was stale`.
 fn flawless(
     figure: &FigureDefinition<'_>,
     runs: &BTreeMap<u64, RunSummary>,
@@ -120,7 +123,8 @@ fn flawless(
     (is_flawless && had_chances(&indicator.figure, runs)).then_some(indicator.absence)
 }
 
-/// True if the runs have measured a figure that indicates a flaw, and on enough observations if it is a share.
+/// True if the runs had chances to show a flaw. `indicator` names the figure that tells whether the flaw occurred, such as `stale`.
+/// It must have been measured and, if it is a share, on enough observations.
 fn had_chances(indicator: &str, runs: &BTreeMap<u64, RunSummary>) -> bool {
     let is_share =
         FigureDefinition::named(indicator).is_some_and(|figure| figure.unit == Unit::Share);

@@ -11,7 +11,8 @@ use tidemark_metrics::figure::Unit;
 use tidemark_metrics::oracle::Verdict;
 use tidemark_stats::words::number;
 
-/// Which cells meet the goals, and what each case does. A sweep of choices or of back-ends has its own sentences.
+/// The opening sentences of a sweep's report: which cells meet the goals, and what effect each case has. A sweep of choices or of
+/// back-ends gets different sentences.
 pub fn headline(figures: &SweepFigures) -> Vec<String> {
     if let Some(choices) = ChoiceTable::of(figures) {
         return choices
@@ -100,7 +101,8 @@ fn backends(figures: &SweepFigures) -> Vec<String> {
     sentences.chain(untested(figures)).take(2).collect()
 }
 
-/// The largest difference between back-ends in the figures that parity does not test.
+/// A sentence on the largest difference between back-ends in the figures that are not shares, which the parity check does not test.
+/// `None` if no such difference is significant.
 fn untested(figures: &SweepFigures) -> Option<String> {
     let axes = &figures.facts.axes;
     let backend = &axes.last()?.name;

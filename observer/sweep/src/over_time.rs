@@ -42,7 +42,8 @@ pub fn points(figure: &FigureDefinition<'_>, runs: &RunsBySeed) -> Vec<TimePoint
     (0..first.timeline.bins()).filter_map(point).collect()
 }
 
-/// The faults and named spans of a cell's first run, and true if in another run they differ by a time step or more.
+/// Returns the faults and named spans of a cell's first run, and a flag. The flag is true if another run has a different number of
+/// spans, or spans whose times differ by a time step or more.
 #[must_use]
 pub fn spans(runs: &RunsBySeed) -> (Vec<NamedSpan>, bool) {
     let Some(first) = runs.values().next().map(|run| &run.course) else {

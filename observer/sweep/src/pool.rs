@@ -262,8 +262,8 @@ impl PoolingMethod {
     }
 }
 
-/// True if the figure is a percentile whose average may be far larger with one rare run: in some run it is 0, or has few observations above
-/// it.
+/// True if the figure is a percentile whose average over runs could be far larger if one rare run were added. That is assumed if in
+/// some run the percentile is 0, or has few observations above it.
 ///
 /// Latencies are nearly independent of each other, so for them the observations of all runs count together.
 fn is_erratic(figure: &FigureDefinition<'_>, runs: &[&RunSummary]) -> bool {
@@ -278,8 +278,8 @@ fn is_erratic(figure: &FigureDefinition<'_>, runs: &[&RunSummary]) -> bool {
     })
 }
 
-/// The number of runs from which an erratic percentile gets an upper bound. With 95% probability, 30 runs include one of a kind that occurs
-/// in a tenth of all runs.
+/// The minimum number of runs with which an erratic percentile (see `is_erratic`) gets an upper bound. If a tenth of all runs are
+/// unusual, 30 runs include one of them with 95% probability.
 pub(super) const ENOUGH_RUNS: usize = 30;
 
 /// The share of observations that are at most `time`: over all seeds, and without each seed in turn.

@@ -153,7 +153,7 @@ impl Target {
     }
 }
 
-/// The seeds of the first round. With fewer, an interval is often narrow by luck.
+/// The number of seeds in the first round. With fewer, an interval is often narrow by luck.
 pub const FEWEST_SEEDS: usize = 10;
 /// The bounds on the factor by which one round multiplies a cell's seeds.
 const MIN_GROWTH: f64 = 1.5;

@@ -62,8 +62,8 @@ impl SeedGroups {
         (pairs > 0.0).then(|| correlation.unwrap_or(0.0))
     }
 
-    /// Widens the 95% interval `ends` of a difference until it includes 0, if random relabellings often give as large a difference. `scale`
-    /// is applied to each side's value before subtracting.
+    /// Checks the 95% interval `ends` of a difference with a permutation test. If random relabellings of the runs often give as large a
+    /// difference, returns the interval widened to include 0. `scale` is applied to each side's value before subtracting.
     pub(super) fn widen(
         &self,
         ends: (f64, f64),

@@ -41,7 +41,8 @@ pub(super) fn effects(figures: &SweepFigures) -> Vec<String> {
     sentences.collect()
 }
 
-/// `None` if no two cells differ in this case alone.
+/// A sentence on what one case of an axis changes in the `leading` figures, compared with the first case of that axis. `None` if no
+/// two cells differ in this case alone.
 fn effect(
     figures: &SweepFigures,
     leading: &[FigureDefinition<'_>],
@@ -262,7 +263,7 @@ impl<'a> CaseEffect<'a> {
     }
 }
 
-/// The name of a case. A bare number says nothing without its axis.
+/// The name of a case in quotes. A bare number gets the name of its axis in front, because it says nothing by itself.
 fn quoted(axis: &Axis, case: usize) -> String {
     match axis.cases[case].as_str() {
         name if name.starts_with(char::is_numeric) && !name.contains(' ') => {
@@ -281,12 +282,13 @@ fn verb(is_rise: bool) -> &'static str {
     if is_rise { "raises" } else { "lowers" }
 }
 
-/// A percentile is quoted with its interval if the ends are this many times apart.
+/// A percentile is quoted with its interval if the upper end of that interval is more than this many times the lower end.
 const VAGUE: f64 = 10.0;
 const MOST_FIGURES: usize = 3;
 /// A change by less than this factor is not mentioned in sentences, unless it is in the first figure.
 const VISIBLE: f64 = 1.05;
-/// A clear difference is this many times as far from 0 as from the end of its interval.
+/// A difference counts as clear if its distance from “no change” is more than this many times as far as its interval reaches in
+/// that direction.
 const CLEAR: f64 = 2.0;
 
 #[cfg(test)]

@@ -188,7 +188,8 @@ pub fn cell(figures: &SweepFigures, index: usize) -> String {
     }
 }
 
-/// The runs that the cells' values of these figures rest on: "3 seeds from 1 to 3", or "6 to 10 of 10 runs" if some have no value.
+/// Says how many runs are behind the cells' values of `metrics`: "3 seeds from 1 to 3", or "6 to 10 of 10 runs" if some runs have
+/// no value.
 #[must_use]
 pub fn runs(figures: &SweepFigures, metrics: &[&str]) -> String {
     let facts = &figures.facts;
@@ -377,7 +378,8 @@ fn per_cent(share: f64) -> String {
     }
 }
 
-/// Formats a number with its sign. One that would round to 0 keeps its first digit, unless it is a rounding error.
+/// Formats a number with its sign, using `said` for the absolute value. A number that would round to 0 is shown with its first
+/// significant digit, unless it is only a floating-point error.
 fn signed(value: f64, said: impl Fn(f64) -> String) -> String {
     let (sign, size) = (if value < 0.0 { "−" } else { "+" }, value.abs());
     match said(size) {
@@ -395,7 +397,7 @@ fn unit(name: &str) -> Unit {
 pub(crate) const WITHIN: &str = "within 3 points (less near 0% or 100%)";
 /// Relative tolerance for floating-point errors in sums.
 const ROUNDING: f64 = 1e-9;
-/// From this ratio on, say "2 times as many"; below, say "40% more".
+/// From this ratio on, a change is worded as a multiple ("2 times as many"). Below it, it is worded as a percentage ("40% more").
 pub(super) const SEVERAL: f64 = 1.5;
 
 pub(crate) fn about(found: &Difference) -> String {

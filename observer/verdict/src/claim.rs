@@ -96,7 +96,8 @@ impl Status {
     }
 }
 
-/// Words the cause of a result that does not count: "it held (0%), but …". The evidence is left out unless it is one short line.
+/// Says why a claim is not judged although it seemed to have this `result`, as in "it held (0%), but …". The evidence is left out
+/// unless it is one short line.
 pub(crate) fn seemed(result: &str, evidence: &str, cause: &str) -> String {
     const MAX_EVIDENCE_CHARS: usize = 60;
     if evidence.is_empty()

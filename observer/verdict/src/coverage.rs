@@ -54,7 +54,7 @@ pub struct Coverage {
     /// The observations that figures lack. Read them with [`Self::all_missing`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<MissingObservations>,
-    /// For each fault, its phases that have another name than the fault.
+    /// For each fault, the names of the phases in which it was in force, except the phase that is named after the fault.
     pub other_phases: BTreeMap<String, BTreeSet<String>>,
     /// Only in the results of earlier releases: why writes may be lost although none is counted as lost.
     hidden_loss: Option<NotJudgedReason>,
@@ -112,7 +112,7 @@ impl Coverage {
         chances
     }
 
-    /// The observations that figures lack, also those that an earlier release has stored.
+    /// All observations that figures lack, including those that an earlier release has stored in its own format.
     #[must_use]
     pub fn all_missing(&self) -> Vec<MissingObservations> {
         let mut observations = self.missing.clone();

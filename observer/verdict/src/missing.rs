@@ -57,13 +57,13 @@ impl MissingObservations {
         }
     }
 
-    /// Adds what is known about their values.
+    /// Sets what is known about the values of the missing observations.
     #[must_use]
     pub fn with_value(self, value: MissingValue) -> Self {
         Self { value, ..self }
     }
 
-    /// Limits them to the whole run and these phases.
+    /// Says that the missing observations belong only to these phases, and to the whole run.
     #[must_use]
     pub fn in_phases(self, phases: Vec<String>) -> Self {
         Self {
@@ -72,7 +72,7 @@ impl MissingObservations {
         }
     }
 
-    /// Sets the reason that programs read in a verdict.
+    /// Sets the kind of reason why the observations are missing, which programs read in a verdict.
     #[must_use]
     pub fn because(mut self, reason: ReasonKind) -> Self {
         self.reason.reason = reason;
@@ -80,7 +80,8 @@ impl MissingObservations {
     }
 }
 
-/// The remedy for losses that later writes may hide. It has no spaces in its option, so that a terminal's line breaks leave that whole.
+/// The remedy for losses that later writes may hide. The value of its `--set` option has no spaces, so that wrapping lines for a
+/// terminal does not split it.
 pub const AVOID_OVERWRITES: &str = "give every write a key of its own: --set 'workload={kind=\"ycsb\",records=100,read=0.5,update=0,insert=0.5}'";
 
 /// The kinds of observations that figures are computed from.

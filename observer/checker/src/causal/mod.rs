@@ -56,8 +56,10 @@ pub struct Consistency {
 pub struct Violation {
     /// The pattern.
     pub pattern: Pattern,
-    /// The operations, as indices in the recording. In a cycle, each comes before the next and the last before the first. Other
-    /// patterns list them in order: write and read, or the read's own write, the write in between and the read.
+    /// The operations that form the pattern, as indices in the recording. In a cycle, each comes before the next, and the last before
+    /// the first. For a read of the initial value, they are the missed write and the read. For a read of an overwritten value, they are
+    /// the write that the read returned, the write that overwrote it, and the read. For a value that nobody wrote, there is only the
+    /// read.
     pub witness: Vec<usize>,
 }
 

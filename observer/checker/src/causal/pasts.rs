@@ -20,8 +20,9 @@ pub(super) struct CausalPasts {
 pub(super) type Cycle = Vec<u32>;
 
 impl CausalPasts {
-    /// Computes the pasts that follow from program order, reads-from and the pairs of writes in `before`. If `within` is given, only
-    /// operations in that past are covered. The inner error is a cycle in this order.
+    /// Computes the causal past of each operation from program order, reads-from and the pairs of writes in `before`. If the vector
+    /// clock `within` is given, only the operations that it includes get a past. If these orders form a cycle, the inner `Result` is
+    /// that cycle.
     pub(super) fn new(
         sessions: &Sessions,
         before: &WriteOrder,

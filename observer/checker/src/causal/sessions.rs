@@ -10,7 +10,8 @@ use tidemark_core::event::Outcome;
 /// The reads and writes of a recording, grouped by process. An operation's *number* is its index in `nodes`.
 pub(super) struct Sessions {
     nodes: Vec<OperationNode>,
-    /// The nodes of each process, in the order in which it issued them. A write that its process did not wait for is a session by itself.
+    /// The operation numbers of each session. A session holds the operations of one process, in the order in which it issued them. A
+    /// write that its process did not wait for is a session by itself.
     sessions: Vec<Vec<u32>>,
     /// For each key, the sessions that wrote it.
     writes: Vec<Vec<Writer>>,

@@ -169,7 +169,8 @@ impl ModelError {
 }
 
 impl Model {
-    /// Returns the model called `name`. Its objects start as `initial`, or as the model's default. Fails if either is not allowed.
+    /// Returns the model called `name`. Its objects start as `initial`, or as the model's default. Fails if there is no such model, or
+    /// if it does not allow that initial value.
     pub fn new(name: &str, initial: Option<Value>) -> Result<Self, ModelError> {
         let Some(entry) = ENTRIES.iter().find(|entry| entry.name == name) else {
             let name = name.to_owned();

@@ -40,8 +40,8 @@ enum WriteMeaning {
 }
 
 impl RunOperations {
-    /// An empty collection for a run in which every write is a compare-and-set. It expects the value that was found by the read from
-    /// which its context came.
+    /// An empty collection for a run in which every write is a compare-and-set. Each write expects the value that was returned by the
+    /// read from which its context came.
     #[doc(hidden)]
     #[must_use]
     pub fn of_cas_registers() -> Self {

@@ -34,7 +34,7 @@ pub fn write_jsonl(recording: &Recording, mut out: impl Write) -> io::Result<()>
 /// Merges the invocations and returns of operations, which must come in order of their starts.
 #[derive(Default)]
 pub(super) struct EntryMerger {
-    /// The operations in flight, by their ends and the order of their starts.
+    /// The operations in flight, keyed by their end time and then by the order in which they started.
     open: BTreeMap<(u64, u64), Box<RecordedOperation>>,
     /// The number of operations begun so far.
     begun: u64,

@@ -38,7 +38,9 @@ pub(crate) fn smallest_k(
     Ok(smallest)
 }
 
-/// Overlapping forward zones and the backward zones inside them, both sorted by `least_finish`.
+/// A group of zones that can be scored on its own: overlapping forward zones, and the backward zones inside them. Both lists are
+/// sorted by `least_finish`. A value's zone is "forward" if one operation on the value ended before another began, and otherwise
+/// "backward".
 #[derive(Default)]
 struct ZoneChunk {
     forward: Vec<Zone>,
@@ -154,7 +156,8 @@ impl ZoneChunk {
     }
 }
 
-/// A lower bound of k: one more than the most writes that certainly fall between some value's write and its last read.
+/// Computes a lower bound of k. For each value, it counts the writes that certainly fall between that value's write and its last
+/// read. The bound is the largest count plus one.
 ///
 /// Such a write starts after the first operation on the value has ended, and has taken effect before that read starts.
 fn lower_bound_of_k(zones: &[Zone], budget: &mut Budget<'_>) -> Result<usize, UnknownReason> {

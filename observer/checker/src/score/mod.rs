@@ -60,7 +60,7 @@ struct PrefixMaxima {
     maxima: Vec<PrefixMaximum>,
 }
 
-/// The two greatest starts among the zones up to one zone, whose first end is `least_finish`.
+/// The two largest values of `greatest_start` among the sorted zones up to and including one zone. `least_finish` is that zone's.
 struct PrefixMaximum {
     least_finish: u64,
     /// The greatest start of the zones so far.
@@ -138,8 +138,8 @@ impl PrefixMaximum {
     }
 }
 
-/// How far a start must move to lie no later than an end. A start of 0 means that there is no zone; an end of 0 is the initial
-/// value's, and nothing can move to before that.
+/// Returns by how much the time `start` must be moved back to be no later than `end`. A `start` of 0 means that there is no zone,
+/// and gives 0. An `end` of 0 belongs to the initial value, before which nothing can move, and gives `u64::MAX`.
 fn stretch(start: u64, end: u64) -> u64 {
     match (start, end) {
         (0, _) => 0,

@@ -21,12 +21,13 @@ use std::collections::HashMap;
 /// Measures how far one register is from linearizable while its operations come in: in time (Γ and Δ), and in versions (k).
 #[derive(Clone)]
 pub struct OnlineScorer {
-    /// The zones of the values that are not retired. Unless the list is empty, the initial value comes first.
+    /// The zones of the values that have not been *retired*, that is, scored for the last time and forgotten. Unless the list is empty,
+    /// the initial value comes first.
     values: Vec<ValueZone>,
     /// The index in `values` of each value's number; `None` while a linear search is enough.
     indices: Option<HashMap<u64, u32, FixedState>>,
-    /// The deletes that could explain a later read that finds nothing: all on which no operation has ended, and of the others the one
-    /// whose first end is the latest.
+    /// The numbers of the deletes that could explain a later read that finds nothing. These are all deletes whose zones have no
+    /// `least_finish` yet, and the one delete with the latest `least_finish`.
     deletes: Vec<u64>,
     /// When the first operation on any value other than the initial one ended.
     first_end: u64,
@@ -71,7 +72,8 @@ pub struct Score {
     pub is_at_least: bool,
 }
 
-/// The times that determine a value's zone. They are one nanosecond later than reported, which leaves time 0 for the initial value.
+/// The times that determine a value's zone. Each is stored one nanosecond later than it was reported, which leaves time 0 for the
+/// initial value.
 #[derive(Clone, Copy)]
 struct ValueZone {
     /// `None` for the initial value.
@@ -291,8 +293,8 @@ impl OnlineScorer {
             .collect();
     }
 
-    /// The delete that best explains a read that found nothing and ended at `until`. Among the deletes that had begun by then, it is the
-    /// one whose first end is the latest. Ties go to the one that began last.
+    /// Finds the delete that best explains a read that found nothing and ended at `until`. Among the deletes that had begun by then, it
+    /// is the one whose zone has the latest `least_finish`. Ties go to the one that began last.
     fn best_delete(&self, until: u64) -> Option<u64> {
         let deletes = self.deletes.iter().filter_map(|delete| {
             let value = self.values[self.find(*delete)?];
@@ -301,7 +303,7 @@ impl OnlineScorer {
         deletes.max().map(|(_, _, delete)| delete)
     }
 
-    /// Among the deletes on which an operation has ended, the one for which that happened last.
+    /// The number of the delete whose zone has the latest `least_finish`. Deletes that have no `least_finish` yet are ignored.
     fn last_ended_delete(&self) -> Option<u64> {
         let deletes = self.deletes.iter().copied();
         let ended = deletes.filter(|delete| self.first_end_of(*delete) < u64::MAX);
@@ -395,7 +397,7 @@ impl ValueZone {
         self.least_finish < self.write_start
     }
 
-    /// Whether an operation on the value has ended, and not before the write began.
+    /// True if a write or a read of the value has ended, and no read returned the value without a write that could explain it.
     fn is_used(&self) -> bool {
         self.least_finish < u64::MAX && !self.is_impossible()
     }

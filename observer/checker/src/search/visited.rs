@@ -81,8 +81,8 @@ impl VisitedCache {
         }
     }
 
-    /// Records a configuration and returns true, unless the search has visited it, or one that differs only by having used fewer
-    /// operations of unknown outcome.
+    /// Records a configuration and returns true if it is worth exploring. Returns false if the search has already visited it, or has
+    /// visited one that differs only by having used fewer operations of unknown outcome.
     pub(super) fn insert(&mut self, configuration: &Configuration<'_>) -> bool {
         // Words before `from` are all ones and words after `until` all zeros, so only those in between are stored.
         let first = configuration.from / 64;

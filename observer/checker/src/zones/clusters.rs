@@ -30,7 +30,7 @@ pub(crate) struct Clusters {
 pub(super) struct ClusterWrite {
     /// The write's index in the recording; `None` for the initial value.
     pub(super) index: Option<usize>,
-    /// One later than the write's start in the recording; 0 for the initial value.
+    /// The write's start time in the recording, plus 1. It is 0 for the initial value.
     start: u64,
 }
 
@@ -110,7 +110,8 @@ impl Clusters {
         }))
     }
 
-    /// The zones of the history that ends after its first `returns` returns, each with its cluster, sorted by `least_finish`.
+    /// Computes the zones from only the first `returns` operations to return. Each zone comes with the number of its cluster, and they
+    /// are sorted by `least_finish`.
     pub(super) fn zones(
         &self,
         returns: usize,

@@ -66,7 +66,8 @@ pub(crate) fn check(
         .unwrap_or_else(|reason| SearchResult::unknown(reason, Vec::new()))
 }
 
-/// Decides whether a register is linearizable. If it is not, finds the first return that cannot be explained by a binary search.
+/// Decides whether a register is linearizable. If it is not, uses a binary search to find the first return that cannot be
+/// explained.
 fn find(
     recording: &Recording,
     clusters: &Clusters,

@@ -339,8 +339,8 @@ impl EventSender {
             .send_replace(self.unacknowledged.len() as u64);
     }
 
-    /// Handles a receipt for all events before number `next`: forgets them, but no more than the `sent` events of this connection, and
-    /// wakes the callers that wait for them. Returns how many events were forgotten.
+    /// Handles a receipt for all events before number `next`. Removes them from `unacknowledged`, and wakes the callers that wait for
+    /// them. At most `sent` events are removed, which is how many were sent on this connection. Returns how many were removed.
     fn forget(&mut self, next: u64, sent: usize) -> usize {
         let count = usize::try_from(next.saturating_sub(self.first))
             .unwrap_or(usize::MAX)

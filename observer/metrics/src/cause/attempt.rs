@@ -45,7 +45,7 @@ pub(super) struct Transit {
     pub(super) to: NodeId,
 }
 
-/// A message that did not arrive, or that a fault touched.
+/// A message that did not arrive, or that a fault affected in another way, such as by a delay.
 #[derive(Clone)]
 pub(super) struct Disturbance {
     pub(super) at: Duration,
@@ -130,8 +130,9 @@ impl Attempt {
 }
 
 impl Disturbance {
-    /// True if this message can explain a timeout of an attempt that lasted for `period`. The message must have been sent in the period,
-    /// and be lost or delayed by more than a quarter of it, since two round trips take four messages.
+    /// True if this message can explain the timeout of an attempt that lasted for the given period. The message must have been sent in
+    /// the period, and be lost or delayed by more than a quarter of the period. The limit is a quarter because two round trips take
+    /// four messages.
     pub(super) fn matters(&self, Period { from, until }: Period) -> bool {
         self.at >= from
             && self

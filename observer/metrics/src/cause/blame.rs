@@ -190,7 +190,8 @@ impl Evidence {
         self.skewed(&stampers, asked)
     }
 
-    /// Why a node that had a write at the time `held` no longer had it when it was `asked`: it crashed, or removed the tombstone.
+    /// Explains why a node that had a write at the time `held` no longer had it when a read reached it at the time `asked`: the node
+    /// crashed, or removed the tombstone. `None` if neither happened.
     fn lost_again(
         &self,
         node: NodeId,
@@ -209,8 +210,8 @@ impl Evidence {
         })
     }
 
-    /// Why a node had not handled a message with this `fate` when a read `asked` it. `None` if it had handled the message. `received` is
-    /// when it began to handle the message, if ever.
+    /// Explains why a node had not handled a message with this `fate` when a read reached it at the time `asked`. `None` if the node
+    /// had handled the message. `received` is when the node began to handle the message, if it ever did.
     pub(super) fn under_way(
         &self,
         node: NodeId,

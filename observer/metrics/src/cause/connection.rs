@@ -10,21 +10,23 @@ use tidemark_core::id::NodeId;
 /// The periods in which partitions kept connections closed.
 #[derive(Default)]
 pub(super) struct ClosedConnections {
-    /// By sender and receiver.
+    /// The periods of each connection, keyed by its sender and receiver.
     periods: BTreeMap<(NodeId, NodeId), Vec<ClosedPeriod>>,
 }
 
 /// A period in which a partition kept one connection closed.
 struct ClosedPeriod {
     from: Duration,
-    /// `None` until the connection is seen to work. The sender may dial long after the cut has ended.
+    /// When the period ended; `None` until the connection is seen to work again. The sender may reconnect long after the partition has
+    /// ended.
     until: Option<Duration>,
     /// The fate of the record that closed the connection, which names the partition.
     fate: MessageFate,
 }
 
 impl ClosedConnections {
-    /// Begins a period when a partition closes a connection, and ends it when a message gets through again or an end crashes.
+    /// Begins a period when a partition closes a connection. Ends it when a message gets through again, or when either of the
+    /// connection's two nodes crashes.
     pub(super) fn observe(&mut self, event: &Event, faults: &[FaultSpan]) {
         let end_of_cut = |period: &ClosedPeriod| {
             let cut = period.fate.fault.map(|cut| &faults[cut as usize]);

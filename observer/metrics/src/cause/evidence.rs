@@ -40,7 +40,7 @@ pub struct Evidence {
     pub(super) losses: LossesByLink,
     /// The replicas of each key, as the history has reported them.
     pub(super) replicas: FastMap<Bytes, SmallVec<[NodeId; 3]>>,
-    /// Whether a ring has removed a member by itself. From then on, `replicas` can be out of date.
+    /// True once the cluster has begun to remove a member automatically. From then on, `replicas` can be out of date.
     pub(super) has_removal: bool,
     /// True once a membership change, or a split or merge of a log's partitions, has begun. Keys may then have other replicas.
     pub(super) has_moved_keys: bool,
@@ -233,7 +233,8 @@ impl Evidence {
         }
     }
 
-    /// A node that answered with a write has also received everything that was sent to it earlier, so earlier disturbances are dropped.
+    /// Forgets the lost or delayed traffic that the nodes which answered this read have evidently received since. A node that returns a
+    /// write has also received everything that was sent to it before that write began.
     fn catch_up(&mut self, read: &Operation) {
         let begun = read.versions.iter();
         let begun = begun.filter_map(|version| Some(self.writes.get(*version)?.begun));

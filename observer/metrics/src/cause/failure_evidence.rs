@@ -157,7 +157,8 @@ impl FailureEvidence {
         }
     }
 
-    /// Records a message that was lost or touched by a fault: with its operation's attempt if it has one, and otherwise as a stray.
+    /// Records a message that was lost or affected by a fault. It is stored with the current attempt of its operation, or in `strays`
+    /// if it belongs to no known operation.
     fn on_disturbance(&mut self, record: &MessageRecord, served_operation: Option<OperationId>) {
         self.cluster.losses.observe(record);
         let method = Method::named(&record.method);

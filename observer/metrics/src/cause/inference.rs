@@ -17,11 +17,11 @@ use tidemark_core::message::Method;
 /// Lost or delayed messages that belong to no known operation. Only the last of each kind is kept for each link.
 #[derive(Default)]
 pub(super) struct StrayMessages {
-    /// By link, and by whether the message was lost.
+    /// The last such message, keyed by its link and by whether it was lost (true) or only delayed (false).
     last: BTreeMap<(StrayLink, bool), Disturbance>,
 }
 
-/// Where a stray message was disturbed. A message between nodes is stored under both variants.
+/// The link on which a message of no known operation was lost or delayed. A message between nodes is stored under both variants.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum StrayLink {
     Between([NodeId; 2]),
@@ -55,7 +55,7 @@ impl StrayMessages {
     }
 }
 
-/// Whether no operation waits for a message of this method.
+/// True if messages of this method are background work, such as gossip or repair, for which no client operation waits.
 fn is_background_work(method: Method) -> bool {
     matches!(
         method,
@@ -192,7 +192,8 @@ impl<'a> OperationScope<'a> {
         messages.filter(matters).max_by_key(|message| message.at)
     }
 
-    /// True if the absence of disturbances in the history proves that no message of the operation was lost or delayed by a fault.
+    /// True if the history would show any message of the operation that was lost or delayed by a fault. If the history then shows none,
+    /// there was none.
     pub(super) fn hides_no_disturbance(&self, client: NodeId) -> bool {
         let layout = &self.cluster.layout;
         let may_touch_operation = |fault: &FaultSpan| {

@@ -45,7 +45,7 @@ impl DisturbedAppends {
         }
     }
 
-    /// The first message that was sent to `node` since `begun` and had not arrived by `at`.
+    /// The fate of the first message to `node` that was sent at or after `begun` and had not arrived by `at`.
     pub(super) fn missing(
         &self,
         node: NodeId,
@@ -63,7 +63,8 @@ impl DisturbedAppends {
 }
 
 impl Evidence {
-    /// Why a replica of a replicated log had not applied a write that began at `begun`, when a read `asked` it.
+    /// Explains why a replica of a replicated log had not applied a write that began at `begun`, when a read reached it at the time
+    /// `asked`.
     pub(super) fn behind_the_log(
         &self,
         node: NodeId,
@@ -105,7 +106,8 @@ impl Evidence {
     }
 }
 
-/// A write counts as in flight for at most `memory` divided by this number, which is half a second of the plan's time.
+/// A write counts as in flight for at most `Evidence::memory` divided by this number. The result is half a second of the plan's
+/// time.
 const IN_FLIGHT_DIVISOR: u32 = 120;
 /// The maximum number of disturbed messages that are remembered for each follower.
 const MAX_MESSAGES: usize = 1 << 16;

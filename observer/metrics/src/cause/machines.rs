@@ -8,7 +8,8 @@ use tidemark_core::event::MachineChange;
 use tidemark_core::id::NodeId;
 
 impl Evidence {
-    /// If the node's machine died after it `held` a write and before a read `asked` it, blames that for the loss of the write.
+    /// Blames the loss of a write on the death of the node's machine, if it died between the times `held`, when the node had the write,
+    /// and `asked`, when a read reached the node.
     pub(super) fn restarted_without(
         &self,
         node: NodeId,
@@ -21,8 +22,8 @@ impl Evidence {
         Some(self.machine(Cause::RestartedWithout, node, *at, *change))
     }
 
-    /// Blames the earliest crash of any machine that restarted between a write and the read that `asked` for it. A restart shortly before
-    /// the write counts too, because replicas take a while to reconnect.
+    /// Blames the earliest crash of any machine that restarted between a write, at the time `written`, and a read, at the time `asked`.
+    /// A restart shortly before the write counts too, because replicas take a while to reconnect.
     pub(super) fn any_restart(&self, written: Duration, asked: Duration) -> Option<Attribution> {
         use MachineChange::{Restarted, RestartedEmpty};
         let crashes = self.machines.iter().filter_map(|(node, changes)| {
@@ -76,7 +77,7 @@ impl Evidence {
         Some(self.machine(Cause::Down, node, at, change))
     }
 
-    /// Returns `cause`, with the fault that made this change to the node's machine, if any did.
+    /// Builds an attribution of `cause` to the fault that made this change to the node's machine. It names no fault if none did.
     pub(super) fn machine(
         &self,
         cause: Cause,

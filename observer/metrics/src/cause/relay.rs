@@ -31,8 +31,8 @@ impl RelayPairs {
 }
 
 impl Evidence {
-    /// Why the relay that should pass a write on to `node` had not received it when a read `asked` the node. `None` if the relay had
-    /// received it, or if there is no relay.
+    /// Explains why the relay that should pass a write on to `node` had not received it when a read reached `node` at the time `asked`.
+    /// `None` if the relay had received the write, or if there is no relay.
     pub(super) fn behind_a_relay(
         &self,
         node: NodeId,

@@ -58,8 +58,8 @@ impl DisturbedStreams {
         }
     }
 
-    /// The fate of a chunk that had not reached `node` by `at`: the first that was sent after a write was `complete`, or else the last that
-    /// was sent before.
+    /// The fate of a chunk of data that had not reached `node` by `at`. `complete` is when the missed write completed. The first such
+    /// chunk that was sent from then on is chosen, or else the last one that was sent before.
     pub(super) fn missing(
         &self,
         node: NodeId,

@@ -20,7 +20,8 @@ pub(super) struct WriteTrace {
 }
 
 impl WriteTrace {
-    /// The nodes that may have coordinated the write. The sender is included because a call by hand has no message that names the node asked.
+    /// The nodes that may have coordinated the write. They include `sender`, because for a manual call no message shows which node was
+    /// asked.
     pub(super) fn coordinators(&self) -> impl Iterator<Item = NodeId> {
         self.asked.iter().copied().chain(self.sender)
     }

@@ -21,10 +21,10 @@ use tidemark_core::id::OperationId;
 use tidemark_core::message::Method;
 use tidemark_verdict::{AVOID_OVERWRITES, MissingObservations, MissingValue, ObservationKind};
 
-/// The doubtful writes of a run.
+/// Collects the *doubtful* writes of a run: acknowledged writes that a fault may have destroyed before a later write replaced them.
 #[derive(Default)]
 pub(super) struct HiddenLosses {
-    /// `None` if no plan describes the store.
+    /// The kind of store that was tested; `None` if no plan describes it.
     store: Option<StoreTraits>,
     /// Writes that no node held, by the nodes' own reports.
     unheld: BTreeMap<OperationId, DoubtfulWrite>,
@@ -69,7 +69,8 @@ impl HiddenLosses {
             && self.reads.may_be_behind(seen, read)
     }
 
-    /// The writes that are proved to be lost, and then those that may be. Both leave out the writes that `lost_writes` counts.
+    /// Reports the losses that later writes have hidden: one entry for the writes that are proved to be lost, then one for those that
+    /// may be lost. Both leave out the writes that the figure `lost_writes` counts.
     pub(super) fn missing(&self, run: &RunContext<'_>) -> Vec<MissingObservations> {
         let has_final_reads = run.holdings.inventory().is_some();
         let mut candidates = Vec::new();
@@ -137,7 +138,8 @@ impl HiddenLosses {
         }
     }
 
-    /// A read that misses a write proves its loss if no node holds the write, and none ever gets it.
+    /// Marks the writes that this stale read proves to be lost. A read that misses a write proves its loss if no node holds the write,
+    /// and none ever gets it.
     fn on_stale_read(&mut self, seen: &ObservedEvent<'_>, read: &Operation) {
         let (unheld, _) = seen
             .judge
@@ -187,7 +189,7 @@ impl FinalOutcome {
         Self { held, lost }
     }
 
-    /// True if the write is neither there nor counted as lost, because a later one has replaced it.
+    /// True if a later write has replaced this one, so that the store neither holds it at the end nor is counted as having lost it.
     fn hides(&self, write: &DoubtfulWrite) -> bool {
         let is_there = self.held.contains(&write.id) || write.is_delete && self.held.is_empty();
         !is_there && !self.lost.contains(&write.id)

@@ -26,7 +26,7 @@ use tidemark_stats::lookup::grown;
 pub(super) struct ReadEvidence {
     /// The latest acknowledged write of each key, by the judge's number for the key.
     latest: Vec<Option<LatestWrite>>,
-    /// For each server, the recent steps of its progress, oldest first.
+    /// For each server, when it showed that it had a newer write than before. Only recent entries are kept, oldest first.
     progress: BTreeMap<NodeId, VecDeque<Progress>>,
     /// The servers that have acknowledged a write.
     writers: BTreeSet<NodeId>,
@@ -54,7 +54,7 @@ struct LatestWrite {
     begun: Duration,
     acknowledged: Duration,
     acknowledged_by: NodeId,
-    /// The servers that have acknowledged or returned it, each with the time when it first did.
+    /// The servers that have acknowledged or returned this write, each with the time when it first did.
     shown_by: SmallVec<[(NodeId, Duration); 3]>,
 }
 
@@ -67,11 +67,12 @@ struct Progress {
 
 struct MissedWrite {
     write: DoubtfulWrite,
-    /// False as long as the servers that lack it may only be behind.
+    /// True if there is evidence that the write was lost. False as long as the servers that lack it may only be lagging behind.
     is_doubtful: bool,
-    /// The servers that have answered a read without it. Empty if it is doubtful only because its server came back empty.
+    /// The servers that have answered a read without this write. Empty if the write is doubtful only because the server that
+    /// acknowledged it restarted without its data.
     lacking: BTreeSet<NodeId>,
-    /// Those of them that did so after a fault that destroys data.
+    /// The servers in `lacking` that answered without the write after a fault that destroys data.
     lacking_after_crash: BTreeSet<NodeId>,
 }
 
@@ -96,8 +97,9 @@ impl ReadEvidence {
         }
     }
 
-    /// True if this read went to a mere replica of a primary that has crashed, and the replica has shown no write from after the crash.
-    /// It may still have data that the primary has lost, and drop that data as soon as it copies the primary again.
+    /// True if this read went to a follower whose primary has crashed, and the follower has not yet acknowledged or returned any write
+    /// from after the crash. The follower may still have data that the primary has lost, and drop that data as soon as it copies the
+    /// primary again.
     pub(super) fn may_be_behind(&self, seen: &ObservedEvent<'_>, read: &Operation) -> bool {
         let mut faults = seen.phases.spans().iter();
         let Some(fault) = faults.rfind(|fault| destroys_data(fault) && fault.from <= read.invoked)
@@ -251,7 +253,7 @@ impl ReadEvidence {
         });
     }
 
-    /// When the latest write began that a server had shown by this time.
+    /// The start time of the newest write that `server` had acknowledged or returned by the time `at`.
     fn progress_at(&self, server: NodeId, at: Duration) -> Option<Duration> {
         let mut steps = self.progress.get(&server)?.iter();
         Some(steps.rfind(|step| step.shown_at <= at)?.write_begun)

@@ -26,20 +26,20 @@ pub(crate) struct RunCoverage {
     unread_nodes: BTreeSet<NodeId>,
     /// The first node that restarted without its data.
     emptied_node: Option<NodeId>,
-    /// The writes that load the keys before the first fault, and those of them that did not succeed.
+    /// The number of writes that loaded the keys before the first fault. `failed_initial_writes` counts those that did not succeed.
     initial_writes: u64,
     failed_initial_writes: u64,
     clients: BTreeMap<NodeId, ClientService>,
     failures: u64,
-    /// The failures that the end of the run caused.
+    /// The number of operations that failed only because the run ended while they were open.
     cut_off_operations: u64,
 }
 
-/// How a client has been served lately. Operations count by their intended start.
+/// When a client's operations last succeeded, and whether they have failed since. The time of an operation is its intended start.
 #[derive(Default)]
 struct ClientService {
     last_success: Duration,
-    /// The failures since then.
+    /// The span of the client's failures since its last success; `None` if there were none.
     outage: Option<OpenOutage>,
 }
 
@@ -171,7 +171,8 @@ impl RunCoverage {
         incidents
     }
 
-    /// The outages that had not ended when the load did. One failure of a client's very last operation is no sign of that.
+    /// Reports each client's outage that had not ended when the load did. A single failure of a client's very last operation does not
+    /// count as an outage.
     fn open_outages(&self) -> Vec<MissingObservations> {
         let mut all = Vec::new();
         for (client, service) in &self.clients {
@@ -203,7 +204,7 @@ impl RunCoverage {
         Some(missing.because(ReasonKind::SilentNode))
     }
 
-    /// The keys that could not be checked for lost writes. Any of their writes may be gone.
+    /// Reports whether some keys could not be checked for lost writes, and why. Any write of such a key may be gone.
     fn unchecked_keys(&self, run: &RunContext<'_>) -> Vec<MissingObservations> {
         let unchecked = |cause: String, remedy| {
             MissingObservations::uncounted(ObservationKind::WriteSurvival, cause, remedy)
@@ -231,7 +232,7 @@ impl RunCoverage {
     }
 }
 
-/// For each fault, its phases that have another name than the fault.
+/// For each fault, the names of the phases in which it was in force, except for a phase that has the fault's own name.
 fn other_phases(run: &RunContext<'_>) -> BTreeMap<String, BTreeSet<String>> {
     let mut by_fault = BTreeMap::<String, BTreeSet<String>>::new();
     for phase in run.phases {
@@ -245,8 +246,8 @@ fn other_phases(run: &RunContext<'_>) -> BTreeMap<String, BTreeSet<String>> {
     by_fault
 }
 
-/// The node of another store through which the final reads miss the most acknowledged writes. Those that no node has are left out, because
-/// `lost_writes` counts them.
+/// For a store other than Tidemark's own, reports the node whose final reads miss the most acknowledged writes. Writes that no node
+/// has are left out, because the figure `lost_writes` counts them.
 fn lacking_node(run: &RunContext<'_>) -> Option<MissingObservations> {
     run.holdings.inventory()?;
     let count_lost = |key, held: &[OperationId]| {

@@ -11,7 +11,8 @@ use std::time::Duration;
 use tidemark_core::event::{OperationKind, OperationStatus};
 use tidemark_verdict::{MissingObservations, MissingValue, ObservationKind};
 
-/// The timeouts of the load, in groups that the same figures lack.
+/// Counts the operations of the load that timed out. They are grouped so that the operations of a group are missing from the same
+/// latency figures.
 #[derive(Default)]
 pub(super) struct Timeouts {
     windows: Vec<Window>,
@@ -25,11 +26,12 @@ struct TimeoutGroup {
     is_cut_off: bool,
     /// The index of the phase in which the operation began.
     phase: usize,
-    /// The indices of the plan's own spans of time in which it began.
+    /// The indices of the windows in which the operation began. A window is a span of time that the plan has named.
     windows: Vec<usize>,
-    /// The site of its client.
+    /// The site of the operation's client.
     site: Option<String>,
-    /// The binary order of magnitude of its wait, in milliseconds. It keeps one short wait from standing for many long ones.
+    /// The base-2 logarithm of how many milliseconds the client waited, rounded down. A group reports only its shortest wait, so this
+    /// keeps one short wait from standing for many long ones.
     magnitude: Option<u32>,
 }
 
@@ -73,7 +75,8 @@ impl Timeouts {
         count.shortest_wait = count.shortest_wait.min(wait);
     }
 
-    /// The latencies that are missing, each at least as long as its client waited.
+    /// Reports the latencies that the figures lack, with one entry for each group. Each latency is at least as long as its client
+    /// waited.
     pub(super) fn missing(&self, run: &RunContext<'_>) -> Vec<MissingObservations> {
         let mut all = Vec::new();
         for (group, count) in &self.groups {
@@ -97,7 +100,7 @@ impl Timeouts {
         all
     }
 
-    /// Every name that can follow `during` in a figure that covers this group.
+    /// The names of the phases and windows that contain this group, as they can follow `during` in the name of a figure.
     fn phase_names(&self, group: &TimeoutGroup, run: &RunContext<'_>) -> Vec<String> {
         let mut names = Vec::new();
         if let Some(phase) = run.phases.get(group.phase) {

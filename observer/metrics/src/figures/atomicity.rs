@@ -12,7 +12,7 @@ pub struct Atomicity {
     pub linearizable: u64,
     /// Keys for which every read returned one of the two latest values: k is 1 or 2.
     pub two_atomic: u64,
-    /// Values with a Γ above 0, or above the error of the clients' clocks.
+    /// The share of values whose Γ is positive. A Γ within the error of the clients' clocks counts as 0.
     pub positive: Rate,
     /// The distribution of Γ over the values whose Γ is positive: how far operations must be stretched in time to make them linearizable.
     pub gamma_ms: Option<DistributionSummary>,
@@ -22,13 +22,13 @@ pub struct Atomicity {
     pub k: Option<DistributionSummary>,
     /// Keys for which only a lower bound of k is known.
     pub k_at_least: u64,
-    /// The value with the greatest Γ, by its write and its key.
+    /// Names the value with the greatest Γ, in the form `of <write> of <key>`.
     pub worst: Option<String>,
     /// Keys without scores because a read returned siblings.
     pub with_siblings: u64,
     /// Keys without scores because no write explains what a read returned. They are not linearizable.
     pub unexplained: u64,
-    /// Values that were forgotten before all overlapping operations had returned; their Γ may be greater.
+    /// The number of values whose Γ is only a lower bound, because they were forgotten before all overlapping operations had returned.
     pub at_least: u64,
     /// Reads that returned a value too old to be remembered. The scores do not include them.
     pub late: u64,

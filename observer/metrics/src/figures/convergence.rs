@@ -11,7 +11,8 @@ pub struct LostWrites {
     pub lost: Rate,
     /// Writes whose last copy disappeared with a node's storage, among all acknowledged writes.
     pub with_storage: Rate,
-    /// Other lost writes whose place was taken by a write that had not seen them, among all acknowledged writes.
+    /// Among all acknowledged writes, the share that was lost because a write that had not seen them took their place. The writes in
+    /// `with_storage` are not counted.
     pub overwritten: Rate,
     /// The first lost writes, at most ten, as `operation of key`.
     pub examples: Vec<String>,
@@ -31,8 +32,8 @@ pub struct Convergence {
     pub diverged_at_end: u64,
     /// Seconds from healing until the last key's replicas were equal; `None` if some never were.
     pub after_heal_s: Option<f64>,
-    /// Seconds from the end of the last partition until every key whose replicas differed then had been equal once; `None` if
-    /// there was no partition, or some key never was.
+    /// Seconds from the end of the last partition until all keys that were diverged at that moment had converged at least once. `None`
+    /// if there was no partition, or if some key never converged.
     #[serde(default)]
     pub after_partition_s: Option<f64>,
 }

@@ -10,17 +10,17 @@ use tidemark_stats::rate::{AgeBin, DistributionSummary, Rate};
 pub struct Freshness {
     /// The curve by age, youngest first; bins without reads are left out.
     pub curve: Vec<AgeBin>,
-    /// Reads at an age below [`ZERO_AGE_MS`]: P(fresh | 0).
+    /// The share of fresh reads among those with an age below [`ZERO_AGE_MS`]: P(fresh | 0).
     pub at_zero: Rate,
-    /// Reads at about the age that is the map's key: from 0.8 to 1.25 times that age.
+    /// For each age, the share of fresh reads among those at about that age: from 0.8 to 1.25 times it.
     #[serde(default)]
     pub fresh_at: BTreeMap<String, Rate>,
-    /// Reads at the age that is the map's key, or a greater one.
+    /// For each age, the share of fresh reads among those at that age or a greater one.
     #[serde(default)]
     pub fresh_after: BTreeMap<String, Rate>,
     /// The age from which P(fresh | age) is at least `p`, for p = 0.5, 0.9, 0.99, 0.999.
     pub t_visibility: Vec<TVisibility>,
-    /// The second estimate, from when writes and reads arrived at replicas.
+    /// A second estimate of freshness, computed from when writes and reads arrived at replicas.
     pub arrivals: MaybeMeasured<Arrivals>,
 }
 

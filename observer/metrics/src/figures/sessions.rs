@@ -6,7 +6,8 @@ use tidemark_stats::rate::{DistributionSummary, Rate};
 /// How often one session guarantee was broken.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct GuaranteeFigures {
-    /// `read_your_writes`, `monotonic_reads`, …; with the suffix `_single_value` if judged in that view.
+    /// The guarantee's name, such as `read_your_writes` or `monotonic_reads`. It has the suffix `_single_value` if reads were judged as
+    /// if the store kept only one value per key.
     pub name: String,
     /// Reads that broke the guarantee, among the reads that could have.
     pub broken: Rate,

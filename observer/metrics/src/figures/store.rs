@@ -25,7 +25,8 @@ impl Figures {
         })
     }
 
-    /// True if the history would contain background work that is recorded at the `needed` level of detail, had there been any.
+    /// True if the history would show any background work that is recorded at the `needed` level of detail. If it then shows none,
+    /// there was none.
     pub(crate) fn would_show(&self, needed: DetailLevel) -> bool {
         self.store_traits().has_own_nodes && self.run.detail >= needed
     }

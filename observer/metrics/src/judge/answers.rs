@@ -16,7 +16,7 @@ pub(super) struct ReturnedVersions {
     pub(super) has_forgotten: bool,
     /// True if the answer had a version whose write is not in the history.
     pub(super) has_unmatched: bool,
-    /// For a read, when it returned. For a write, when the read returned that its context comes from.
+    /// For a read, when it returned. For a write, the return time of the read from which its context comes.
     pub(super) read_at: Option<PackedDuration>,
     /// The versions, as indices among the writes of the key. A write's own version comes first.
     pub(super) versions: WriteIndices,

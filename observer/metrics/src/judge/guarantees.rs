@@ -52,7 +52,8 @@ pub(super) struct CompletedRead<'a> {
     /// The indices of the writes that the read returned.
     pub(super) returned: &'a [u32],
     pub(super) uncovered: &'a UncoveredWrites<'a>,
-    /// When the returned writes finished, in the single-value view.
+    /// When each returned version had taken effect. If the store keeps one value per key, a write that began after all these moments is
+    /// newer than the answer.
     pub(super) answer_ends: &'a [Moment],
 }
 

@@ -9,7 +9,8 @@ use tidemark_stats::ranges::Ranges;
 /// A summary of the writes of one key that the judge no longer remembers one by one.
 #[derive(Default)]
 pub(super) struct ForgottenWrites {
-    /// The index of the oldest write within the horizon. Every write below it is either forgotten, or kept because nothing superseded it.
+    /// The index of the oldest write that is recent enough to be remembered in any case. Every write with a lower index is either
+    /// forgotten, or kept because nothing superseded it.
     pub(super) base: u32,
     /// The forgotten writes that no read can miss: deletes, deleted writes, and unacknowledged writes that no read returned.
     pub(super) unmissable: Ranges,
@@ -71,7 +72,7 @@ impl ForgottenWrites {
         self.last_finish = Some(last.max(finish));
     }
 
-    /// True if every forgotten write that was acknowledged was complete before this start of a read.
+    /// True if every forgotten write that was acknowledged was complete before `read`, which is the start of a read.
     pub(super) fn is_before(&self, read: Moment) -> bool {
         let Some(last) = self.last_finish else {
             return true;

@@ -25,7 +25,7 @@ struct ObservedVersion {
     index: u32,
     /// The end of the session's first read that returned the version.
     first_read: PackedMoment,
-    /// When a later read of the session returned a successor in its place.
+    /// When a later read of the session returned a newer version instead of this one; `None` if no read has.
     replaced: Option<PackedDuration>,
 }
 

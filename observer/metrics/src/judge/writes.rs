@@ -120,7 +120,7 @@ pub(super) struct Write {
     has_assumed_ancestors: bool,
     /// True if this write's context is [unknown](WriteContext::Unknown), or if it found a version whose write is not in the history.
     has_unknown_context: bool,
-    /// When the read returned from which this write has its context.
+    /// The return time of the read from which this write's context comes.
     read_at: Option<PackedDuration>,
     /// True if the writer's session had read a version of the key before.
     pub(super) follows_reads: bool,
@@ -161,7 +161,7 @@ impl KeyWrites {
         u64::from(self.open)
     }
 
-    /// True if a write was forgotten that was not complete when this read began. The summary of forgotten writes then says nothing about
+    /// True if some forgotten write was not yet complete when this read began. The summary of forgotten writes then says nothing about
     /// the read.
     pub(super) fn forgot_writes_during(&self, read: Moment) -> bool {
         !self.past.is_before(read)

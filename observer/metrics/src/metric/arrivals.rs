@@ -29,7 +29,8 @@ use tidemark_stats::spread::{Distribution, MS, quantile, spread};
 use tidemark_stats::systematic_sample::SystematicSample;
 use tidemark_stats::words::level;
 
-/// Pairs each write with the first read after it, and computes t* from when the two reached the replicas.
+/// Pairs each write with the first read after it, and computes t* from when the two reached the replicas. t* is how long after the
+/// write the read would have had to start to be fresh.
 #[derive(Default)]
 pub(crate) struct Arrivals {
     /// The ages, besides 0, at which P(fresh | age) is reported, by name.
@@ -40,7 +41,7 @@ pub(crate) struct Arrivals {
     writes: RecentOperations<WriteArrivals>,
     /// Pairs whose write has yet to reach a replica that answered the read.
     open: BTreeMap<OperationId, WriteReadPair>,
-    /// t* of all other pairs.
+    /// The t* of each pair that is no longer `open`.
     closed: SystematicSample<TStar>,
     /// The number of pairs left out because it is unknown when the read reached the replicas.
     unmatched: u64,
@@ -59,7 +60,7 @@ type ArrivalTimes = SmallVec<[(NodeId, PackedDuration); 3]>;
 #[derive(Default)]
 struct WriteArrivals {
     times: ArrivalTimes,
-    /// True if a read has followed the write, or if none may be paired with it.
+    /// True if the write needs no further read: it has been paired with one already, or it must never be paired.
     is_paired: bool,
 }
 
@@ -312,8 +313,8 @@ impl Arrivals {
     }
 }
 
-/// The `p`-quantile of the sorted values of t*, in milliseconds, and its 95% interval if that has an upper end. `effective` is the number
-/// of independent pairs that the values are worth.
+/// The `p`-quantile of the sorted values of t*, in milliseconds, and its 95% interval if that has an upper end. `effective` is the
+/// effective sample size: the number of independent pairs that would be as informative as these values.
 fn t_visibility(
     sorted_ns: &[u64],
     p: f64,

@@ -31,9 +31,9 @@ pub(crate) struct Atomicity {
     clock_error: u64,
     /// Indexed by the judge's key numbers.
     keys: Vec<Option<KeyScorer>>,
-    /// The scores of the values that the judge has forgotten.
+    /// The final scores of the *retired* values: those that the judge has forgotten, and that the scorers have therefore dropped.
     retired: ValueScores,
-    /// The number of reads that returned a value after it was retired.
+    /// The number of times that a read returned a value after the judge had forgotten it and its score was final.
     late: u64,
 }
 

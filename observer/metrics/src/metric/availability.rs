@@ -35,7 +35,7 @@ pub(crate) struct AvailabilityByPhase {
     pub(crate) phases: Vec<AvailabilityResult>,
     /// For each phase, the served operations among all, by time block.
     pub(crate) over_time: Vec<BlockCounts>,
-    /// How many operations are worth one independent observation, given that failures cluster in time.
+    /// The design effect: how many operations are as informative as one independent observation, given that failures cluster in time.
     pub(crate) design_effect: f64,
 }
 

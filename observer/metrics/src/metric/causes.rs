@@ -31,11 +31,11 @@ type MissingWrites = BTreeMap<OperationId, BTreeMap<Attribution, u64>>;
 #[derive(Default)]
 struct CauseCounts {
     reads: u64,
-    /// How many of the reads missed a write that later arrived, by what brought it.
+    /// For each repair mechanism: how many of these reads missed a write that the mechanism later brought to the replica.
     cured: BTreeMap<RepairMechanism, u64>,
     /// The first few reads, as examples.
     witnesses: Vec<OperationId>,
-    /// The newest write that the first witness missed.
+    /// The newest write that the first read in `witnesses` missed.
     missed: Option<OperationId>,
 }
 

@@ -181,7 +181,8 @@ impl Convergence {
     }
 }
 
-/// When the run was healed, and how many keys have known replicas. Fails with the reason if replicas cannot be compared at its end.
+/// Returns when the load ended and all faults were lifted, and how many keys have known replicas. Fails with the reason if the
+/// replicas cannot be compared at the end of the run.
 fn settled(run: &RunContext<'_>) -> Result<(Duration, u64), String> {
     if let Some(reason) = run.lacks_holdings() {
         return Err(reason);

@@ -51,7 +51,7 @@ struct Cost {
     bytes: u64,
     has_sites: bool,
     between_sites: u64,
-    /// True if the history has messages that no fault touched, which means that it has all messages.
+    /// True if the history has a message that no fault touched. Such messages are recorded only if all messages are.
     has_all_fates: bool,
     /// The traffic of each link, by sender and receiver.
     traffic: FastMap<(NodeId, NodeId), Vec<MethodTraffic>>,

@@ -45,7 +45,8 @@ struct KeyActivity {
     open: u64,
     /// When a write of the key last began or returned.
     written: Duration,
-    /// Start and end of the first read after everything had settled.
+    /// The start and the end of the first read after the key became quiet, that is, after the effects of writes and faults had time to
+    /// end.
     read: Option<(Duration, Duration)>,
 }
 

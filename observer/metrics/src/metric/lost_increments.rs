@@ -49,7 +49,7 @@ struct IncrementCounts {
     due: u64,
     /// When each of the later increments was acknowledged.
     later: VecDeque<Duration>,
-    /// How many increments did not fail.
+    /// The number of increments that may have taken effect: all except those that failed.
     possible: u64,
 }
 

@@ -39,10 +39,10 @@ pub(crate) struct OverTime {
     windows: Vec<WindowCounts>,
     /// The counters and timings that strategies have reported, by kind and name.
     custom: BTreeMap<(MaintenanceKind, Bytes), CustomSeries>,
-    /// The current levels. They have been added to their series up to `levels_since`.
+    /// The current levels. Their series account for the time up to `levels_since`; the time after that has yet to be added.
     levels: Levels,
     levels_since: Duration,
-    /// True if the history has messages that no fault touched, which means that it has all messages.
+    /// True if the history has a message that no fault touched. Such messages are recorded only if all messages are.
     has_all_fates: bool,
 }
 
@@ -301,10 +301,11 @@ impl OverTime {
 
 /// The initial length of a bin, in the plan's time, if the plan sets none.
 const DEFAULT_STEP: Duration = Duration::from_millis(250);
-/// The number of bins that the load may fill if the plan sets no step. No round duration ends near this many steps, so real runs of one
-/// plan get the same step.
+/// The number of bins that the load may fill if the plan sets no step (the length of a bin). Beyond it, the step doubles. The
+/// number is chosen so that no load of a round duration ends near that limit. Real runs of one plan thus get the same step,
+/// although their lengths vary slightly.
 const DEFAULT_MAX_BINS: usize = 67;
-/// The whole run, with its settling time, may have this many times as many bins as the load may.
+/// Limits the bins of the whole run, including its settling time, to this multiple of the number of bins that the load may fill.
 const BINS_PER_LOAD_BIN: usize = 8;
 /// The step stops doubling at this length, about two years, so that it cannot overflow.
 const MAX_STEP_NS: u64 = 1 << 56;

@@ -18,7 +18,7 @@ use tidemark_core::message::Method;
 #[derive(Default)]
 pub(crate) struct RepairTraffic {
     paths: [RepairCounts; Path::ALL.len()],
-    /// When each repair was sent, since everything was healed and the last operation returned.
+    /// The time of each repair that was sent after all faults were lifted and the last operation had returned.
     since_heal: Vec<Duration>,
     is_healed: bool,
     /// When the last operation returned.

@@ -28,7 +28,8 @@ pub(super) const DEFINITION: Definition = Definition {
 struct ScanCost {
     /// The pages that were requested and are not answered yet.
     requested: RecentOperations<()>,
-    /// The reads that returned at `latest_at`. A page that takes no time comes before its request in the history.
+    /// The reads that returned at `latest_at`. They are kept because the history lists the reads of a page before the page's request if
+    /// the page took no time.
     latest: Vec<AnsweredRead>,
     latest_at: Duration,
     /// The scans that may get more pages, by their start and their client.

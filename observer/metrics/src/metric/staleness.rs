@@ -57,7 +57,7 @@ pub(crate) struct StaleShares {
     pub(crate) unmatched: u64,
     /// All reads that were not judged, including the `unmatched` ones.
     pub(crate) unjudged: Option<UnjudgedReads>,
-    /// Reads that depend on something beyond the judge's horizon.
+    /// The number of reads whose staleness is only a lower bound, because it depends on operations that the judge has forgotten.
     pub(crate) at_least: u64,
     /// Reads that are fresh only if a delete that timed out has happened.
     pub(crate) excused: u64,

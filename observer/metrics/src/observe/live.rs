@@ -14,7 +14,8 @@ pub struct OnlineObserver {
     observer: Option<RunObserver>,
     /// The time of the latest event.
     now: Duration,
-    /// The events of the instant `now`, by rank. They are held back so that they are observed in the order that they have in files.
+    /// The events of the instant `now`, grouped by their rank, which is their order within an instant. They are held back so that they
+    /// are observed in the order that they have in files.
     waiting: [Vec<Event>; RANKS],
     lookahead: Lookahead,
 }

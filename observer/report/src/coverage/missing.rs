@@ -28,7 +28,8 @@ pub(super) fn threatens_old_writes(fault: &FaultFigures, figures: &Figures) -> b
     fault.fault_type().can_destroy_data() || moves_data || fault.from_s < figures.run.from_s
 }
 
-/// If replicas still differ at the end, the times until they converge are missing.
+/// The observations that are missing if replicas still differ at the end of the run: the times until they converge, and the
+/// inconsistency windows and replication lags that have not ended.
 fn unconverged_writes(figures: &Figures) -> Vec<MissingObservations> {
     let Some(convergence) = figures.convergence.known() else {
         return Vec::new();
@@ -89,7 +90,8 @@ fn unjudged_reads(figures: &Figures) -> Option<MissingObservations> {
     ))
 }
 
-/// Figures that go by the last reads of the load cannot see the loss of a write that nobody read afterwards.
+/// The observations that are missing because nobody read a write afterwards. Figures that rely on the last reads of the load cannot
+/// see the loss of such a write.
 fn unread_writes(figures: &Figures) -> Option<MissingObservations> {
     let missing = |count, cause, remedy| {
         (count > 0)
@@ -121,7 +123,8 @@ fn undetected_crashes(figures: &Figures) -> Option<MissingObservations> {
     })
 }
 
-/// Reads of the initial keys cannot be stale once every replica has them, unless a fault takes them away again.
+/// Reports the observations of freshness as missing if no write was acknowledged during the load. Reads of the initial keys cannot
+/// be stale once every replica has them, unless a fault takes them away again.
 fn load_without_writes(figures: &Figures) -> Option<MissingObservations> {
     let whole = &figures.whole;
     let is_tested = whole.writes_available.count > 0
@@ -148,7 +151,8 @@ fn fault_within_warmup(figures: &Figures) -> Option<MissingObservations> {
     Some(missing.in_phases(Vec::new()))
 }
 
-/// True if replicas did not return what they had received. The margins are far beyond chance.
+/// True if far more reads were stale than the arrivals of writes at replicas predict, which means that replicas did not return what
+/// they had received. The threshold is far beyond what chance would cause.
 fn contradicts_arrivals(figures: &Figures) -> bool {
     let Some(arrivals) = figures.freshness.arrivals.known() else {
         return false;

@@ -25,7 +25,8 @@ pub struct MissingEvidence<'a> {
 }
 
 impl<'a> MissingEvidence<'a> {
-    /// Finds what a figure lacks in these runs, whose coverage this is. `measured` is its value in them.
+    /// Finds the observations that `figure` lacks in `runs`. `coverage` is the coverage of those runs, and `measured` is the figure's
+    /// value in them.
     #[must_use]
     pub fn of(
         figure: FigureDefinition<'a>,
@@ -76,7 +77,8 @@ impl<'a> MissingEvidence<'a> {
         }
     }
 
-    /// Why the first of the observations are missing, with their number. `None` if none are.
+    /// The main reason why observations are missing: that of a group of unknown size if there is one, and otherwise that of the largest
+    /// group, together with the total number. `None` if no observations are missing.
     #[must_use]
     pub fn first_reason(&self) -> Option<NotJudgedReason> {
         // Observations of unknown number decide alone, whatever else is missing.
@@ -125,7 +127,7 @@ impl<'a> MissingEvidence<'a> {
         })
     }
 
-    /// Why a goal that the observed figure meets may be missed all the same. `None` if the missing observations cannot break it.
+    /// Why the goal may be missed although the measured figure meets it. `None` if the missing observations cannot break the goal.
     pub(super) fn doubt(&self, goal: &Oracle, source: DataSource) -> Option<NotJudgedReason> {
         let mut reason = self.first_reason()?;
         let Some(count) = self.count() else {
@@ -200,7 +202,7 @@ impl<'a> MissingEvidence<'a> {
             || worst.is_some_and(|worst| goal.judge(&worst.estimate) == Verdict::Fails)
     }
 
-    /// The lowest that a mean can be together with these observations.
+    /// The lowest value that the mean can have once the missing observations in `added` are included.
     fn lowest_mean(&self, added: &[&MissingObservations]) -> f64 {
         let lowest = self.measured.low.or(self.measured.value).unwrap_or(0.0);
         let mut count = self.measured.count as f64;
@@ -224,7 +226,7 @@ impl<'a> MissingEvidence<'a> {
         is_time || self.figure.with_statistic("max").is_some()
     }
 
-    /// How far this many observations can move a share or a count.
+    /// The most by which `count` missing observations can change the figure, if it is a share or a count.
     fn shift_by(&self, count: u64) -> f64 {
         let base = if self.figure.unit == Unit::Share {
             self.measured.count
@@ -234,7 +236,7 @@ impl<'a> MissingEvidence<'a> {
         count as f64 / base.max(1) as f64
     }
 
-    /// The figure and its interval, moved by this much within the range of its unit.
+    /// The measured value and its interval, moved by `shift` and clamped to the range of the figure's unit.
     fn shifted(&self, shift: f64) -> Estimate {
         let (lowest, highest) = self.figure.unit.bounds();
         let moved = |end: Option<f64>| end.map(|end| (end + shift).clamp(lowest, highest));

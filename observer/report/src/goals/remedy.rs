@@ -17,15 +17,15 @@ pub enum DataSource {
     Seeds,
     /// A longer measurement of a running store.
     Measurement {
-        /// How long this one lasted, in seconds.
+        /// How long the measurement lasted, in seconds.
         length_s: f64,
     },
-    /// More operations by hand.
+    /// More operations, for a run whose operations were issued by hand.
     Hand,
 }
 
 impl DataSource {
-    /// The source of the run with these figures.
+    /// Where more data would come from for the run that has these figures.
     #[must_use]
     pub fn of(figures: &Figures) -> Self {
         let run = &figures.run;
@@ -40,7 +40,8 @@ impl DataSource {
         }
     }
 
-    /// The instruction that would decide a goal. `percentile` replaces the figure's own, if missing observations have raised it.
+    /// Tells the user how to get enough data to decide a goal. If missing observations have raised the percentile that must be within
+    /// the limit, `percentile` is the raised one, and is used in place of the figure's own.
     pub(super) fn remedy(
         self,
         goal: &Oracle,
@@ -63,7 +64,8 @@ impl DataSource {
     }
 }
 
-/// The instruction to run `what` with this many seeds. `None` stands for more than is practical.
+/// Tells the user to run `what` with this many seeds. `seeds` is `None` if more would be needed than is practical; the user is then
+/// told to change the goal.
 #[must_use]
 pub fn more_seeds(what: &str, seeds: Option<u64>) -> String {
     match seeds {
@@ -81,7 +83,8 @@ pub(crate) fn longer_measurement(length_s: f64) -> String {
     format!("measure for about {} s: --for {whole}s", count(whole))
 }
 
-/// How many times more observations a single run needs. `None` if the figure is too close to its bound for any practical number.
+/// The factor by which the observations of a single run must grow to decide the goal. `None` if the figure is too close to its
+/// bound for any practical number.
 fn growth(goal: &Oracle, measured: &Estimate) -> Option<f64> {
     let figure = FigureDefinition::named(&goal.metric)?;
     let value = measured.value?;

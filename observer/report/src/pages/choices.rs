@@ -148,7 +148,8 @@ fn standings(choices: &ChoiceTable<'_>) -> Option<Table> {
     (rows.len() > 0).then(|| marked(std::iter::once(String::new()).chain(heads), rows))
 }
 
-/// The heads and the rows of the table of goals: each goal, then latencies and bytes under the first condition.
+/// The column headers and the rows of the table of goals. It has a column for each goal, and then columns for the latencies and
+/// bytes under the first condition.
 pub(crate) fn goal_rows<'a>(
     choices: &ChoiceTable<'a>,
 ) -> (Vec<String>, Vec<(GoalStatus<'a>, Vec<String>)>) {

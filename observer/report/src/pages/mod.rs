@@ -38,8 +38,8 @@ use tidemark_metrics::metric::ReportSection;
 use tidemark_stats::words;
 use tidemark_verdict::Verdict;
 
-/// Renders the report of a run, including its plots. `question` is what the plan asks, and `scenes` shows some of its stale
-/// reads. An empty `timeline` leaves the page without a script.
+/// Renders the report of a run, including its plots. `question` is what the plan asks, and `scenes` has the traces of some stale
+/// reads, which are drawn as message diagrams. An empty `timeline` leaves the page without a script.
 #[must_use]
 pub fn page(
     figures: &Figures,
@@ -139,7 +139,7 @@ pub fn page(
     )
 }
 
-/// Renders the report of a read-only measurement, which the command `replay` repeats.
+/// Renders the report of a read-only measurement of replication lag. `replay` is the command that repeats the measurement.
 #[must_use]
 pub fn read_only_page(
     question: &str,

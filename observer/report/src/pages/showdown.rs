@@ -211,7 +211,7 @@ fn listed_departures<'a>(
     all.filter(|(_, items)| !items.is_empty())
 }
 
-/// A table of systems and faults. `draw` renders the cells that are possible.
+/// A table with a row for each system and a column for each fault. `draw` renders each cell whose system supports that fault.
 fn grid(showdown: &Showdown, class: &str, draw: &dyn Fn(&Cell) -> Markup) -> Markup {
     html! {
         div.scroll {

@@ -209,7 +209,8 @@ fn panel(
     }
 }
 
-/// Draws the marker of a condition. If the last axis has two cases, they share a shape, and the second is hollow.
+/// Draws the marker of a condition. If the last axis has two cases, two conditions that differ only on that axis share a shape, and
+/// the second one's marker is hollow.
 fn marker(sheet: &mut Drawing, choices: &ChoiceTable<'_>, condition: usize, at: (f64, f64)) {
     let conditions = &choices.conditions;
     let last = |index: usize| {

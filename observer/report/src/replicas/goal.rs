@@ -22,7 +22,7 @@ enum Statistic {
 }
 
 impl LagGoal {
-    /// Whether a goal is about the lag, and not about a figure of the probes.
+    /// True if the text of a goal is about the replication lag (its first word is `lag`), and not about a figure of the probes.
     pub fn is_meant(goal: &str) -> bool {
         goal.trim_start()
             .split(|letter: char| !letter.is_alphabetic())
@@ -30,7 +30,8 @@ impl LagGoal {
             == Some("lag")
     }
 
-    /// A lower bound is enough to miss the goal, but never to meet it.
+    /// Judges this goal by the measured lags, and returns it as a claim. A lag that is only a lower bound can miss the goal, but never
+    /// meet it.
     pub(crate) fn claim(self, servers: &MeasuredServers) -> Claim {
         let statement = format!("lag {} ≤ {}", self.statistic.name(), time(self.at_most_ms));
         Claim::new(statement, ClaimKind::Bound, self.judge(servers))
@@ -92,7 +93,8 @@ impl LagGoal {
         })
     }
 
-    /// True if the goal holds even if every write whose lag is unknown was late. At most 1% of the writes are, or no wait is known.
+    /// True if the goal holds even if every write whose lag is unknown was late. This assumes that the lag is unknown for at most 1% of
+    /// the writes, which is so whenever `MeasuredServers::wait_ms` has a value.
     fn survives_unfollowed_writes(self, servers: &MeasuredServers) -> bool {
         servers.replicas.iter().all(|replica| {
             // That many late writes cannot push a percentile beyond the next one that is known.
@@ -117,7 +119,7 @@ struct SlowestLag {
 }
 
 impl MeasuredServers {
-    /// The writes whose lag was measured, by replica.
+    /// The chances that a claim about the lag had to break: the number of writes whose lag was measured, in total and for each replica.
     pub(crate) fn chances(&self) -> Chances {
         let mut chances = Chances::new(0, "lag samples");
         for (replica, lag) in self
@@ -185,7 +187,8 @@ impl Statistic {
     }
 }
 
-/// With fewer of the application's writes, a read-only measurement tells no lag.
+/// The minimum number of writes from which a lag is estimated. A read-only measurement reports no lag if it could follow fewer of
+/// the application's writes.
 pub const FEWEST_WRITES: u64 = 10;
 
 #[cfg(test)]

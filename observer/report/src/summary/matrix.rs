@@ -212,7 +212,7 @@ pub(super) fn sentences(all: &[String]) -> Vec<String> {
         .collect()
 }
 
-/// The figures that the plan asks about, or else the first of the usual ones.
+/// The figures to show: those that the plan asks about, or else the first three of the default selection.
 pub(super) fn shown(figures: &SweepFigures) -> Vec<FigureDefinition<'_>> {
     match figures.facts.asked() {
         asked if asked.is_empty() => figures.leading().into_iter().take(3).collect(),
@@ -226,7 +226,7 @@ pub(super) fn tables(table: &Table, style: ColourMode) -> Vec<Vec<String>> {
     parts.map(|part| part.lines(COLUMNS, style)).collect()
 }
 
-/// What the figures mean. The last line is about the intervals.
+/// The lines that explain what the `shown` figures mean. The last line is about the intervals.
 pub(super) fn legend(
     figures: &SweepFigures,
     shown: &[FigureDefinition<'_>],

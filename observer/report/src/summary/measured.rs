@@ -83,7 +83,7 @@ pub fn measured(
     ended(&lines)
 }
 
-/// Returns what a read-only measurement found. `replay` repeats it.
+/// Returns the summary of a read-only measurement of replication lag. `replay` is the command that repeats the measurement.
 #[must_use]
 pub fn lag_alone(
     question: &str,
@@ -154,7 +154,8 @@ fn failed(figures: &Figures) -> Vec<String> {
     lines.collect()
 }
 
-/// A sentence for the highest probability whose age is known, such as “A read 25 ms after a write was fresh in 99% of cases.”
+/// A sentence on t-visibility at the highest probability for which it is known, such as “A read 25 ms after a write was fresh in
+/// 99% of cases.”
 fn sentence(figures: &Figures) -> String {
     let levels = figures.freshness.t_visibility.iter().rev();
     let mut known = levels.filter_map(|level| Some((level.p, *level.from_reads_ms.known()?)));

@@ -32,7 +32,7 @@ pub fn oracles(checked: &[OracleResult], style: ColourMode) -> String {
     claims(&goals, |_| true, style) + &theory(checked, style)
 }
 
-/// The claims of a verdict that `is_shown` chooses, each topic after an empty line.
+/// Formats the claims of a verdict that `is_shown` accepts. They are grouped by topic, with an empty line before each group.
 #[must_use]
 pub fn claims(
     verdict: &tidemark_verdict::Verdict,

@@ -35,8 +35,9 @@ impl ChoiceTable<'_> {
         sentences.iter().map(|sentence| capital(sentence)).collect()
     }
 
-    /// Which choice without stale reads has the fastest reads, and which the fastest writes, each with its other latency. `None`
-    /// unless several choices had no stale read, and another had some.
+    /// A sentence that says which of the choices without stale reads has the fastest reads, and which has the fastest writes. It also
+    /// gives the write latency of the former and the read latency of the latter. `None` unless several choices had no stale read, and
+    /// another had some.
     fn price_of_freshness(&self) -> Option<String> {
         let fresh = self.perfect("stale", 0.0);
         let is_asked = self.columns().iter().any(|figure| figure.name == "stale");

@@ -15,7 +15,8 @@ use tidemark_stats::spread::{MS, ONE};
 
 /// About how many seeds would decide the goal. `None` if the figure is too close to the bound for any practical number.
 ///
-/// `percentile` replaces the figure's own, if missing observations have raised it.
+/// If missing observations have raised the percentile that must be within the limit, `percentile` is the raised one, and is used in
+/// place of the figure's own.
 #[must_use]
 pub fn seeds_to_decide(
     goal: &Oracle,
@@ -109,12 +110,13 @@ struct SeedSample {
     deviation: f64,
     /// The distance between the mean and the bound.
     distance: f64,
-    /// How many events in one seed add 1 to its value; 0 if the mean counts no events.
+    /// The number of events that would add 1 to the value of one seed, such as the number of reads for a share of reads. 0 if the mean
+    /// counts no events.
     events_per_unit: f64,
 }
 
 impl SeedSample {
-    /// For a figure that is averaged over seeds.
+    /// Builds the sample for a figure that is averaged over seeds, from the value of each seed.
     fn of_values(
         figure: &FigureDefinition<'_>,
         measured: &Estimate,
@@ -143,7 +145,8 @@ impl SeedSample {
         }
     }
 
-    /// For a percentile of all runs together. A p99 is within its bound exactly if at most 1% of the values are above that bound.
+    /// Builds the sample for a percentile of all runs together, from each seed's share of values above `bound`. This works because a
+    /// p99 is within its bound exactly if at most 1% of the values are above that bound.
     fn of_shares_above(
         figure: &FigureDefinition<'_>,
         bound: f64,
@@ -175,7 +178,8 @@ impl SeedSample {
         }
     }
 
-    /// The fewest seeds with which the interval reaches only half of the way to the bound. The sample has `seeds_so_far`.
+    /// The fewest seeds with which the interval would reach at most halfway from the mean to the bound. `seeds_so_far` is the number of
+    /// seeds in this sample.
     fn seeds_needed(&self, seeds_so_far: f64) -> Option<f64> {
         // A mean of few seeds may lie at the bound just by chance. The true one is then probably further away.
         let standard_error = self.deviation / seeds_so_far.sqrt();
@@ -206,8 +210,8 @@ fn deviation(values: &[f64]) -> f64 {
     (squares / (count - 1.0)).sqrt() * caution(values.len())
 }
 
-/// By how much the true deviation may well exceed that of this many seeds: 3 times for two seeds, and 1.5 times for five. That is about
-/// the upper end of its 80% interval.
+/// The factor by which the true standard deviation may plausibly exceed the one measured with this many seeds: 3 for two seeds, and
+/// 1.5 for five. That is about the upper end of the deviation's 80% interval.
 fn caution(seeds: usize) -> f64 {
     1.0 + 2.0 / (seeds - 1) as f64
 }
@@ -228,9 +232,9 @@ fn rounded_up(seeds: f64) -> Option<u64> {
     (seeds <= MAX_SEEDS as f64).then(|| ((seeds / step).ceil() * step) as u64)
 }
 
-/// With fewer seeds, Student's interval is too wide to be of use.
+/// The minimum number of seeds to recommend. With fewer, Student's interval is too wide to be of use.
 const MIN_SEEDS: f64 = 5.0;
-/// Beyond this number, it is better to move the bound.
+/// The maximum number of seeds to recommend. If a goal needs more, it is better to move its bound.
 const MAX_SEEDS: usize = 2_000;
 
 #[cfg(test)]

@@ -139,7 +139,8 @@ fn latency(measured: &SortedTimes, predicted: &SortedTimes) -> Option<ErrorAndNo
     })
 }
 
-/// The variance of the difference between the shares p of two samples of these sizes, divided by p (1 − p).
+/// The factor for sampling noise when a share p is estimated from two samples of these sizes. The difference between the two
+/// estimates has a variance of p (1 − p) times this factor.
 fn noise(measured: u64, predicted: usize) -> f64 {
     1.0 / measured as f64 + 1.0 / predicted as f64
 }

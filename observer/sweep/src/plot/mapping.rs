@@ -165,8 +165,9 @@ impl MappingBuilder<'_> {
         self.claim(self.largest(&self.free()))
     }
 
-    /// Takes the axis whose cases become the series within each row of a dot plot: the back-end, the last of three or more axes, or the
-    /// smaller of two.
+    /// Takes the axis whose cases become the series within each row of a dot plot. Among the free axes with few enough cases, that is
+    /// the last one if it is the back-end or if three or more axes are free, and otherwise the smallest. `None` unless at least two
+    /// axes are free.
     fn take_beside(&mut self) -> Option<usize> {
         let mut free = self.free();
         let count = free.len();

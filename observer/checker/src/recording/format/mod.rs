@@ -39,7 +39,7 @@ pub struct Format {
     pub name: &'static str,
     /// A one-sentence description for tables.
     pub about: &'static str,
-    /// The usual model of such files.
+    /// The name of the model that files of this format are usually checked against.
     pub model: &'static str,
     /// Whether a file that begins like this is probably in this format.
     pub looks_like: fn(&str) -> bool,

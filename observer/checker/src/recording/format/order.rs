@@ -5,8 +5,9 @@ use crate::recording::{RecordedOperation, Recording, TimeBase};
 use foldhash::fast::FixedState;
 use std::collections::{HashMap, HashSet};
 
-/// A copy of the recording with ranks instead of times. `places` has a number for each operation's start and end, which decides between
-/// equal times. `None` if the ranks would order no two operations on one key that the times leave concurrent.
+/// Returns a copy of the recording in which each start and end time is replaced by its rank among all of them. `places` has a
+/// tie-breaking number for each operation's start and end, which orders equal times. Returns `None` if the ranks add nothing: all
+/// operations on one key that are concurrent by their times would stay concurrent.
 pub(super) fn ordered(recording: &Recording, places: &[[u64; 2]]) -> Option<Recording> {
     let mut moments = Vec::with_capacity(2 * places.len());
     for (index, (operation, &[start_place, end_place])) in

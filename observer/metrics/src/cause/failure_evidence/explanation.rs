@@ -131,7 +131,9 @@ impl FailureEvidence {
         scope.stopped(1)
     }
 
-    /// True if the attempt ended while an undisturbed message was waiting to be handled, and some such wait took much of its time.
+    /// True if queueing at a node can explain the attempt's failure. That needs two things: a message that no fault disturbed was still
+    /// waiting to be handled when the attempt ended, and some message waited for at least 1 / `MAX_SEQUENTIAL_MESSAGES` of the
+    /// attempt's time.
     fn is_queued(&self, attempt: &Attempt, period: Period) -> bool {
         let Period { from, until } = period;
         let is_undisturbed = |message: &&Transit| {
@@ -276,7 +278,8 @@ fn without_a_fault(
     }
 }
 
-/// The client over whose links an operation was sent. Calls by hand are named after a node, and use the links of the first client.
+/// The client whose links carried an operation. The id of a manual call names a node instead of a client, and such a call uses the
+/// links of the first client.
 fn client_of(operation: &Operation) -> NodeId {
     let issuer = operation.id.issuer();
     if issuer.role() == Role::Client {
@@ -291,8 +294,8 @@ fn is_failed_precondition(operation: &Operation) -> bool {
     operation.status_code() == OperationStatus::FailedPrecondition
 }
 
-/// The longest chain of messages in an attempt: the request, a forward, and two rounds with the replicas, each with its reply. If the
-/// messages fill the attempt's time, at least one of them takes that time divided by this number.
+/// The length of the longest chain of messages in an attempt: the request, a forward, and two rounds with the replicas, each with
+/// its reply. If these messages take up the attempt's whole time, at least one of them takes that time divided by this number.
 const MAX_SEQUENTIAL_MESSAGES: u32 = 8;
 
 /// The statuses with which a node refuses a request by itself, whatever the state of the other nodes.

@@ -25,7 +25,8 @@ impl Delete {
 }
 
 impl KeyWrites {
-    /// Records the start of a delete. From now on it can excuse reads, because it may take effect before it returns.
+    /// Records the start of a delete. From then on it can explain a read that finds nothing, because it may take effect before it
+    /// returns.
     pub(super) fn begin_delete(&mut self, delete: Delete) {
         self.open_deletes += 1;
         self.excuses.get_or_insert_default();

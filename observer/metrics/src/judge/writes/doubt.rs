@@ -120,7 +120,8 @@ pub(super) fn without_ancestors(versions: &[u32]) -> Ranges {
 
 /// The value of `Write::may_supersede_below` for an update that may not have taken effect yet, and so may supersede any future write.
 pub(super) const UNBOUNDED: u32 = u32::MAX;
-/// In a store that keeps one value, gaps are left open only among this many writes, up to a write's newest ancestor.
+/// If the store keeps one value per key, a write's set of ancestors stays exact only for this many writes before its newest
+/// ancestor. Older writes may all be added to the set; see `KeyWrites::close_gaps`.
 const EXACT_ANCESTRY: u32 = 64;
 
 #[cfg(test)]

@@ -32,7 +32,8 @@ pub(super) struct PendingDeletes {
     last_excused_read: Option<Moment>,
     /// The number of deletes that timed out and that no read has used up; `None` until the first delete times out.
     unused_timeouts: Option<u32>,
-    /// The number of empty reads that needed a delete while some were in flight. They are settled once no delete is in flight.
+    /// The number of empty reads that needed another delete to explain them while deletes were in flight. Each acknowledged delete
+    /// explains one of them. Once no delete is in flight, the rest use up deletes that timed out.
     owed: u32,
 }
 
@@ -61,7 +62,8 @@ impl PendingDeletes {
 /// How deletes that timed out bear on the verdict on one read.
 pub(in crate::judge) struct Excuse {
     pub(in crate::judge) explanation: EmptyReadExplanation,
-    /// With [`EmptyReadExplanation::UsedUp`]: by when the deletes that the read may have met had taken effect. Otherwise empty.
+    /// If the explanation is [`EmptyReadExplanation::UsedUp`]: the times by which the deletes that the read may have observed had taken
+    /// effect. Otherwise empty.
     pub(super) delete_ends: SmallVec<[Moment; 2]>,
 }
 

@@ -13,7 +13,8 @@ impl Write {
         self.witness().unwrap_or_else(|| self.finish())
     }
 
-    /// For a write that gets no acknowledgement: the end of the first read that returned it. `None` for any other write.
+    /// For a write that gets no acknowledgement: the end of the first read that returned it, which proves that the write had taken
+    /// effect by then. `None` for any other write, and if no read has returned it.
     pub(in crate::judge) fn witness(&self) -> Option<Moment> {
         let is_unacknowledged = match self.state {
             WriteState::Open => self.foreseen.is_some_and(|outcome| outcome != Outcome::Ok),
@@ -27,7 +28,7 @@ impl Write {
         }
     }
 
-    /// True if this write began after each of these ends of other operations.
+    /// True if this write began after every moment in `ends`, which are the ends of other operations.
     pub(in crate::judge) fn began_after_all(&self, ends: &[Moment]) -> bool {
         ends.iter().all(|end| precedes(*end, self.start()))
     }

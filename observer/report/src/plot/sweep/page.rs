@@ -12,7 +12,7 @@ pub(super) struct Page<'a> {
     pub(super) view: &'a PlotView<'a>,
     /// The y position at which the next part begins.
     pub(super) top: f64,
-    /// Which kinds of marks have been drawn. The note below the plot explains only those.
+    /// True if a band has been drawn. This flag and the next two tell the note below the plot which kinds of marks to explain.
     pub(super) has_bands: bool,
     pub(super) has_bars: bool,
     pub(super) has_arrows: bool,

@@ -22,7 +22,8 @@ pub(super) struct PlotView<'a> {
     pub(super) x: Option<FigureDefinition<'a>>,
     /// The figures on the y axes. Empty for a distribution.
     pub(super) y: Vec<FigureDefinition<'a>>,
-    /// The titles of the series, of the panels and of the places. Each list has one empty title if no axis has that role.
+    /// The title of each series. `panels` and `places` likewise have the titles of the panels and of the places, which are the rows of
+    /// a dot plot or the cases along a plot. Each list has one empty title if no axis has that role.
     pub(super) series: Vec<String>,
     pub(super) panels: Vec<String>,
     pub(super) places: Vec<String>,
