@@ -3,7 +3,8 @@
 use mimalloc::MiMalloc;
 use std::process::ExitCode;
 
-/// Nodes and proxies free memory on another thread than the one that allocated it, which this allocator does fast.
+/// The global allocator. Nodes and proxies free memory on a different thread from the one that allocated it, and mimalloc is fast
+/// at that.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 

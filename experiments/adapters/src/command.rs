@@ -297,8 +297,9 @@ impl ForeignSystem for CommandOptions {
 }
 
 impl CommandOptions {
-    /// Writes the plan's files into the data folder. A file is left alone if it exists and its template gives the same text as last time,
-    /// because the server may have added to it.
+    /// Writes the files of the plan's option `files` into the server's data folder, with their placeholders filled in. An existing file
+    /// is left alone if its template gives the same text as when it was last written, because the server may have added to the file
+    /// since.
     fn write_files(&self, slot: &ServerSlot) -> anyhow::Result<()> {
         let template = self.template();
         let originals = slot.data.with_extension("files");

@@ -84,8 +84,8 @@ pub(crate) fn names(
     Ok((parts.pop(), table))
 }
 
-/// Returns a note for the user if the table's name shows that an older release left it. Those have no heartbeat, so nobody can tell whether
-/// they are in use.
+/// Returns a note for the user if the table's name shows that an older release of Tidemark created it. Such tables have no heartbeat, so
+/// there is no way to tell whether a measurement still uses them.
 pub(crate) fn of_first_release(table: &str) -> Option<String> {
     let parts: Vec<_> = table.split('_').collect();
     let is_old_name =

@@ -22,7 +22,8 @@ pub(super) enum DependencyScope {
     AllKeys,
 }
 
-/// Checks that one order of all writes explains every read, and respects the causal dependencies in `scope`. Each read counts as a chance.
+/// Checks that one order of all writes explains every read, and respects the causal dependencies in `scope`. Each read counts as one
+/// opportunity for the promise to break.
 pub(super) fn check_causality(events: &[Event], scope: DependencyScope) -> CheckResult {
     // There is one history for each key, or a single one under the empty key.
     let mut histories: BTreeMap<&[u8], Vec<&Operation>> = BTreeMap::new();
@@ -153,7 +154,8 @@ impl<'a> CausalGraph<'a> {
         Ok(())
     }
 
-    /// For each read that found nothing although a write of its key is in its past, looks for the delete that the read met.
+    /// Looks for the delete that explains each read which found nothing although a write of its key is in its causal past. If several
+    /// deletes could explain the read, it is recorded as ambiguous. Fails if no delete can.
     fn explain_empty_reads(&mut self) -> Result<(), String> {
         let pasts = self.pasts()?;
         let history = self.history;
@@ -196,7 +198,8 @@ impl<'a> CausalGraph<'a> {
         Ok(())
     }
 
-    /// Gives each ambiguous read a placeholder for its delete, which follows the writes in the read's past and precedes the read.
+    /// Adds a placeholder operation for each ambiguous read, which stands for the unknown delete that the read saw. The placeholder comes
+    /// after the writes in the read's causal past, and before the read.
     fn add_placeholders(&mut self, pasts: &CausalPasts) {
         self.causes.resize(2 * self.history.len(), Vec::new());
         for &read in self.ambiguous_reads.values().flatten() {
@@ -210,7 +213,8 @@ impl<'a> CausalGraph<'a> {
         }
     }
 
-    /// Checks a read without a known source. If it found nothing, and its key was never deleted, no write of the key may be in its past.
+    /// Checks a read for which the write that it returned is not known. If the read found nothing and its key was never deleted, its
+    /// causal past must not contain a write of that key.
     fn check_initial_read(&self, read: usize, pasts: &CausalPasts) -> Result<(), String> {
         let Operation { key, versions, .. } = self.history[read];
         let writes = self.writes_of_key(read);
@@ -262,7 +266,7 @@ impl<'a> CausalGraph<'a> {
         Ok(())
     }
 
-    /// The index in `causes` that stands for the unknown delete which an ambiguous read met.
+    /// The index in `causes` of the placeholder for an ambiguous read. The placeholder stands for the unknown delete that the read saw.
     fn placeholder(&self, read: usize) -> usize {
         self.history.len() + read
     }

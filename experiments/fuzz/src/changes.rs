@@ -90,8 +90,9 @@ fn obstacle_to_change(trial: &TrialRun<'_>, index: usize) -> Option<NotJudgedRea
     None
 }
 
-/// Returns an obstacle if the cluster may stay split for good: with `forget_when_isolated`, nodes stop contacting the peers that they have
-/// forgotten, and at the end of this run some node still believes a peer to be down.
+/// Returns a reason not to judge the run if the cluster may stay split for good. That is the case if the plan sets
+/// `forget_when_isolated`, with which nodes stop contacting the peers that they have forgotten, and some node still believes a peer to be
+/// down at the end.
 pub(super) fn stays_split(trial: &TrialRun<'_>) -> Option<NotJudgedReason> {
     let mut believed_down = BTreeSet::new();
     for event in &trial.events {
@@ -121,8 +122,8 @@ fn has_time_to_move(trial: &TrialRun<'_>) -> bool {
     4.0 * key_count <= f64::from(plan.handover.rate) * plan.settle.0.as_secs_f64()
 }
 
-/// True if the quiet phase is long enough to send a new host the whole log twice, or if the plan has no log. The log is taken to have one
-/// entry for each operation, and a leader sends `batch` × `pipeline` entries in a round trip.
+/// True if the plan has no replicated log, or if the quiet phase after the load is long enough to send the whole log to a new host twice.
+/// The estimate assumes one log entry for each operation, and that a leader sends `batch` × `pipeline` entries per round trip.
 fn has_time_to_append(trial: &TrialRun<'_>) -> bool {
     let entries = trial.operations().count() as f64;
     let plan = trial.plan;

@@ -248,7 +248,8 @@ impl CheckContext<'_> {
         }
     }
 
-    /// Checks a promise about what a single replica holds. `part` is the whole run, or what its exclusions leave of it.
+    /// Checks a promise about what a single replica holds. `part` is either the whole run, or the run without the events that are outside
+    /// the promise's conditions.
     fn of_replicas(&self, part: &TrialRun<'_>, promise: Promise) -> CheckResult {
         let result_in = |replicas: &ReplicaContents<'_>| match promise {
             Promise::SurvivesCrash if syncs_late(part.plan) => replicas.synced_survive.clone(),
@@ -265,7 +266,8 @@ impl CheckContext<'_> {
         ))
     }
 
-    /// Checks that no acknowledged write is lost. `part` is the whole run, or what its exclusions leave of it.
+    /// Checks that no acknowledged write is lost. `part` is either the whole run, or the run without the events that are outside the
+    /// promise's conditions.
     fn check_no_lost_writes(&self, part: &TrialRun<'_>) -> CheckResult {
         if std::ptr::eq(part, self.trial) {
             return client_checks::check_no_lost_writes(part, &self.replicas);

@@ -59,8 +59,8 @@ impl CheckResult {
         }
     }
 
-    /// Counts one chance for the promise to break. `find_violation` describes the violation, if there is one. It is not called once the
-    /// promise is broken, because only the first violation is kept.
+    /// Counts one opportunity for the promise to break, and calls `find_violation`, which returns a description if there is a violation.
+    /// `find_violation` is not called once the promise is broken, because only the first violation is kept.
     pub(super) fn add_check(&mut self, find_violation: impl FnOnce() -> Option<String>) {
         self.chances += 1;
         if self.broken.is_none() {

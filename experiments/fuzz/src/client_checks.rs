@@ -95,7 +95,8 @@ pub(super) fn check_no_future_values(trial: &TrialRun<'_>, ancestry: &Ancestry) 
     })
 }
 
-/// Checks that no read returned a write that failed. A write is exempt if copies of it reached a coordinator before and after a restart.
+/// Checks that no read returned a write that failed. A write is exempt if its coordinator received copies of it both before and after a
+/// restart, because the coordinator may then have refused one copy and carried out the other.
 pub(super) fn check_no_failed_values(trial: &TrialRun<'_>) -> CheckResult {
     let judge = run_judge(trial, |_, _, _| {});
     check_reads_never_return(trial, |read, version| {

@@ -221,7 +221,8 @@ fn check_freshness(
     })
 }
 
-/// True if a write began so soon after another write of its key had ended that their timestamps may not order them.
+/// True if this write began less than `TIE` after another write of its key had ended. The timestamps of the two writes may then not
+/// reflect their order.
 fn is_tied(trial: &TrialRun<'_>, write: OperationId) -> bool {
     let writes = || {
         trial
@@ -268,5 +269,6 @@ fn check_judged_reads(
     result
 }
 
-/// Timestamps do not order writes that are closer than this: several writes in one instant are stamped a nanosecond apart.
+/// The shortest gap between two writes at which their timestamps are trusted to order them. A gap is needed because several writes in one
+/// instant get timestamps that are a nanosecond apart.
 const TIE: Duration = Duration::from_nanos(100);

@@ -170,7 +170,8 @@ impl<'a> LateRepairs<'a> {
         late
     }
 
-    /// Counts the keys that were sent late, without the hints that have a good reason to be late.
+    /// Counts the keys that repairs still sent after the cluster should have settled. Hints are not counted if they are for a damaged
+    /// copy, which keeps refusing them, or if the plan's rate of hinted handoff is too low to deliver them in time.
     fn needless_keys(mut self, trial: &TrialRun<'_>, damaged: &DamagedCopies) -> u64 {
         // A replica whose copy is damaged refuses hints, so they are sent again and again.
         self.messages.retain(|message| {
@@ -186,7 +187,8 @@ impl<'a> LateRepairs<'a> {
     }
 }
 
-/// Identifies the state in which a store event leaves a copy: by its digest or, if a tombstone was collected, by the event's operation.
+/// A number that identifies the state of a node's copy of a key after this store event. It is the copy's digest or, if the event collects
+/// a tombstone, the id of the event's operation.
 fn state_id(stored: &StoreEvent) -> u64 {
     match stored.method {
         Method::Collect => stored.operation.bits(),

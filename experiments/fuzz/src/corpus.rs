@@ -38,7 +38,7 @@ pub struct Corpus {
     /// In how many plans each promise held, broke or was not judged. Empty if the corpus is from a release that did not count this.
     #[serde(default)]
     shares: PromiseTallies,
-    /// The part of `shares` that was added since the corpus was read.
+    /// The same counts as in `shares`, but only for the plans that were added since the corpus was read from disk.
     #[serde(skip)]
     recent: PromiseTallies,
     /// For each kind of fault that the user asked for, the number of plans in this call in which such a fault began.
@@ -96,7 +96,7 @@ impl Corpus {
         merge_coverage(&mut self.tested, shard.tested);
     }
 
-    /// True if this corpus belongs to the same search as `other`, and has come at least as far.
+    /// True if this corpus belongs to the same search as `other`, and its next seed is at least as high.
     #[doc(hidden)]
     pub fn is_past(&self, other: &Self) -> bool {
         self.subject == other.subject && self.next >= other.next
@@ -173,8 +173,8 @@ impl Corpus {
         verdict
     }
 
-    /// The status of the claim that no promise is broken. `verdict` has a claim for each promise, `found` is the number of plans that broke
-    /// one, and `open_law` is the first law of a CRDT's merge that no plan could judge.
+    /// The status of the claim that no promise is broken. `verdict` has a claim for each promise, and `found` is the number of plans that
+    /// broke a promise. `open_law` is the first merge law of a CRDT, such as commutativity, that no plan could judge.
     fn overall_status(&self, verdict: &Verdict, found: u64, open_law: Option<Guarantee>) -> Status {
         if found > 0 {
             return Status::broken(format!("broken promises in {}", counted(found, "plans")));
@@ -225,7 +225,8 @@ impl Corpus {
         self.tested.iter().map(held).collect()
     }
 
-    /// True if the corpus was written by an older release, which counted a plan for a promise only if that promise was judged.
+    /// True if the corpus has no per-promise tallies in `shares`, because an older release wrote it. That release recorded only the plans
+    /// in which a promise was judged.
     fn lacks_shares(&self) -> bool {
         self.shares.iter().next().is_none() && !self.tested.is_empty()
     }

@@ -33,7 +33,8 @@ pub(super) enum BasePlan {
 }
 
 impl BasePlan {
-    /// A base that keeps a user's plan as it is, except for its seed and its faults.
+    /// Makes a user's plan the starting point of a search. Every drawn plan is then the same as `plan`, except for its seed and its
+    /// faults.
     pub(super) fn new(plan: &Plan) -> anyhow::Result<Self> {
         let mut table: toml::Table = to_toml(plan)?.parse()?;
         table.remove("check_promises");
@@ -69,8 +70,8 @@ pub(super) fn draw(seed: u64, base: Option<&BasePlan>) -> Result<ValidPlan, Stri
 
 /// Makes one attempt to draw a whole plan. `option_probabilities` is as for [`draw_quorum_plan`].
 ///
-/// Without a `base`, one seed in five gets a log, two get a consistency level, and two keep plain quorums. In a program that has registered
-/// plugins, every plan gets one of those instead.
+/// `base` says which kind of store the plan must have. If it is `None`, one seed in five gets a replicated log, two get a consistency
+/// level, and two keep plain quorums. If the program has registered plugins, every such plan gets a random plugin instead.
 fn draw_whole_plan(
     seed: u64,
     base: Option<&BasePlan>,
@@ -185,10 +186,10 @@ fn shorten_grace(rng: &mut RandomChoices, plan: &mut Value, load: Duration) {
     }
 }
 
-/// Adds faults that show whether a node that leaves takes hints or data with it. Only plans with quorums get them.
+/// Adds faults that show whether hints or data are lost when a node leaves the cluster. Only plans with quorums get these faults.
 ///
-/// Some plans with an outage (and so with hints) get a leave.
-/// In half of the plans with any leave, the leaving node is erased late in the load.
+/// Some plans in which a node is unreachable, so that others keep hints for it, get a fault in which a random node leaves. In half of the
+/// plans in which a node leaves, that node's disk is erased late in the load.
 fn retire_node(rng: &mut RandomChoices, plan: &mut Value, load: Duration) {
     let has_quorums = plan["replication"].get("w").is_some();
     if !has_quorums {
@@ -226,7 +227,8 @@ fn retire_node(rng: &mut RandomChoices, plan: &mut Value, load: Duration) {
     }
 }
 
-/// If the plan's reads ask only some of the replicas, makes them pick those at random for one seed in three.
+/// For one seed in three, makes reads pick their replicas at random. This applies only if reads ask some replicas and not all, and the
+/// plan has no `selection` yet.
 fn select_at_random(seed: u64, plan: &mut Value) {
     let has_choice = plan["replication"]["read_set"]
         .as_str()

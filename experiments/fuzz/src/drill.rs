@@ -87,7 +87,8 @@ pub(super) fn run<'a>(
 
 /// Writes some keys of the run once more, and returns these new operations.
 ///
-/// `deaf_node` misses half of the writes, because a membership change must also keep a write that is on no more replicas than its quorum.
+/// `deaf_node` misses half of the writes. That tests whether a membership change also keeps a write that only a write quorum of its
+/// replicas holds.
 fn write_again<'a>(
     plan: &Plan,
     simulation: &mut Simulation,
@@ -202,7 +203,8 @@ impl Drill<'_> {
 
     /// Runs the simulation until the change has reached `step`, and for a few events more.
     ///
-    /// Only the members that will survive are asked. If none of them knew of the change, it would die with its registrar.
+    /// Only the members that are not among the `victims` are asked how far the change is. If none of them knew of the change yet, it
+    /// would be lost when its registrar dies.
     fn advance_to(&mut self, step: ChangePhase, victims: &BTreeSet<NodeId>) {
         let announced = overview(&self.simulation.answers())
             .unwrap_or_default()

@@ -82,8 +82,8 @@ impl Exclusion {
 
 /// Runs `check` on the whole run, and again on the run without its excluded parts.
 ///
-/// The promise is broken only if both checks find a violation. It has held if the whole run shows no violation, and the rest had a chance
-/// to show one. Otherwise it is not judged.
+/// The promise is broken only if both checks find a violation. It has held if the whole run shows no violation, and the part that is not
+/// excluded had at least one opportunity to show one. Otherwise it is not judged.
 pub(super) fn judge_with_exclusions(
     trial: &TrialRun<'_>,
     exclusions: impl IntoIterator<Item = Option<Exclusion>>,
@@ -239,8 +239,8 @@ pub(super) fn full_token(trial: &TrialRun<'_>) -> Option<Exclusion> {
     })
 }
 
-/// Excludes each of `keys` from its first write that was sent twice. `keys` are the keys on which the store applied a retry as a new write,
-/// which can happen because a key remembers only a limited number of writes for a limited time.
+/// Excludes each of `keys` from the time of its first write that was sent twice. `keys` are the keys on which the store applied a retry
+/// as a new write. That can happen because a key remembers only a limited number of writes, for a limited time.
 pub(super) fn forgotten_writes(trial: &TrialRun<'_>, keys: &BTreeSet<Bytes>) -> Option<Exclusion> {
     let cause = "a retry arrived whose original write the store had forgotten";
     let obstacle = outside_conditions(cause, "raise the limits in `versioning.retries`");
@@ -248,7 +248,8 @@ pub(super) fn forgotten_writes(trial: &TrialRun<'_>, keys: &BTreeSet<Bytes>) -> 
     Exclusion::of_keys(writes.map(|write| (&write.key, write.invoked)), obstacle)
 }
 
-/// Excludes each key from its first write that a coordinator may have carried out twice: once before a restart, and once after it.
+/// Excludes each key from the time of its first write that a coordinator may have carried out twice: once before a restart, and once
+/// after it.
 pub(super) fn reforwarded_writes(trial: &TrialRun<'_>) -> Option<Exclusion> {
     // If clients retry, keys remember their writes and so recognize the second copy.
     if trial.plan.quorums().is_none() || trial.plan.client.retries != 0 {
@@ -305,8 +306,8 @@ pub(super) fn rollbacks(trial: &TrialRun<'_>) -> Option<Exclusion> {
     )
 }
 
-/// Excludes each key from its first write that was sent twice and so may have got two timestamps. This concerns last-write versioning, and
-/// plugins without siblings.
+/// Excludes each key from the time of its first write that was sent twice, and so may have got two timestamps. This applies only to plans
+/// with `last-write` versioning, and to plugins that keep no siblings.
 pub(super) fn restamped_writes(trial: &TrialRun<'_>) -> Option<Exclusion> {
     let plan = trial.plan;
     let by_plugin = plan.view() == ConflictModel::OneValue

@@ -170,10 +170,10 @@ fn may_need_more_time(promise: Guarantee, result: &CheckResult) -> bool {
     promise.takes_time() && (result.broken.is_some() || has_not_settled)
 }
 
-/// The length of the quiet phase to try after one of length `settle`; `None` if more time would not help.
+/// The length of the quiet phase for the next run, after a run whose quiet phase lasted `settle`; `None` if more time would not help.
 ///
-/// The first attempt gets ten times as long, and at least five grace periods of tombstones. Later ones get at least a minute. Beyond a
-/// minute, the length grows tenfold again only if replicas were still catching up, or the network is very slow.
+/// The first repetition (`attempt` 0) gets ten times `settle`, and at least five grace periods of tombstones. Later repetitions get at
+/// least a minute. Beyond a minute, the length grows tenfold again only if replicas were still catching up, or the network is very slow.
 fn next_quiet_phase(
     plan: &Plan,
     settle: Duration,

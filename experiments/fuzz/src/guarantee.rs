@@ -80,7 +80,7 @@ impl Guarantee {
 
     /// The kind of opportunity that a run must have had for the promise to break, such as a read after a write.
     ///
-    /// Promises about the internals of nodes need only events, because their checks count the opportunities themselves.
+    /// For a promise about the internals of nodes, this is just `Chance::Event`, because its check counts the opportunities itself.
     pub(super) fn chance(self) -> Chance {
         match self {
             Self::OfLevel(LevelPromise::Recovers) => Chance::Event,

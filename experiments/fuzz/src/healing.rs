@@ -120,8 +120,9 @@ pub(super) fn has_removal(trial: &TrialRun<'_>) -> bool {
     maintenance_events(trial).any(|event| event.kind == MaintenanceKind::RemovalBegan)
 }
 
-/// For a self-healing ring, excludes the run from the time when read and write quorums may have stopped overlapping. That happens if a
-/// change goes on without nodes that a quorum may rest on, or if two registrars begin different changes.
+/// For a ring that removes dead members by itself, excludes the run from the time when read and write quorums may have stopped
+/// overlapping. That happens if a membership change goes on without a node that may have been part of a quorum, or if two registrars
+/// begin different changes.
 pub(super) fn broken_quorums(trial: &TrialRun<'_>) -> Option<Exclusion> {
     trial.plan.membership.remove_after()?;
     // In a `MembersChanged` event, `count` is the number of the configuration, and `key` is the encoded configuration.

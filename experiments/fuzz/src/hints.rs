@@ -142,7 +142,8 @@ impl<'a> HintLedger<'a> {
         })
     }
 
-    /// Describes the first node that reports more hints than damaged copies can explain.
+    /// Describes the first node that last reported keeping hints which it could have delivered. Hints for damaged copies do not count,
+    /// because their replicas refuse them.
     fn reported_backlog(&self, damaged: &DamagedCopies) -> Option<String> {
         self.reported_counts.iter().find_map(|(node, reported)| {
             let hints = self.kept.iter().chain(&self.maybe_lost);

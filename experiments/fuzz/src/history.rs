@@ -233,7 +233,8 @@ impl Ancestry {
         })
     }
 
-    /// Computes the past of a write: the writes covered by the answer from which its client took the context.
+    /// Computes and stores the causal past of a write: the writes that its context covers. The client took that context from the answer
+    /// to an earlier operation.
     fn compute_past(&mut self, write: &Invocation) {
         let index = self.index_of[&write.id];
         let context = write.context_from.and_then(|from| self.answers.get(&from));

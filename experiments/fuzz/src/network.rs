@@ -71,7 +71,8 @@ pub(super) fn outlasts_anti_entropy(plan: &Plan) -> Option<NotJudgedReason> {
         .then(|| outside_conditions(cause, "raise the `timeout` of anti-entropy"))
 }
 
-/// The round-trip time under the plan's permanent network rules, if each rule delays both messages by this quantile of its latency.
+/// The round-trip time under the plan's permanent network rules. Each rule is assumed to delay both the request and the reply by the
+/// given `quantile` of its latency distribution.
 pub(super) fn round_trip(plan: &Plan, quantile: f64) -> Duration {
     let delays = plan.network.iter().filter_map(|rule| delay(rule, quantile));
     let one_way = delays.fold(Duration::ZERO, Duration::saturating_add);

@@ -180,7 +180,7 @@ fn preference_lists<'a>(
     keys.iter().map(list).collect()
 }
 
-/// How many placement events of a run supply the keys that are checked.
+/// How many placement events are read from the start of a run. The keys in those events are the ones that are checked.
 const MAX_KEYS: usize = 50;
-/// How many made-up keys are tried to find a key for every node to own.
+/// How many made-up keys are tried in order to find, for every node, a key whose first replica is that node.
 const SAMPLE_KEYS: u32 = 5_000;

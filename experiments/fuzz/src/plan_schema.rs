@@ -105,7 +105,8 @@ fn listed_kinds(file: &Value, list: &str) -> Vec<WeightedKind> {
         .collect()
 }
 
-/// The name of a rule that is never drawn. Promises must hold on links that lose and reorder messages, and this rule only takes that away.
+/// The name of the network rule that makes links behave like TCP. It is never drawn: promises must hold on links that lose and reorder
+/// messages, and this rule would only make the test easier.
 const TCP: &str = "tcp";
 /// The key of a plan's list of permanent network rules.
 pub(super) const NETWORK: &str = "network";

@@ -61,8 +61,8 @@ impl PromiseTallies {
 
     /// The evidence for the claim that no promise is broken: the number of plans that ran.
     ///
-    /// The evidence is withdrawn if some promise to clients was never judged, although it applied to all plans or to at least
-    /// [`MANY_PLANS`].
+    /// The evidence is marked as insufficient if no plan judged some promise about what clients see, although that promise applied to all
+    /// plans or to at least [`MANY_PLANS`] of them.
     pub(super) fn chances(&self) -> Chances {
         let plans = self.0.values().map(PromiseTally::plans).max().unwrap_or(0);
         let mut chances = Chances::new(plans, "plans");
@@ -154,5 +154,5 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// If a promise to clients applies to this many plans and none of them judges it, the search as a whole is not judged.
+/// If a promise about what clients see applies to this many plans and none of them judges it, the search as a whole is not judged.
 const MANY_PLANS: u64 = 20;

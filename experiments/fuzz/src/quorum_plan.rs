@@ -18,7 +18,8 @@ pub(super) struct QuorumPlan {
     pub(super) round_trip_time: Duration,
 }
 
-/// Draws a whole plan with quorums. The probability with which each optional setting is drawn is itself one of `option_probabilities`.
+/// Draws a whole plan with quorums. One of `option_probabilities` is picked at random, and each optional setting of the plan then gets a
+/// value with that probability.
 pub(super) fn draw_quorum_plan(
     seed: u64,
     rng: &mut RandomChoices,

@@ -69,7 +69,8 @@ struct FinalRequests<'a> {
     failure: Option<&'a Operation>,
 }
 
-/// For a run on real processes, takes the last request of each key from the second half of the load that followed the last fault.
+/// Picks the requests that show whether a run on real processes has recovered. It takes the load after the end of the last fault, and
+/// from the second half of that load the last request for each key.
 fn requests_after_faults<'a>(trial: &'a TrialRun<'_>) -> FinalRequests<'a> {
     // A fault can be reported more than once, and its last report has its end.
     let mut fault_ends = BTreeMap::new();

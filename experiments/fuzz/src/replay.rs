@@ -114,7 +114,7 @@ fn missing_events(trial: &TrialRun<'_>) -> Option<NotJudgedReason> {
     Some(obstacle(cause, "use --backend sim"))
 }
 
-/// True if a promise seems broken when some of a node's events are missing from the history.
+/// True if the check of this promise can report a false violation when some of a node's events are missing from the history.
 fn needs_every_event(promise: Guarantee) -> bool {
     matches!(
         promise,

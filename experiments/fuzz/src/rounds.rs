@@ -318,7 +318,7 @@ impl Rounds<'_> {
     }
 }
 
-/// The largest number of rounds in a schedule, and of the writes among its probes.
+/// The largest number of rounds in a schedule. It also limits the number of writes that `add_probes` adds.
 const MAX_ROUNDS: usize = 20;
 /// The time from an event to the probe that is aimed at it.
 const PROBE_DELAY: Duration = Duration::from_micros(1);

@@ -195,7 +195,9 @@ impl SearchScope {
         finalize(rng, candidate, sets, &assumed)
     }
 
-    /// True if the plan of this seed becomes a storm. That is seven seeds in eight for a custom protocol, and one in four for other stores.
+    /// True if the plan of this seed becomes a storm, which is a short run with faults all the time. That is seven seeds in eight for a
+    /// custom protocol, and one in four for other stores. The scope overrides this: it can forbid storms, and otherwise every plan
+    /// becomes one if the scope names kinds of faults.
     fn is_storm(&self, seed: u64, is_protocol: bool, is_users_plan: bool) -> bool {
         if self.spares_storms {
             return false;
@@ -252,7 +254,8 @@ fn has_strategy(table: &Value, name: &str) -> bool {
     })
 }
 
-/// Decides whether the storm of this seed is a schedule of rounds. If so, returns the store's failover time, which sets their pace.
+/// Decides whether the storm of this seed is a schedule of rounds, in which each round has its own broken links. If so, returns the time
+/// that the store needs to fail over, from which the length of the rounds is derived.
 ///
 /// Half of the storms have rounds if a failover is slow, and a fifth otherwise.
 fn failover_for_rounds(seed: u64, plan: &Plan, startup: Duration) -> Option<Duration> {

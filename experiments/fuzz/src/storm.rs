@@ -14,7 +14,8 @@ use tidemark_plan::{Plan, workload};
 /// Gives `table` the load of a storm, and removes its faults. `plan` is the validated form of `table`, and `startup` is the store's
 /// [`triggers::startup_time`].
 ///
-/// A plan that the user supplied keeps its cluster and its load. Only a uniform load on a custom protocol gets shorter and has fewer keys.
+/// A plan that the user supplied keeps its cluster and its load. The one exception is a uniform load on a custom protocol, which is made
+/// shorter and gets fewer keys.
 pub(super) fn prepare(
     rng: &mut RandomChoices,
     table: &mut Value,
@@ -158,7 +159,7 @@ struct Storm<'a> {
     pace: Duration,
     /// The node that most faults strike; `None` if each fault picks its own.
     victim: Option<NodeId>,
-    /// The kind of fault that comes with every partition, `clock` or `crash`; `None` if partitions come alone.
+    /// The kind of fault, `clock` or `crash`, that is added together with every partition; `None` if partitions get no extra fault.
     companion: Option<&'static str>,
     faults: Vec<Value>,
     /// When and where each kind of event happened in a trial run. That run is made when a fault first needs it.
@@ -311,7 +312,8 @@ impl Storm<'_> {
         self.add(at, length.min(every / 2), fault);
     }
 
-    /// Makes the clocks wrong during the whole load, unless the storm already has clock faults. Later partitions then get none of their own.
+    /// Makes the clocks wrong during the whole load, unless the storm already has clock faults. Partitions that are added afterwards then
+    /// come without a clock fault.
     fn add_lasting_clock_faults(&mut self) {
         if self.faults.iter().any(|fault| fault.get("clock").is_some()) {
             return;

@@ -12,8 +12,8 @@ use tidemark_core::span::Span;
 use tidemark_plan::Plan;
 use tidemark_verdict::NotJudgedReason;
 
-/// The longest time from storing a tombstone to collecting it: the grace period, plus the two scans that begin and end it.
-/// Returns `None` if the plan has no grace period, or if that period outlasts the run.
+/// The longest time from storing a tombstone to collecting it: the grace period, plus two scan intervals, because one scan starts the
+/// period and another collects the tombstone. Returns `None` if the plan has no grace period, or if that period outlasts the run.
 pub(super) fn grace_cycle(plan: &Plan) -> Option<Duration> {
     let pace = plan.deletion.options.get("pace")?;
     let Span(scan) = pace.get("every")?.as_str()?.parse().ok()?;

@@ -29,7 +29,8 @@ pub enum RoutingError {
     SilentRegistrar(NodeId),
 }
 
-/// The newest membership configuration among the answers, with every node that blocks its change in progress. `None` if no node answers.
+/// Summarises the answers as one: the newest membership configuration, with `blocked_by` listing every node that blocks the change in
+/// progress. Returns `None` if no node has answered.
 #[must_use]
 pub fn overview(answers: &Answers) -> Option<RollReply> {
     // The registrar's own answer is preferred, because only it knows which nodes it waits for.

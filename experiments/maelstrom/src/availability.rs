@@ -123,7 +123,8 @@ pub(crate) fn silent_nodes(history: &[Operation], partitions: &[Partition]) -> V
     ignored.into_keys().collect()
 }
 
-/// True if, for some type of request, all requests since the last served one have gone unserved for at least [`FALTERING_FOR`].
+/// True if the nodes have stopped serving some type of request: they served it once, and all later requests of that type, over at least
+/// [`FALTERING_FOR`], went unserved.
 pub(crate) fn falters(history: &[Operation]) -> bool {
     let kinds: BTreeSet<_> = counted(history)
         .map(|(_, operation)| operation.kind())
@@ -137,7 +138,7 @@ pub(crate) fn falters(history: &[Operation]) -> bool {
     })
 }
 
-/// Finds a type of request that was served at first, and then by no node any more, although the last partition was over.
+/// Finds a type of request that the nodes served at first, and then stopped serving for good, although the last partition was over.
 fn find_lasting_outage(history: &[Operation], partitions: &[Partition]) -> Option<Violation> {
     let nodes: BTreeSet<_> = counted(history)
         .map(|(_, operation)| operation.node)
@@ -193,9 +194,10 @@ pub(crate) fn commonest<'a>(operations: impl Iterator<Item = &'a Operation>) -> 
     }
 }
 
-/// Below this share of served requests, a test is not judged. A leader that serves only its own clients is above this share.
+/// If a smaller share of requests than this is served, the test is not judged. The limit is low enough for a cluster in which only the
+/// leader serves requests.
 const MIN_SERVED_SHARE: f64 = 0.1;
-/// The time that nodes get after a partition, for example for an election.
+/// How long nodes may take to serve requests again after the last partition has ended, for example because they elect a leader.
 const RECOVERED_AFTER: Duration = Duration::from_secs(5);
 /// If requests go unserved for this long at the end of the load, the load is extended.
 const FALTERING_FOR: Duration = Duration::from_secs(2);

@@ -410,7 +410,8 @@ impl<'a> Clients<'a> {
         }
     }
 
-    /// True if no node has served some type of request for a while. Always false if a required share of served requests decides instead.
+    /// True if no node has served some type of request for a while. Always false if the user or the workload requires a certain share of
+    /// requests to be served, because that share then decides the test.
     fn has_stopped(&self) -> bool {
         let required_share = self.settings.availability.or(self.workload.availability());
         required_share.is_none() && falters(&self.history)

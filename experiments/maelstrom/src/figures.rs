@@ -160,8 +160,8 @@ impl Unit {
 }
 
 impl TestMetrics {
-    /// Computes the measurements from a history. `begin` and `end` are those of the load; `end` is `None` unless the nodes were probed from
-    /// then on.
+    /// Computes the measurements from a history. `begin` and `end` are the start and the end of the load. `end` is `None` unless the
+    /// nodes were read repeatedly after the load, to measure when they converge.
     pub(crate) fn new(
         history: &[Operation],
         (begin, end): (Duration, Option<Duration>),
@@ -213,7 +213,8 @@ impl TestMetrics {
             .is_some_and(|staleness| staleness.converged.is_some())
     }
 
-    /// A quantile of the time until a write is stable, that is, until the last read that lacks it. In milliseconds.
+    /// A quantile of the time until a write is stable, in milliseconds. A write is stable from the last read that lacks it. `share`
+    /// selects the quantile, such as 0.99.
     fn stable(&self, share: f64) -> Option<f64> {
         quantile(&self.staleness.as_ref()?.stable, share)
     }

@@ -19,7 +19,7 @@ pub struct Goal {
 #[derive(Clone, Copy)]
 enum GoalMetric {
     Figure(&'static MetricDefinition),
-    /// The share of reads that have a write which is this many milliseconds old.
+    /// The share of reads that see a write once that write is this many milliseconds old.
     FreshAt(f64),
 }
 
@@ -39,7 +39,8 @@ impl Goal {
         matches!(self.subject, GoalMetric::Figure(figure) if figure.name == "converged")
     }
 
-    /// Compares the figure with the bound. A point of the freshness curve is known only as a range, and then both ends must agree.
+    /// Compares the measured figure with the goal's bound. Freshness at a given age is known only as a range. Such a goal is not judged
+    /// if one end of the range meets the bound and the other does not.
     fn judge(&self, figures: &TestMetrics, chances: Chances) -> Status {
         let (range, unit) = match self.subject {
             GoalMetric::Figure(figure) => {

@@ -41,7 +41,8 @@ pub(crate) enum TestPhase {
     FollowUp,
     /// A request after the time limit, which shows whether nodes that stopped serving will resume. No figure counts it.
     Retry,
-    /// A read that measures when the nodes converge. A run that is judged has none.
+    /// A read after the load that measures when the nodes converge. Such reads can make nodes catch up, so they are made only in a second
+    /// run, which is not judged.
     Probe,
     /// A request after the time to recover, which shows the final state of a node.
     Final,
@@ -118,7 +119,7 @@ impl<O: Ord> Violation<O> {
         }
     }
 
-    /// Has the evidence follow this value between the nodes.
+    /// Names the value whose path between the nodes the failure report should show.
     pub(crate) fn tracing(self, value: usize) -> Self {
         Self {
             traced: Some(value),

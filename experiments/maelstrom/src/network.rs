@@ -53,8 +53,9 @@ impl Network {
         }
     }
 
-    /// Draws the partitions of a load that begins now. Departs from Jepsen: the first begins at once and is not short, the last lasts
-    /// until [`Self::heal`], and both really split the nodes. So every seed tests a split, and that nodes catch up without a load.
+    /// Draws the partitions for a load that begins at `now`. This differs from Jepsen in three ways. The first partition begins at once
+    /// and is not short. The last lasts until [`Self::heal`]. Both split the nodes into groups that cannot reach each other, even through
+    /// other nodes. So every seed tests a full split, and also that nodes catch up without further requests.
     pub(crate) fn begin(&mut self, now: Duration, settings: &Settings) {
         let Some(interval) = settings.partitions else {
             return;
@@ -117,7 +118,8 @@ impl Network {
         !self.partitions.is_empty() && !self.is_used
     }
 
-    /// True if partitions had no effect by accident: there was none, or the messages between the nodes happened to miss all of them.
+    /// True if no partition lost a message, and that was by chance: either no partition occurred, or the nodes sent messages and none of
+    /// them hit one.
     pub(crate) fn is_idle(&self) -> bool {
         self.losses.is_empty() && !self.is_unused()
     }

@@ -19,8 +19,8 @@ pub(crate) struct ReadObservations<'a> {
 /// How stale the reads of one test were.
 #[derive(Debug, Default)]
 pub(crate) struct Staleness {
-    /// For each write, the time from when it was known to the start of the last read that lacked it. Sorted. Empty if a final read lacks a
-    /// write.
+    /// For each write, the time from when a client first learned that it had taken effect to the start of the last read that lacked it.
+    /// The list is sorted. It is empty if a final read lacks a write.
     pub(crate) stable: Vec<Duration>,
     /// Only every `stride`-th read of the load was examined.
     pub(crate) stride: usize,
@@ -28,16 +28,16 @@ pub(crate) struct Staleness {
     pub(crate) reads: u64,
     /// The reads that lacked a write which was acknowledged before they began.
     pub(crate) stale: u64,
-    /// The stale reads whose node was cut off from that of the oldest missed write, at some time since that write.
-    /// `None` without partitions.
+    /// The number of stale reads that a partition explains: the read's node was cut off from the node of the oldest missed write, at some
+    /// time since that write. `None` without partitions.
     pub(crate) cut_off: Option<u64>,
-    /// Points of a write's age in milliseconds, and the share of reads that had a write of that age.
+    /// The freshness curve. Each point is a write's age in milliseconds, and the share of reads that saw a write of that age.
     pub(crate) curve: Vec<(f64, f64)>,
     /// The time from which the reads of every node had every write; `None` if some node never got there.
     pub(crate) converged: Option<Duration>,
 }
 
-/// The starts of the last read that had a write, and of the last read that lacked it.
+/// For one write, the start of the last read that saw it, and the start of the last read that lacked it.
 #[derive(Clone, Copy, Default)]
 struct LastReads {
     had: Option<ElapsedTime>,

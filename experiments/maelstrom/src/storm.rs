@@ -52,7 +52,7 @@ impl MessageStormDetector {
 
 /// Messages are examined only once the nodes have sent this many in total.
 const MIN_MESSAGES: u64 = 10_000;
-/// Messages are examined only while the nodes have sent this many per client request.
+/// The detector examines messages only while the nodes have sent at least this many for each client request.
 const MIN_MESSAGES_PER_REQUEST: u64 = 200;
 /// This many copies of one message within a second are a storm. No heartbeat is as frequent.
 const MAX_REPEATS_PER_SECOND: u32 = 500;

@@ -151,8 +151,8 @@ pub(crate) fn figures(world: &World<'_>) -> Option<TestMetrics> {
     ))
 }
 
-/// Counts the chances that the claims had to break: the served requests in total, per node, and since the first partition that lost a
-/// message.
+/// Counts the opportunities that the claims had to break, which are the served requests. They are counted in total, for each node, and
+/// since the start of the first partition that lost a message.
 fn chances(world: &World<'_>, suite: &WorkloadSuite<'_>) -> Chances {
     let history = &world.clients.history;
     let network = &world.network;

@@ -304,5 +304,6 @@ impl<'a> World<'a> {
     }
 }
 
-/// Messages count as late if 1% of them are delayed by more than this, and by more than a fifth of the mean latency.
+/// The machine counts as overloaded if 1% of messages are delivered late by more than this many milliseconds, and by more than a fifth of
+/// the mean latency.
 const MIN_LATENESS_MS: f64 = 20.0;

@@ -18,7 +18,7 @@ pub(crate) enum Command {
 impl DataType for Account {
     type Command = Command;
 
-    /// Replies with the balance.
+    /// Applies a deposit, a withdrawal or a balance query, and replies with the resulting balance.
     fn apply(&mut self, command: Command, _: Author) -> Result<Vec<Bytes>, String> {
         let balance = self.balance;
         self.balance = match command {

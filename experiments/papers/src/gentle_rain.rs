@@ -59,7 +59,8 @@ type Update = (Bytes, Version<Time>);
 pub(crate) enum Message {
     /// An update for a remote replica. `previous` is the time of the sender's last update to that replica.
     Replicate { previous: Time, update: Update },
-    /// Says that the sender has no further update up to `time`. `received` confirms the receiver's updates up to that time.
+    /// Says that the sender has no further update up to `time`. It also confirms that the sender has all of the receiver's updates up to
+    /// the time `received`.
     Heartbeat {
         previous: Time,
         time: Time,
@@ -80,13 +81,13 @@ pub(crate) struct Session {
     node: NodeId,
 }
 
-/// What must survive a crash, besides the updates that are hidden or unconfirmed.
+/// The clocks that a node saves so that they survive a crash. Its hidden and unconfirmed updates are saved separately.
 #[derive(Default, Serialize, Deserialize)]
 struct Clocks {
     /// This node's hybrid clock.
     own: Time,
     global_stable_time: Time,
-    /// The version vector: all updates of a remote node up to its time are here.
+    /// The version vector: for each remote node, the time up to which all of that node's updates have arrived here.
     received: BTreeMap<NodeId, Time>,
 }
 

@@ -363,7 +363,7 @@ const REPORT_BYTES: f64 = 0.7e6;
 const FIGURES_BYTES: f64 = 0.25e6;
 const OPERATION_BYTES: f64 = 600.0;
 const EVENT_BYTES: f64 = 140.0;
-/// The share of events that is written if only arrivals are kept.
+/// The share of events that is written to the history if the plan sets `events = "arrivals"`.
 const ARRIVAL_SHARE: f64 = 0.3;
 /// Bytes of memory for the program itself.
 const BASE_MEMORY: f64 = 100e6;

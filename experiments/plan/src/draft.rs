@@ -369,7 +369,8 @@ fn resolve(table: &Table, stored: Option<&ProtocolSources>) -> Result<Plan, Vec<
 
 const MAX_EXTENDS_DEPTH: usize = 8;
 
-/// The plan with another store replaced by Tidemark's model of that store; `None` if the store has no model.
+/// Returns a plan for the simulator in which the other store that `plan` runs is replaced by Tidemark's model of that store; `None` if
+/// the store has no model.
 pub(crate) fn modelled(plan: &Plan) -> Option<anyhow::Result<Plan>> {
     let nodes = plan.cluster.nodes;
     let ModelPreset {

@@ -149,10 +149,10 @@ pub(super) fn has_siblings(plan: &Plan) -> bool {
 }
 
 impl Plan {
-    /// The kind of object under each key, which tells the metrics which writes replace which.
+    /// The kind of object under each key, such as a register. Metrics use it to decide which writes replace which.
     ///
-    /// For another store that lacks updates, the workload decides. Every other store reports what each write replaced, so its keys count
-    /// as registers.
+    /// If the plan runs a store that is not Tidemark's own and has no update operation, the kind comes from the workload. Every other
+    /// store reports what each write replaced, so its keys count as registers.
     #[must_use]
     pub fn object(&self) -> ObjectKind {
         match servers(self) {

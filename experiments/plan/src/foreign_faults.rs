@@ -8,7 +8,8 @@ use super::{Fault, Plan};
 use tidemark_store::system::{ForeignNodes, ForeignStore, Template, build};
 use tidemark_support::diagnostic::error::PlanError;
 
-/// Refuses each fault that the plan's store does not support. Faults that name a role must have been replaced with their stand-ins.
+/// Refuses each fault that the plan's store does not support. In faults that name a role, such as `leader`, the caller must already have
+/// replaced the role with a placeholder node.
 pub(super) fn check(plan: &Plan) -> Vec<PlanError> {
     let Ok(store) = build(&plan.system) else {
         return Vec::new();

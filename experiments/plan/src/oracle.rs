@@ -123,7 +123,8 @@ fn name(text: &str) -> String {
     }
 }
 
-/// Removes the oracles from a plan. Unless the plan has its own `report`, their figures become that, so that they are still shown.
+/// Removes the oracles from a plan. If the plan has no `report`, the figures that the oracles name become its `report`, so that they are
+/// still shown.
 pub(super) fn leave_out(plan: &mut Table) {
     let Some(Toml::Array(oracles)) = plan.remove(ORACLE) else {
         return;

@@ -175,7 +175,8 @@ pub struct Goal {
     given: String,
     /// The goal as an inline TOML table.
     element: String,
-    /// True if the goal has `<` or `>`, and the figure may well equal the bound.
+    /// True if the goal uses `<` or `>`, and the figure is likely to equal the bound exactly. Equality meets such a goal, which the user
+    /// may not expect.
     may_mislead: bool,
 }
 

@@ -95,7 +95,8 @@ impl ProtocolSources {
     }
 }
 
-/// Records the file and the options as the plan wrote them, next to the sources in the `resolved` options.
+/// Stores the protocol's file and options, as the plan wrote them in `written`, next to the sources in `resolved`. `drop_defaults` needs
+/// those options without their defaults.
 pub(super) fn keep_written(resolved: &mut Options, written: &Options) {
     if let Some(sources) = resolved
         .get_mut(KEY)

@@ -93,7 +93,7 @@ impl<'a> SchemaValidator<'a> {
         target.unwrap_or(schema)
     }
 
-    /// Checks a table's keys against the one of `forms` that the table means, and then visits each value.
+    /// Picks the one of `forms` that the table is meant to match, checks the table's keys against it, and then visits each value.
     fn visit_table(&mut self, forms: &[&'a Value], fields: &Map<String, Value>, path: &Path) {
         let Some(form) = self.choose_form(forms, fields, path) else {
             return;
@@ -164,7 +164,8 @@ impl<'a> SchemaValidator<'a> {
         self.meanings.insert(path.to_string(), meaning);
     }
 
-    /// Picks the form that a table means: by its `kind`, or by a key that only one form requires. Reports an error if that is unclear.
+    /// Picks the form that a table is meant to match: by its `kind`, or by a key that only one form requires. Reports an error if that is
+    /// unclear.
     fn choose_form(
         &mut self,
         forms: &[&'a Value],
@@ -316,7 +317,8 @@ impl<'a> SchemaValidator<'a> {
         );
     }
 
-    /// Checks that a string is one of the words that `forms` allow, or else parses in the format of the first form that takes other text.
+    /// Checks a string against `forms`. It must be one of the words that they list, or else fit the first form that has no list of words.
+    /// That form may require a format, such as a duration.
     fn visit_string(&mut self, forms: &[&'a Value], text: &str, path: &Path) {
         let choices: Vec<_> = forms.iter().flat_map(|form| words(form)).collect();
         if choices.contains(&text) {

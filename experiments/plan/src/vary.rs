@@ -279,8 +279,9 @@ impl UnresolvedPlan {
         Some(&change.source.text)
     }
 
-    /// True if the change that `axis` makes to `path` must be applied after the command line's changes, because it varies something that
-    /// `--set` has provided. In every other case, `--set` overrides the axis.
+    /// True if the change that `axis` makes to `path` must be applied after the command line's `--set` changes. That is the case if
+    /// `--set` defines the axis itself, or if the axis varies a part of a value that `--set` gave. In every other case, `--set` overrides
+    /// the axis.
     fn applies_after_command_line(&self, axis: &str, path: &str) -> bool {
         let Ok(varied) = path.parse::<Path>() else {
             return false;

@@ -35,7 +35,7 @@ use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 use tokio::sync::Notify;
 
-/// The role that a process gets from its parent.
+/// What a child process is to run as. Its parent sends this on standard input, and other comments call it the process's *orders*.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ChildRole {
@@ -115,7 +115,7 @@ pub enum ChildStatus {
     Failed(String),
 }
 
-/// Listens at `listen` and does what the parent orders.
+/// Runs a child process: listens at `listen`, and serves in the role that the parent sends on standard input.
 pub fn run(listen: SocketAddr) -> anyhow::Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL))?;
     if let Ok(shift_ns) = std::env::var(CLOCK_SHIFT_VARIABLE) {

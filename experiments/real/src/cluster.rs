@@ -262,7 +262,7 @@ impl Cluster {
         self.observer.address()
     }
 
-    /// Sends events to `note` from now on, beginning with the start of every machine.
+    /// Makes `note` the function that records the cluster's events, and records a `Started` event for every node and gateway.
     pub(super) fn set_event_sink(&mut self, note: EventSink) {
         self.wiring.report_to(self.plan.events, &note);
         self.note = Some(note);

@@ -24,7 +24,7 @@ use tokio::task::yield_now;
 /// A handle to the thread that runs the clients of a run.
 pub struct LoadGenerator {
     events: UnboundedSender<DriverEvent>,
-    /// Returns the number of probes that the clients skipped.
+    /// The clients' thread. Its result is the number of visibility probes that the clients skipped.
     thread: JoinHandle<u64>,
 }
 

@@ -27,7 +27,8 @@ struct CpuSamples {
     window_start: Duration,
     /// How long each thread had waited for a core when the window began.
     waits: BTreeMap<u32, Duration>,
-    /// The runner and its descendants. A process that is stopped has the time since which it has been.
+    /// The runner and its descendants, by process id. The value is the time since which the process has been stopped; `None` if it is
+    /// not stopped.
     processes: BTreeMap<u32, Option<Duration>>,
     longest_stall: Duration,
     /// The largest share of a window, from 0 to 1, that any thread has spent waiting for a core.

@@ -155,13 +155,14 @@ impl ObserverProcess {
     }
 }
 
-/// The name under which a node reports events in one of its lives. Each life needs its own, because a new process numbers its events from
-/// 0.
+/// The name under which a node reports events in one life (from one start to its end), like `n2~3`. Each life needs its own name,
+/// because a new process numbers its events from 0.
 pub(super) fn source(id: NodeId, life: u32) -> String {
     format!("{id}~{life}")
 }
 
-/// Records that the last events of a killed node may be missing. The observer knows how far the node had reported.
+/// The event which says that the last events of a killed node may be missing. It does not give the start of the gap, because the
+/// observer knows how far the node had reported.
 pub(super) fn unreported(id: NodeId, life: u32, until: Duration) -> Event {
     Event::Gap(Box::new(EventGap {
         source: source(id, life),

@@ -78,7 +78,8 @@ impl<'a> Schedule<'a> {
         Ok(schedule)
     }
 
-    /// Schedules the end of the run, the plan's settling time after `healed`. Slow restarts can make `healed` later than planned.
+    /// Schedules the end of the run at `healed` plus the plan's `settle` time. `healed` is when all faults had ended, which slow
+    /// restarts can make later than planned.
     pub(crate) fn settle_from(&mut self, healed: Duration) {
         self.add(
             healed + self.plan.settle.0,

@@ -216,7 +216,7 @@ impl CheckResult {
         }
     }
 
-    /// Why the history is not called valid although no key is broken: `no operation succeeded`.
+    /// The reason why the history is not called valid although every key is linearizable, such as `no operation succeeded`.
     #[must_use]
     pub fn withheld(&self) -> Option<&str> {
         self.withheld.as_deref()

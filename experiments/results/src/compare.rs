@@ -53,8 +53,8 @@ struct StoredResult {
 }
 
 impl Comparison {
-    /// Compares two or more results by the figures in `report`, or else those of the first result that names any, and by all
-    /// figures with a limit.
+    /// Compares two or more results. The figures to compare are those in `report`, plus every figure that has a limit. If `report` is
+    /// empty, its place is taken by the figures of the first result whose plan names any.
     pub fn of(
         folders: &[PathBuf],
         report: &[MetricName],
@@ -158,7 +158,8 @@ impl StoredResult {
     }
 }
 
-/// The names of the figures to compare: those in `report`, or else those of the first result that names any, and all with a limit.
+/// The names of the figures to compare: those in `report`, plus every figure that has a limit. If `report` is empty, its place is
+/// taken by the figures of the first result whose plan names any.
 fn figures_to_compare(
     results: &[StoredResult],
     report: &[MetricName],
@@ -182,7 +183,7 @@ fn figures_to_compare(
     names
 }
 
-/// The figures that a sweep is about.
+/// The names of the figures that a sweep's plan asks about: those that it reports, or else those of its oracles and goals.
 fn asked_figures(record: &SweepManifest) -> Vec<String> {
     let figures = record.sweep.asked().into_iter();
     figures.map(|figure| figure.name.to_owned()).collect()
@@ -429,7 +430,7 @@ fn facts(
 
 /// The longest label in characters, so that tables have room for it.
 const MAX_LABEL_CHARS: usize = 28;
-/// Figures to show beside those with a limit.
+/// The figures to show beside those with a limit, if neither the user nor any plan names figures to compare.
 const HEADLINES: [&str; 3] = ["stale", "availability", "latency_get_ok_p99_ms"];
 
 #[cfg(test)]

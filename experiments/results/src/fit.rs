@@ -31,7 +31,7 @@ pub struct LatencyFit {
 /// The highest given percentile. Figures above these times are extrapolated.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct HighestPercentile {
-    /// 0 to 100; the lowest one if parts have different ones.
+    /// The percentile, from 0 to 100. If the highest given percentiles of reads and writes differ, this is the lower of the two.
     pub percent: f64,
     /// Round trip of a read, in milliseconds.
     pub read_ms: f64,

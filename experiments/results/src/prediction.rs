@@ -40,8 +40,8 @@ pub struct CurveComparison {
     pub bins: Vec<CurveSegment>,
 }
 
-/// Compares a run with the model; `None` unless it has probes, gateways, reads that ask all replicas, and no repairs or
-/// faults.
+/// Compares a run's freshness curve with the model's. Returns `None` unless the plan has visibility probes, gateways and reads that
+/// ask all replicas, and has neither repairs nor faults.
 pub fn compare(plan: &Plan, figures: &Figures) -> anyhow::Result<Option<PredictionRecord>> {
     let read_set = plan.quorums().map(|quorums| quorums.read_set);
     let model_applies = plan.workload.kind == "visibility-probe"

@@ -277,7 +277,7 @@ impl ReplicaCount {
     }
 }
 
-/// Enough requests to make the error of this sample small beside the randomness of a run.
+/// How many requests of the workload are sampled: enough to make the sampling error small compared with the randomness of a run.
 const REQUESTS: usize = 100_000;
 
 #[cfg(test)]

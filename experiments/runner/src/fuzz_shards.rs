@@ -56,7 +56,8 @@ pub fn search_shard(
     Ok((shards, corpus, found))
 }
 
-/// Joins complete shards, so that the search below `out` continues after them. Returns what they tried, and the plans that they found.
+/// Merges the complete shards of a search into the search's folder below `out`, so that the next search continues after their
+/// seeds. Returns the corpus of what the shards tried, and the paths of the failing plans that they found.
 pub fn merge(folders: &[ShardsFolder], out: &Path) -> anyhow::Result<(Corpus, Vec<PathBuf>)> {
     let searches = folders.iter().map(ShardsFolder::searches);
     let mut searches = searches.collect::<anyhow::Result<Vec<_>>>()?.concat();

@@ -302,8 +302,8 @@ pub fn run_one(
     self::ended(ended, conclude(&folder, &record, computed, how))
 }
 
-/// Combines how a run or a sweep ended with the result of reporting it. An error of the run comes first, and an interruption hides a
-/// missed goal.
+/// Combines how a run or a sweep ended with the result of reporting it. An error of the run takes precedence. If the run was
+/// interrupted, an error from the report, such as a missed goal, is ignored.
 fn ended(
     ended: anyhow::Result<Milestone>,
     reported: anyhow::Result<()>,
@@ -385,7 +385,8 @@ impl RunOptions {
     }
 }
 
-/// Returns the sweep, unless it cannot be carried out: it checks promises, or the model cannot predict one of its cells.
+/// Returns the sweep if it can be carried out. Fails if a cell sets `check_promises`, which only single runs support, or if a cell
+/// is to be predicted and the model cannot describe it.
 fn checked_sweep(sweep: Sweep, backends: Vec<String>) -> anyhow::Result<RunOrSweep> {
     if sweep.cells.iter().any(|cell| cell.plan.check_promises) {
         let error = anyhow!(

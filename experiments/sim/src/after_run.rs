@@ -8,7 +8,7 @@ use tidemark_core::event::{Event, Operation};
 use tidemark_core::id::NodeId;
 
 impl World {
-    /// After the end of the run, simulates `time` more.
+    /// After the end of the run, goes on simulating for another `time`.
     pub(super) fn wait(&mut self, time: Duration) {
         let until = self.now + time;
         // This event makes the clock stop exactly at `until`. It has no other effect, because the clients have not set this alarm.

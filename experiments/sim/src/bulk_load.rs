@@ -107,7 +107,8 @@ impl World {
         Ok(())
     }
 
-    /// Fills one node after another, so that each node's tables stay in the processor's caches.
+    /// Stores the initial keys on their replicas. It fills one node after another, so that each node's tables stay in the processor's
+    /// caches.
     fn store_initial_data(&mut self, data: InitialData) -> anyhow::Result<()> {
         for (machine, key_indices) in self.machines.iter_mut().zip(data.keys_by_machine) {
             let mut entries = key_indices.into_iter().map(|index| {
@@ -162,5 +163,5 @@ fn write_events(
     [placed, invoked].into_iter().chain(stored)
 }
 
-/// Why every machine has a running node during a bulk load.
+/// The message for `expect` on a machine's node. During a bulk load every node is up, because no fault has begun.
 const ALL_NODES_ARE_UP: &str = "no fault has begun";

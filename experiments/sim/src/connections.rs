@@ -77,7 +77,8 @@ impl TcpConnections {
 }
 
 impl World {
-    /// Turns the first try of a message into a loss if its sender waits for acknowledgements that a partition stops.
+    /// Changes `fate`, the fate of a message's first transmission, to a loss if the connection is stalled: its sender is waiting for
+    /// acknowledgements, and a partition blocks them.
     pub(super) fn stall_without_acknowledgements(&self, endpoints: Endpoints, fate: &mut Fate) {
         let Some(connections) = &self.connections else {
             return;

@@ -384,7 +384,8 @@ fn all_keys(storage: &dyn Storage) -> Vec<Bytes> {
     storage.keys(0..=u64::MAX, None, usize::MAX)
 }
 
-/// The seed of a machine's random draws for one purpose. It is derived like that of a lane from the node to itself.
+/// The seed of a machine's random draws for one purpose. It is computed like the seed of a network lane, with the node as both
+/// ends.
 fn seed_for(config: &Config, id: NodeId, purpose: &str) -> LaneSeed {
     LaneSeed::new(config.seed, purpose, id, id, purpose, Direction::Request)
 }

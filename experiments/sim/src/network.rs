@@ -361,5 +361,5 @@ fn value_size(call: &RequestKind) -> usize {
     }
 }
 
-/// The request number of everything that is not a request between nodes, or the reply to one.
+/// The placeholder for `peer_request` in any message that is neither a request between nodes nor the reply to one.
 const NO_PEER_REQUEST: u64 = 0;

@@ -21,8 +21,8 @@ struct IncarnationFile {
     life: u32,
 }
 
-/// Returns the life of a node that starts now, and records it in the `data` folder. The life is `given` if there is one. Otherwise it comes
-/// from the clock, which takes up to a second.
+/// Chooses the life (incarnation number) of a node that is starting, records it in the `data` folder, and returns it. The life is
+/// `given` if that is set. Otherwise it is derived from the wall clock, which blocks for up to a second.
 pub(super) fn begin(given: Option<u32>, data: Option<&Path>) -> anyhow::Result<u32> {
     let file = data.map(|data| data.join(FILE));
     let last = file.as_deref().map_or(Ok(0), read_recorded_life)?;
@@ -108,8 +108,8 @@ const FILE: &str = "life.toml";
 const FORMAT: u32 = 1;
 /// The Unix time at which 2020 began.
 const YEAR_2020: u64 = 1_577_836_800;
-/// How far the life advances if the clock is behind the record. It skips 2^32 operation ids, and is odd because hand-over numbers its
-/// pages by the lowest 8 bits of the life.
+/// How much is added to the last recorded life if the clock gives no greater one. This step skips 2^32 operation ids. It is odd
+/// because hand-over (moving keys between nodes) numbers its pages by the lowest 8 bits of the life.
 const LIFE_STEP: u32 = 257;
 
 #[cfg(test)]

@@ -153,7 +153,7 @@ impl SweepPlotArguments {
     }
 }
 
-/// The plot that `names` names, or the first plot if `names` is empty.
+/// Finds the plot whose name is the only element of `names`, or the first plot if `names` is empty. Fails if there is no such plot.
 fn find_plot(plots: Vec<Plot>, names: &[String]) -> anyhow::Result<Plot> {
     let listed: Vec<_> = plots.iter().map(|plot| plot.name.clone()).collect();
     let is_wanted = |plot: &Plot| names.is_empty() || *names == [plot.name.as_str()];

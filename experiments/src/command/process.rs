@@ -123,7 +123,8 @@ pub(super) struct ObserverArguments {
     resume: Option<PathBuf>,
 }
 
-/// Runs a process that a run has started. Its parent may choose the address, and sends its orders on standard input.
+/// Runs as a child process of a run. The parent may choose the address to `listen` at, and sends the process's role on standard
+/// input.
 pub(super) fn supervised(listen: Option<&str>) -> anyhow::Result<ExitCode> {
     child::run(loopback(listen.unwrap_or("127.0.0.1:0"))?)?;
     Ok(ExitCode::SUCCESS)
@@ -138,7 +139,7 @@ pub(super) fn node(node: NodeArguments) -> anyhow::Result<ExitCode> {
     node::run(options.context("say which node to run")?)
 }
 
-/// Runs the fault proxy for a plan, or one of its subcommands for any service.
+/// Runs the fault proxy with a plan's network, or else runs one of the subcommands that use the proxy as a tool for any service.
 pub(super) fn netfuzz(netfuzz: NetfuzzArguments) -> anyhow::Result<ExitCode> {
     if let Some(command) = netfuzz.tool {
         return tool::execute(command).map_or_else(tool_failure, |()| Ok(ExitCode::SUCCESS));
@@ -174,7 +175,7 @@ pub(super) fn netfuzz(netfuzz: NetfuzzArguments) -> anyhow::Result<ExitCode> {
     })
 }
 
-/// Gives a failure of the proxy's tool its error class, and thereby its exit code.
+/// Turns the failure of a `netfuzz` subcommand into an error with a class, which decides the exit code.
 fn tool_failure(failure: Failure) -> anyhow::Result<ExitCode> {
     let class = match failure {
         Failure::Rules(_) => ErrorClass::Plan,
@@ -397,7 +398,7 @@ fn link(text: &str) -> anyhow::Result<Link> {
     })
 }
 
-/// The epoch of processes that are started by hand: the machine's start.
+/// The epoch of processes that are started by hand: their times count from the boot of the machine.
 const EPOCH_NS: u64 = 0;
 /// The prefix of the name under which an observer reports; its process id follows.
 const RUNNER: &str = "runner~";

@@ -13,12 +13,14 @@ use tokio_util::sync::CancellationToken;
 /// Limits the concurrent calls to one server. The limit starts low, and rises to `max_connections` while calls have to queue.
 pub(super) struct ConcurrencyLimiter {
     max_connections: usize,
-    /// A call holds a permit until the server has answered, even after its timeout. A stalled server may keep a closed connection's
-    /// slot, so replacing that connection would take more and more of them.
+    /// One permit for each call that may be in progress. A call holds its permit until the server has answered, even after its timeout.
+    /// A stalled server may keep the slot of a closed connection, so replacing connections that time out would use up more and more
+    /// slots.
     permits: Semaphore,
     /// One extra permit that only heartbeats may use, since their time in a queue would count as lag.
     reserved: Semaphore,
-    /// Calls in progress hold read locks. Cleaning waits for them, or a late write would bring its key back.
+    /// A lock on which each call in progress holds a read guard. The cleanup waits for these calls, because a late write would bring
+    /// back a key that was just removed.
     calls: Arc<RwLock<()>>,
     /// Cancels the calls that are still unanswered when the measurement is over.
     ended: CancellationToken,

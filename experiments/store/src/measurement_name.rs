@@ -151,7 +151,8 @@ fn is_running(process: u32) -> bool {
 pub const BEAT: &str = "beat";
 /// A measurement on another machine has ended if its heartbeat is this old.
 const SILENT_FOR: Duration = Duration::from_secs(60);
-/// A local process that is silent may only be suspended. After this time, its process id is assumed to have been reused.
+/// A measurement whose process still exists on this machine has ended if it has been silent for this long. Until then it may only
+/// be suspended; afterwards, its process id is assumed to have been reused.
 const SUSPENDED_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 
 #[cfg(test)]

@@ -147,8 +147,9 @@ pub struct HeartbeatRead {
     pub number: Option<u64>,
     /// When the read began.
     pub began: Duration,
-    /// When the answer arrived. It is set only for a replication position, which may date from any time until then: a frozen server answers
-    /// only after it has caught up. A read of the heartbeat key shows what a reader gets who starts at `began`.
+    /// When the answer arrived. It is set only if the server was asked for its replication position, which may date from any time until
+    /// the answer: a frozen server answers only after it has caught up. It is `None` for a read of the heartbeat key, because that
+    /// shows what a reader who starts at `began` gets.
     pub answered: Option<Duration>,
 }
 
@@ -161,7 +162,7 @@ pub enum ConnectionChoice {
     Any,
 }
 
-/// What a server is for in a measurement.
+/// The role that a server plays in a measurement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MeasurementRole {
     /// The server takes the writes. `subscribers` is the number of logical subscribers among the measured replicas.
@@ -204,7 +205,7 @@ pub trait MonitoredServer: RegisterServer {
     }
     /// Logs in if necessary, and asks the server about itself.
     async fn facts(&self, over: ConnectionChoice) -> Result<ServerStatus, Refusal>;
-    /// Asks how much of the writes of `_primary` the server has applied. The server may be that primary itself.
+    /// Asks the server how far it has applied the writes of `_primary`. The server may be that primary itself.
     async fn position(&self, _primary: &ServerStatus) -> Result<PositionReading, Refusal> {
         let why = "this store tells no replication position; leave out --read-only";
         Err(Refusal::new(StatusCode::FailedPrecondition, why))
@@ -215,7 +216,7 @@ pub trait MonitoredServer: RegisterServer {
     async fn vet(&self, role: MeasurementRole, key: &[u8]) -> Result<Vec<SurveyWarning>, Refusal>;
     /// Describes to the user what a measurement writes to this store.
     fn intent(&self) -> String;
-    /// The name that the measurement's table is named after; `None` unless the measurement creates a table.
+    /// The measurement name from which the name of the table is derived; `None` unless the measurement creates a table.
     fn own_table(&self) -> Option<MeasurementName> {
         None
     }
@@ -246,7 +247,7 @@ pub trait MonitoredServer: RegisterServer {
     }
 }
 
-/// The [harm of a drop](MonitoredServer::harm_of_drop) if a server behind a balancer could not be checked.
+/// What [`harm_of_drop`](MonitoredServer::harm_of_drop) returns if a server behind a load balancer could not be checked.
 pub const UNCHECKED_SERVER: &str = "a backup on a server that did not answer";
 
 /// The [identity](ServerStatus::identity) of a server, and the value that it holds.

@@ -18,7 +18,7 @@ pub struct PositionReading {
     pub position: ReplicationPosition,
     /// Counts the application's writes, but not the store's own upkeep. `None` if the store has no such count.
     pub commits: Option<u64>,
-    /// Changes if the server may have gained or lost the role of the primary.
+    /// An opaque value that changes whenever the server may have gained or lost the role of the primary.
     pub term: String,
 }
 

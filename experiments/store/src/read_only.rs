@@ -223,7 +223,8 @@ impl MonitoredCluster for ReadOnlyCluster {
     }
 }
 
-/// How long before its primary a replica may show a write. A small lead is normal, because the two are polled separately.
+/// The longest time by which a replica may show a write before its primary does. A small lead is normal, because the two are polled
+/// separately.
 const MAX_AHEAD: Duration = Duration::from_secs(1);
 const AHEAD: &str = "its position is ahead of the first server's, so it does not follow that one";
 /// A write that all known servers have is kept this long, for a server that answers for the first time.

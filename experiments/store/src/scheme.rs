@@ -49,7 +49,8 @@ pub struct AddressDialect {
 pub type InspectFn =
     fn(Vec<Address>, WritePermissions) -> BoxFuture<anyhow::Result<Vec<Arc<dyn MonitoredCluster>>>>;
 
-/// The kind of the servers that a client program reaches. No URL names it, and Tidemark itself cannot connect to them.
+/// The dialect for servers that only a client program can reach. No URL scheme names it, and Tidemark itself cannot connect to such
+/// servers.
 pub const THROUGH_PROGRAM: AddressDialect = AddressDialect {
     system: &StoreKind {
         scheme: "client",

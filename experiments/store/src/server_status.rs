@@ -107,7 +107,8 @@ impl ServerStatus {
         } = channel;
     }
 
-    /// For a replica with several sources: takes the replication state from the channel to the first `listed` server that has one.
+    /// For a replica with several sources, chooses the one whose replication state counts: the first `listed` server from which this
+    /// replica has a channel. Copies that channel's state into this status.
     pub fn focus<'a>(&mut self, mut listed: impl Iterator<Item = &'a Self>) {
         let channel_from = |other: &Self| {
             self.sources

@@ -3,7 +3,8 @@
 use std::ffi::OsStr;
 use std::path::Path;
 
-/// Returns what to type for this program, so that printed commands can be pasted as they are.
+/// The command that starts this program, as the user would type it: its path, or `cargo run --`. Printed commands begin with it, so
+/// that they can be pasted as they are.
 pub fn program() -> String {
     let is_set = |name: &str| std::env::var_os(name).is_some();
     if is_set("CARGO") && is_set("CARGO_MANIFEST_DIR") {

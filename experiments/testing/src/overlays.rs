@@ -6,7 +6,8 @@ use tidemark_sweep::overlay::{
 };
 use tidemark_testing::figures as sample;
 
-/// Three cells in two groups, each with a prediction and the sample run, as if the run's times had been stretched by 2.
+/// Sample overlays for three cells in two groups. Each has a prediction and the sample run, which is treated as if its times had
+/// been stretched by a factor of 2.
 pub fn overlays() -> Vec<PredictionOverlay> {
     let quorums = Quorums { n: 3, r: 1, w: 1 };
     let legs = WarsDelays::exponential(10.0, 1.0);

@@ -188,7 +188,8 @@ impl Drop for Node<'_> {
     }
 }
 
-/// Checks a fixture of the protocol `journal`, which refuses requests if its records, clocks or tokens read back differently.
+/// Checks a fixture of the test protocol `journal`. That protocol refuses requests if its records, clocks or tokens read back
+/// differently from how they were written.
 pub fn check_journal(folder: &TestFolder) {
     let empty = Node::start(folder, "--id n1 --plan journal.toml --data empty");
     let refused = empty.call("get", "mine --session session.token");
@@ -203,7 +204,8 @@ pub fn check_journal(folder: &TestFolder) {
     assert_eq!(node.values("mine"), ["changed"]);
 }
 
-/// Checks the protocol `hasty`, which breaks its promise, assumes that no node crashes, and adds a note, a counter and a timing.
+/// Runs the test protocol `hasty`, and checks the results. That protocol breaks its promise, assumes that no node crashes, and
+/// reports a note, a counter and a timing.
 pub fn check_hasty(folder: &TestFolder) {
     let exit_code = |words| folder.command(words).output().unwrap().status.code();
     assert_eq!(exit_code("run hasty.toml"), Some(9));
@@ -242,7 +244,7 @@ pub fn hold(list: &str, names: &Names) {
     hold_since(RELEASES[0], list, names);
 }
 
-/// Like [`hold`], for a list that the releases before `first` do not have.
+/// Like [`hold`], but checks only the releases from `first` on, because the earlier ones do not have this list.
 pub fn hold_since(first: &str, list: &str, names: &Names) {
     let current: Vec<_> = names.iter().map(String::as_str).collect();
     let file = Path::new(crate::tidemark().get_program())

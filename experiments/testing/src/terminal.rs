@@ -24,7 +24,7 @@ pub fn suggested<'a>(text: &'a str, beginning: &str) -> &'a str {
     text[start..].split(['\n', '`']).next().unwrap()
 }
 
-/// A cluster that ends when it is dropped.
+/// A cluster that a test has started with `cluster up`. Dropping this value stops the cluster.
 pub struct TestCluster {
     process: Child,
     pub folder: TestFolder,
@@ -58,7 +58,8 @@ impl TestCluster {
         paste(&self.folder, lines)
     }
 
-    /// Pastes the suggested commands as one block, and checks that they show what the welcome says.
+    /// Runs the commands that the cluster's welcome message suggests, as one block, and checks that their output is what that message
+    /// predicts.
     pub fn check_walkthrough(&self) {
         let paragraphs = self.welcome.split("\n\n");
         let mut rest =

@@ -120,7 +120,8 @@ impl MonitoredServer for EtcdClient {
         }
     }
 
-    /// The heartbeat sorts first among a measurement's keys, so one request for each measurement is enough.
+    /// Lists the measurements that have keys at this server, each with the value of its heartbeat key. That key sorts first among a
+    /// measurement's keys, so one request for each measurement is enough.
     async fn leftovers(&self) -> Result<Vec<LeftoverData>, Refusal> {
         let mut leftovers = Vec::new();
         let mut key = KEYS_START.to_vec();

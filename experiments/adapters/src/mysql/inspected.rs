@@ -172,8 +172,8 @@ impl MonitoredServer for MySqlClient {
         Ok(leftovers)
     }
 
-    /// Looks for long read-only transactions, which may be backups. A backup that has listed the table fails if the table is dropped, and
-    /// at a replica its lock holds up the applier.
+    /// Names what dropping the measurement's table could harm: a long read-only transaction, which may be a backup. A backup that has
+    /// listed the table fails if the table is dropped. At a replica, the backup's lock on the table also holds up replication.
     async fn harm_of_drop(&self, _: MeasurementName, servers: usize) -> Option<&'static str> {
         if self.table.is_owners {
             return None;

@@ -54,7 +54,8 @@ impl MySqlClient {
         Ok(warnings)
     }
 
-    /// Checks for the setups of `MariaDB` in which a replica's GTIDs do not show its progress.
+    /// Checks for the `MariaDB` setups in which a replica's GTIDs do not show its progress. It refuses a member of a Galera cluster, and
+    /// warns if several sources of a replica seem to share one GTID domain.
     async fn vet_replica_position(
         &self,
         facts: &ServerStatus,
@@ -75,8 +76,8 @@ impl MySqlClient {
         Ok(Vec::new())
     }
 
-    /// Reads the server's position; `None` if it reports none. Whether GTIDs or binary log offsets count depends on `primary`, since a
-    /// replica may assign GTIDs of its own.
+    /// Reads the server's replication position; `None` if it reports none. The setup of `primary` decides whether the position is given
+    /// by GTIDs or by a binary log offset. A replica's own setup cannot decide that, since a replica may assign GTIDs of its own.
     async fn read_position(
         &self,
         connection: &mut Connection,
@@ -183,11 +184,11 @@ fn parse_mysql_gtids(text: &str) -> ReplicationPosition {
     ranges.into_iter().collect()
 }
 
-/// Parses a GTID list of `MariaDB`: `domain-server-number,…`. Each pair of domain and server is a stream, since most servers share domain
-/// 0.
+/// Parses a GTID list of `MariaDB`: `domain-server-number,…`. Each pair of domain and server is a separate stream of transactions, since
+/// most servers share domain 0.
 ///
-/// A replica names only its last GTID in each domain. `logged` is the primary's `gtid_binlog_state`. If it has writes of that GTID's
-/// server, the GTID also covers the earlier writes of the domain's other servers.
+/// A replica reports only its last GTID in each domain. `logged` is the primary's `gtid_binlog_state`. If `logged` has writes from the
+/// server in such a GTID, that GTID is taken to also cover the earlier writes of the other servers in its domain.
 fn parse_mariadb_gtids(text: &str, logged: &str) -> ReplicationPosition {
     let logged: Vec<_> = logged.split(',').filter_map(MariaDbGtid::parse).collect();
     let mut ranges = Vec::new();

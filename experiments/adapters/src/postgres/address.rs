@@ -151,7 +151,8 @@ fn settings(url: &Url) -> Result<Settings, String> {
     Ok(settings)
 }
 
-/// The mode that the scheme or the option `ssl` asks for. In Java, `ssl=true` checks more than in `psql`.
+/// The `sslmode` that the URL's scheme or its option `ssl` implies; `None` if neither implies one. `ssl=true` means `verify-full` in a
+/// URL for the Java driver, but only `require` in one for `psql`.
 fn implied_mode(url: &Url, ssl: Option<&String>) -> Option<String> {
     let mode = match ssl.map(|ssl| switch("ssl", ssl).map_err(|_| ssl)) {
         _ if url.scheme == "postgress" => "verify-full",

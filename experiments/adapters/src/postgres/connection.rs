@@ -151,7 +151,8 @@ struct LoginFailure {
 }
 
 impl LoginFailure {
-    /// Interprets the library's error. `is_tls_as_wanted` is false if the server has declined TLS, so that a retry would be the same.
+    /// Classifies a login error from `tokio_postgres`, and decides whether to try again with TLS switched on or off. `is_tls_as_wanted`
+    /// is false if the server has declined TLS. A retry without TLS would then only repeat this attempt.
     fn classify(error: &Error, is_tls_as_wanted: bool) -> Self {
         let why = error_message(error);
         let without_retry = |error| Self {

@@ -151,8 +151,8 @@ impl MonitoredServer for PostgresClient {
         (!self.table.is_owners).then_some(self.table.mark)
     }
 
-    /// Creates the table, and lets the standbys' users read it. The transaction is rolled back if a publication has picked up the table, as
-    /// an event trigger may arrange.
+    /// Creates the measurement's table, and grants `SELECT` to the users that read it on standbys. The transaction is rolled back if the
+    /// new table turns out to be in a publication, because an event trigger may add it to one.
     async fn prepare(&self) -> Result<(), Refusal> {
         let table = &self.table;
         if table.is_owners {
@@ -232,10 +232,11 @@ impl MonitoredServer for PostgresClient {
         Ok(leftovers)
     }
 
-    /// Looks for sessions that dropping the table would end.
+    /// Names the kind of session that would be ended if the measurement's table were dropped; `None` if there is no such session.
     ///
-    /// A standby must lock a dropped table. It stops replaying until it can, and then ends the session that holds the lock. It also cancels
-    /// every older query once the primary removes the dead rows that the drop leaves in the catalog.
+    /// To replay the drop, a standby must lock the table. If a session holds a lock on it, the standby pauses its replay, and then ends
+    /// that session. The drop also leaves dead rows in the catalog. Once the primary removes those rows, the standby cancels every older
+    /// query.
     async fn harm_of_drop(&self, mark: MeasurementName, servers: usize) -> Option<&'static str> {
         if self.table.is_owners {
             return None;

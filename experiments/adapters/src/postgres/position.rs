@@ -9,8 +9,9 @@ use tidemark_replica::request::Refusal;
 use tidemark_store::{PositionReading, ReplicationPosition, ServerStatus, SurveyWarning};
 
 impl PostgresClient {
-    /// Reads the server's position in the write-ahead log of `primary`. For the primary itself that is the flushed LSN, since it sends no
-    /// more. Its count of finished transactions tells commits from checkpoints and other upkeep.
+    /// Reads the server's position in the write-ahead log of `primary`. The position of the primary itself is its flushed LSN, since it
+    /// sends replicas nothing beyond that. The result also has the number of finished transactions, which shows whether the log grew
+    /// through commits, or only through checkpoints and other maintenance.
     ///
     /// The position is empty for a standby on another timeline and for a subscriber of another server, whose LSNs belong to another log.
     pub(super) async fn lsn(&self, primary: &ServerStatus) -> Result<PositionReading, Refusal> {
@@ -95,7 +96,8 @@ struct RecordEnd {
     commits: u64,
 }
 
-/// Returns the latest known end of a record that is flushed. `ends` keeps the known ends between polls, as commits by LSN.
+/// Returns the last known end of a log record that is completely flushed. `ends` keeps the known record ends between polls: it maps the
+/// LSN of each to the number of transactions that had finished by then. `page` is the size of a log page in bytes.
 ///
 /// The flushed LSN itself will not do: the WAL writer flushes whole pages, and so may stop within a record, where no replica can stop.
 fn last_whole_record(ends: &mut BTreeMap<u64, u64>, poll: WalPoll, page: u64) -> RecordEnd {
@@ -127,10 +129,12 @@ fn last_whole_record(ends: &mut BTreeMap<u64, u64>, poll: WalPoll, page: u64) ->
 
 const PAGE_HEADER_BYTES: u64 = 24;
 const FINISHED_TRANSACTIONS: &str = "(SELECT txid_snapshot_xmax(t) - (SELECT count(*) FROM txid_snapshot_xip(t)) FROM txid_current_snapshot() t)";
-/// An SQL expression for the LSN up to which a subscriber has applied the log.
+/// An SQL expression for the LSN up to which a logical subscriber has applied the log.
 ///
-/// A subscription's worker records the LSN of a message before applying it, and one message commits a whole streamed transaction. So the
-/// LSN counts only after a keepalive, or once the worker waits for more. Without `pg_monitor`, only the worker's transaction can be seen.
+/// A subscription's worker records the LSN of a message before it applies that message, and one message can commit a whole streamed
+/// transaction. So the recorded LSN counts as applied only after a keepalive, or once the worker waits for the next message. Until then,
+/// the expression gives one byte less. A user without `pg_monitor` cannot see what the worker waits for, only whether it has a
+/// transaction open.
 const SUBSCRIBER_APPLIED_LSN: &str = "received_lsn - '0/0' - CASE WHEN latest_end_lsn >= received_lsn OR (SELECT wait_event = 'LogicalApplyMain' \
     OR backend_type IS NULL AND backend_xid IS NULL AND backend_xmin IS NULL FROM pg_stat_get_activity(w.pid)) THEN 0 ELSE 1 END";
 const EARLY_COMMITS: &str = "SELECT CASE WHEN current_setting('synchronous_commit') = 'off' THEN 'this connection' \

@@ -215,8 +215,9 @@ impl PostgresClient {
     }
 }
 
-/// True if fewer standbys are `connected` than `awaited` requires, which is a value of `synchronous_standby_names` like `ANY 2 (a, "b c")`.
-/// Only names are compared, because an ordinary user cannot see a standby's state.
+/// True if too few standbys are connected for a synchronous commit. `awaited` is the value of `synchronous_standby_names`, like
+/// `ANY 2 (a, "b c")`, and `connected` has the names of the connected standbys. Only names are compared, because an ordinary user cannot
+/// see a standby's state.
 fn lacks_standbys(awaited: &str, connected: &[String]) -> bool {
     let (head, list) = awaited.split_once('(').unwrap_or(("", awaited));
     let needed = head

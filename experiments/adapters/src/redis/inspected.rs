@@ -119,7 +119,8 @@ impl MonitoredServer for RedisClient {
         Ok(facts)
     }
 
-    /// Reads the replication offset. Pings and the messages of sentinels move it too, so commits are counted by changed keys.
+    /// Reads the server's replication offset. Pings and the messages of sentinels also advance that offset, so the number of commits is
+    /// taken from the server's count of changes to keys (`rdb_changes_since_last_save`).
     async fn position(&self, _: &ServerStatus) -> Result<PositionReading, Refusal> {
         let info = self.ask(&[b"INFO"]).await?.info();
         let get = |name: &str| info.get(name).cloned();

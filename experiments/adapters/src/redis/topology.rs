@@ -151,8 +151,8 @@ fn records(answer: RespReply) -> Vec<ServerInfo> {
     answer.list().into_iter().map(record).collect()
 }
 
-/// Groups the nodes of a Redis Cluster into shards, each with its primary first. If replicas are listed among several addresses, only the
-/// listed nodes are used; otherwise all nodes that the cluster knows.
+/// Groups the nodes of a Redis Cluster into shards, each with its primary first. If `listed` has several addresses and one of them is a
+/// replica, only the listed nodes are used. Otherwise all nodes that the cluster knows are used.
 async fn shards(listed: &[Address], down: &mut Vec<String>) -> anyhow::Result<Vec<Vec<Address>>> {
     let mut replies = Vec::new();
     for address in listed {

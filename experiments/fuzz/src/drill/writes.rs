@@ -84,8 +84,8 @@ impl TrackedWrites {
         }
     }
 
-    /// Stops tracking each write that the dead nodes held as many copies of as it had replicas. Such a write had moved to the dead nodes
-    /// completely, and a change that was never blocked is right to drop the old copies.
+    /// Stops tracking each write that had moved to the dead nodes completely: at least as many dead nodes held it as it had replicas
+    /// before the drill. A membership change that was never blocked is right to drop the old copies of such a write.
     pub(super) fn forget_writes_on_dead_nodes(&mut self) {
         self.0
             .retain(|write| write.died_with.len() < write.replicas);
@@ -114,8 +114,8 @@ impl TrackedWrites {
         Ok(())
     }
 
-    /// Checks that a write which a write quorum held before the drill is still found by every read quorum. A dead node counts as a replica
-    /// that has the write if it died with it. Without R + W > N, nothing is checked.
+    /// Checks that every read quorum still finds each write that a write quorum held before the drill. A dead node counts as having the
+    /// write if it held the write when it died. Nothing is checked unless R + W > N.
     pub(super) fn check_quorums(
         &self,
         plan: &Plan,

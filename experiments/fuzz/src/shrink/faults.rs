@@ -92,7 +92,7 @@ impl<F: Fn(&CandidatePlan) -> bool> Shrinker<F> {
         }
     }
 
-    /// Tries to remove each fault by letting another fault do the work of both.
+    /// Tries to remove each fault by extending another fault so that it also covers the time and the targets of the removed one.
     pub(super) fn merge_faults(&mut self) {
         let count = self.faults().len();
         if count > MAX_MERGED {

@@ -13,7 +13,8 @@ use tidemark_replica::datatype::{self, Value};
 use tidemark_replica::request::{Answer, Update, UpdateResult, WriteQuorumOptions};
 
 impl Clients {
-    /// Schedules the reads that end the workload, in the quiet time before `end`. Each key is read four times, because a read may fail.
+    /// Schedules the reads with which the workload ends. They fall into the time without load just before `end`. Each key is read four
+    /// times, because a read may fail.
     pub(super) fn schedule_closing_reads(&mut self, end: Duration) {
         let (quiet_time, keys) = self.workload.closing();
         let mut clients = (1..=self.options.count).cycle().map(NodeId::client);
@@ -127,7 +128,8 @@ pub(super) fn record_update(
     operation
 }
 
-/// The string that a client uses after a read. Among siblings, it picks the one with the highest total, or else the last.
+/// Picks the string value on which a client bases its next change; `None` if the answer has no string. Among siblings, it picks the one
+/// that holds the highest counter total, or the last one if none holds a total.
 pub(super) fn choose_string(answer: &Answer) -> Option<Bytes> {
     let values = answer.versions.iter().map(|version| &version.value);
     // The coordinator has already dropped expired values.

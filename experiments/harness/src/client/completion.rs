@@ -44,10 +44,10 @@ impl Clients {
         }
     }
 
-    /// Returns the start of a later operation of the same client, if `pending` must be recorded as returning after that start.
+    /// Returns the time at which the same client began a later operation, if `pending` must be recorded as returning after that time.
     ///
-    /// In a history, an operation that returns no later than its client begins another one counts as having finished first. But the later
-    /// operation has already begun without this reply and its session token, so it must not be judged as if it had seen them.
+    /// The history takes an operation to have finished first if it returns no later than its client begins the next one. But here the
+    /// later operation has already begun, without this reply and its session token, so it must not be judged as if it had seen them.
     fn overlapping_start(&mut self, now: Duration, pending: &PendingOperation) -> Option<Duration> {
         let id = pending.operation.id;
         let latest = self.session(id.issuer()).latest?;

@@ -27,7 +27,8 @@ impl Failover {
         })
     }
 
-    /// True if the client may send its next request to this node. After a pause, it is true for one trial request only.
+    /// True if the client may send its next request to this node. Once the client has avoided the node for `pause`, one trial request is
+    /// allowed. Other requests keep avoiding the node until that one is answered or times out.
     pub(super) fn admits(&mut self, now: Duration, client: NodeId, node: NodeId) -> bool {
         match self.avoided.get_mut(&(client, node)) {
             None => true,

@@ -54,7 +54,8 @@ impl Clients {
         Ok(touched)
     }
 
-    /// An initial key with a value of `length` bytes, and the record of a write that all replicas acknowledged at the start of the run.
+    /// Creates an initial key with a value of `length` bytes. It comes with a made-up write for the history, which all replicas
+    /// acknowledged at the start of the run.
     fn initial_key_with_write(
         &mut self,
         key: Bytes,

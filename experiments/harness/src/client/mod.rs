@@ -101,9 +101,9 @@ pub struct Clients {
     in_flight: BTreeMap<u64, Box<PendingOperation>>,
     /// The number of attempts sent so far.
     attempts: u64,
-    /// True while the clients skip the probes that would write.
+    /// True while the clients are on hold. They then skip the writes of probes, and the reads that would follow those writes.
     is_held: bool,
-    /// The number of probes skipped for that reason.
+    /// The number of probes that were skipped while the clients were on hold.
     left_out: u64,
 }
 
@@ -156,7 +156,8 @@ enum ScheduledTask {
     Retry(Box<PendingOperation>),
     /// Records that a client's clock has become wrong, or right again.
     ClockChange(NodeId, MachineChange),
-    /// Handles a reply that was put off; see [`Clients::conclude`].
+    /// Handles a reply that was postponed, so that its operation is recorded as ending after a later one of the same client began. See
+    /// [`Clients::conclude`].
     Conclude(Box<PendingOperation>, Box<Reply>),
 }
 
@@ -257,7 +258,8 @@ impl Clients {
             .min()
     }
 
-    /// Holds or releases the clients. While they are held, they skip the probes that would write.
+    /// Puts the clients on hold, or releases them. While on hold, they skip the writes of probes, and the reads that would follow those
+    /// writes.
     pub fn hold(&mut self, is_held: bool) {
         self.is_held = is_held;
     }

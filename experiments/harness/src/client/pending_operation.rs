@@ -102,12 +102,12 @@ impl PendingOperation {
         Self::new(start, OperationKind::Get, RequestKind::Get { needs })
     }
 
-    /// A read of only what the asked node holds itself.
+    /// A read that returns only the asked node's own copy of the key, without consulting other replicas.
     pub(super) fn probe(start: OperationStart) -> Self {
         Self::new(start, OperationKind::Get, RequestKind::Probe)
     }
 
-    /// A delete of the versions that `last_read` found. Without one, it deletes the versions that the coordinator finds.
+    /// A delete of the versions that `last_read` found. If `last_read` is `None`, it deletes the versions that the coordinator finds.
     pub(super) fn delete(
         start: OperationStart,
         last_read: Option<LastRead>,

@@ -22,9 +22,9 @@ pub(super) struct TraceReplay {
     /// The rows that have not been scheduled yet.
     operations: Box<dyn Iterator<Item = TraceOperation> + Send>,
     coordinators: Vec<NodeId>,
-    /// For each replayed operation that was made by hand and has not succeeded, its original record.
+    /// For each replayed operation that has not succeeded yet, the recorded call that it repeats. Only rows from real clients have one.
     recorded_as: BTreeMap<OperationId, ManualRequest>,
-    /// The answers to replayed operations that were made by hand, by the ids of the originals.
+    /// The answers to replayed calls of real clients, by the id that each call had when it was recorded.
     answers: BTreeMap<OperationId, LastRead>,
 }
 
@@ -39,7 +39,7 @@ impl TraceReplay {
         })
     }
 
-    /// Keeps the answer to an operation that was made by hand, because a later row may use its context.
+    /// Keeps the answer to a replayed call of a real client, because a later row may use the context in that answer.
     pub(super) fn remember(&mut self, answer: &LastRead) {
         if let Some(original) = self.recorded_as.remove(&answer.from) {
             self.answers.insert(original.id, answer.clone());
@@ -59,8 +59,8 @@ impl Clients {
         }
     }
 
-    /// True if a replayed operation is unfinished whose original had ended before the original of `next` began. Starting `next` now would
-    /// make the two concurrent, which they were not.
+    /// True if `next` must wait for a replayed operation that is still unfinished, because in the recording that operation had ended
+    /// before `next` began. Starting `next` at once would make the two concurrent, which they were not.
     fn must_wait(&self, next: ManualRequest) -> bool {
         let Some(trace) = &self.trace else {
             return false;
@@ -124,7 +124,8 @@ impl Clients {
         }
     }
 
-    /// Begins an operation that was made by hand, at the same node and with the context of the same earlier answer as the original.
+    /// Replays a recorded call of a real client. It goes to the same node as the original, and carries the context from the replay of the
+    /// answer that gave the original its context.
     fn replay_manual(
         &mut self,
         start: OperationStart,

@@ -19,7 +19,7 @@ pub fn writer_of(value: &[u8]) -> Option<OperationId> {
     std::str::from_utf8(&value[..end]).ok()?.parse().ok()
 }
 
-/// True if a value has the form that clients write: an operation's name, followed only by padding or by a total.
+/// True if a value has the form that clients write: an operation's name, followed only by padding or by a counter's total.
 pub fn is_intact(value: &[u8]) -> bool {
     let rest = value
         .splitn(2, |byte| *byte == b' ')
@@ -33,7 +33,8 @@ pub(super) fn value_with_total(operation: OperationId, total: i64) -> Bytes {
     format!("{operation} {total}").into()
 }
 
-/// The total in a counter or in a value from [`value_with_total`].
+/// The number in a plain counter value, or the total in a value made by [`value_with_total`]; `None` if the value does not end with a
+/// number.
 pub(super) fn total_of(value: &[u8]) -> Option<i64> {
     integer(value.rsplit(|byte| *byte == b' ').next()?)
 }

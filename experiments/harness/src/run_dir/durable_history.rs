@@ -24,7 +24,8 @@ use tidemark_history::service::EventSink;
 use tidemark_history::{CLOCKS, Correction, FILES, TableWriter};
 use tokio::sync::watch;
 
-/// Writes a history so that it survives the death of the writing process. A source's events count once they have a receipt.
+/// Writes a history so that it survives the death of the writing process. After flushing the events from a source, it appends a receipt
+/// for them to `receipts.jsonl`. Events without a receipt are dropped when a new process continues the history.
 pub struct DurableHistory {
     folder: PathBuf,
     tables: TableWriter<AppendFile>,

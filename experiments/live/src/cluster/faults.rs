@@ -104,7 +104,8 @@ impl FaultTable {
         Ok(())
     }
 
-    /// Ends all faults now, and returns their names. Their rules hold until the network is healed or [loaded](Self::load) again.
+    /// Ends all manual faults at the current time, and returns their names. Their network rules stay in force until the network is healed
+    /// or [loaded](Self::load) again.
     pub(super) fn end(&mut self, target: &mut dyn FaultTarget) -> anyhow::Result<Vec<String>> {
         let now = target.now();
         for fault in &mut self.standing {

@@ -159,7 +159,8 @@ fn with_another_port(error: anyhow::Error) -> anyhow::Error {
     anyhow!("{error:#}; choose another --port, or omit it to use any free ports")
 }
 
-/// Loads the plan. Without load, measuring can start at once and last as long as the cluster may be up.
+/// Loads the plan, adapts it to a cluster for use by hand, and returns it with its short name. Such a cluster has no workload, so the
+/// plan gets no warm-up, and its duration is the longest time that the cluster may be up.
 fn load_plan(request: &UpRequest) -> anyhow::Result<(String, Plan)> {
     let mut sets = request.sets.clone();
     sets.extend(request.seed.map(|seed| format!("seed={seed}")));

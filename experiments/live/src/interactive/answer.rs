@@ -56,7 +56,8 @@ impl ManualOperation {
         }
     }
 
-    /// The operation's id. `None` if no value was found, the operation failed, or no observer runs, unless the cluster assigned an id.
+    /// The operation's id: the one that the cluster assigned, or else the one in the answer's context. Without an assigned id, it is
+    /// `None` if no value was found, if the operation failed, or if no observer runs.
     #[must_use]
     pub fn operation(&self) -> Option<OperationId> {
         self.noted.or_else(|| origin(self.context()?))
@@ -316,8 +317,8 @@ pub fn decode(text: &str) -> anyhow::Result<Bytes> {
     Ok(bytes.into())
 }
 
-/// True if `text` is the printed answer of a store without clocks. Stores with clocks print `clock` before `coordinator`, so their answers
-/// are not mistaken for one even if the last lines are missing.
+/// True if `text` is the printed answer of a store without clocks: it has a `coordinator` line, but no `clock` line. A store with clocks
+/// prints `clock` first, so its answer is recognised correctly even if the last lines were cut off.
 fn is_without_clocks(text: &str) -> bool {
     let has = |name| text.lines().any(|line| line.starts_with(name));
     has("coordinator ") && !has("clock ")
@@ -336,7 +337,8 @@ fn versions_json(versions: &[ReturnedVersion]) -> Value {
     versions.iter().map(version).collect()
 }
 
-/// The label for the clocks of these versions. Siblings share one clock, so the answer carries the dot of each instead.
+/// The word under which the clocks of these versions are shown: `clock` for a single version, and `dot` for siblings. Siblings share one
+/// clock, so the answer carries the dot of each instead.
 fn clock_name(versions: &[ReturnedVersion]) -> &'static str {
     if versions.len() > 1 { "dot" } else { "clock" }
 }

@@ -296,7 +296,8 @@ async fn check_takes_options(
     Err(Refusal::new(StatusCode::FailedPrecondition, why))
 }
 
-/// Makes a put ask for siblings, because a write may leave some that its context does not cover. Returns true if the request was changed.
+/// Makes a put ask for the key's siblings in its reply, because versions that the put's context does not cover remain as siblings.
+/// Returns true if the request was changed.
 fn request_siblings(call: &mut RequestKind) -> bool {
     match call {
         RequestKind::Put { siblings, .. } if *siblings == ReturnSiblings::Omitted => {

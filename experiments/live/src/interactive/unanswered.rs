@@ -8,7 +8,8 @@ use tidemark_core::id::{NodeId, OperationId};
 use tidemark_history::{FILES, OperationReader};
 use tidemark_results::record::RunFolder;
 
-/// True if the cluster's proxy records calls. The proxy of a release with results format 1 does not.
+/// True if the cluster's fault proxy records the calls of clients. It does not if the run is from an old release, whose results have
+/// format 1.
 pub(super) fn is_tapped(folder: &Path) -> bool {
     !RunFolder::open(folder).is_ok_and(|(_, record)| record.manifest.format <= 1)
 }

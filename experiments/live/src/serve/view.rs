@@ -44,7 +44,7 @@ pub(super) fn update(run: &RunState) -> Value {
     })
 }
 
-/// The ring, without its links. Each node's arc is its share of the keys, if the plan tells that.
+/// Draws the ring of nodes, without the links between them. Each node's arc shows its share of the keys, if that is known from the plan.
 pub(super) fn ring(plan: &Plan) -> Markup {
     let point = |turn: f64| point_on_circle(turn, ARC_RADIUS);
     html! {
@@ -210,7 +210,8 @@ fn arcs(plan: &Plan) -> Vec<(NodeId, (f64, f64))> {
     arcs
 }
 
-/// True if each member's share of the keys is known: the partitioner places the keys, on all members and for the whole run.
+/// True if each node's share of the keys can be computed from the plan. That needs Tidemark's own nodes with quorums, no replica counts
+/// per site, and neither gateways nor spare nodes.
 pub(super) fn has_shares(plan: &Plan) -> bool {
     plan.system.kind == OWN
         && plan.quorums().is_some()

@@ -207,8 +207,8 @@ impl HistoryFiles {
     /// Reads the next chunk of each file that is not ahead of the others. Returns `None` if all files have been read up to `now`, and
     /// otherwise the time up to which all have been read.
     ///
-    /// The order matters: one write that is judged before the read that gave it its context can hide stale reads of its key for the rest of
-    /// the run.
+    /// The files must advance together so that events are judged in order. If a write were judged before the read that gave it its
+    /// context, stale reads of its key could go unnoticed for the rest of the run.
     fn read(&mut self, folder: &Path) -> Option<Duration> {
         let mut chunk = vec![0; CHUNK_BYTES];
         let behind = self.behind();
@@ -235,7 +235,8 @@ impl HistoryFiles {
         overdue.chain(behind).chain(self.behind()).min()
     }
 
-    /// The earliest time reached among the files that have unread data; `None` if no file has any.
+    /// Among the files that still have unread data, the earliest run time up to which one has been read; `None` if no file has unread
+    /// data.
     fn behind(&self) -> Option<Duration> {
         let unread = (0..FILES.len()).filter(|index| self.has_more[*index]);
         unread.map(|index| self.tail.reached(index)).min()

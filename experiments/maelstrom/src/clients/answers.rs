@@ -147,7 +147,7 @@ impl Clients<'_> {
     }
 
     /// Handles a message from a node to a client or to itself that answers no request. If it looks like a misaddressed reply to an open
-    /// request, raises a suspicion.
+    /// request, it is recorded in `suspicions`, and fails the test unless a proper reply follows.
     pub(crate) fn suspect(
         &mut self,
         now: Duration,
@@ -179,7 +179,8 @@ impl Clients<'_> {
         }
     }
 
-    /// Gives up a request, unless it was answered. Reports silence if the nodes seem not to handle its type at all.
+    /// Handles the timeout of a request, unless the request was answered. Emits `ClientAction::Silence` if the nodes seem not to handle
+    /// this type of request at all.
     pub(super) fn time_out(&mut self, client: usize, operation: usize) {
         let client_state = &mut self.clients[client];
         if client_state.open != Some(operation) {

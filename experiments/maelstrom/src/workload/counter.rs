@@ -44,8 +44,8 @@ impl Counter {
         }
     }
 
-    /// For each read, the length of the longest prefix of the acknowledged adds that it can have seen. A sum does not say which adds are in
-    /// it, so this is an upper bound.
+    /// For each read, the largest number n for which the read may have seen the first n acknowledged adds. A sum does not say which adds
+    /// are in it, so this is an upper bound.
     fn horizons(&self, history: &[Operation]) -> Vec<usize> {
         let widen = |(low, high): (i64, i64), delta: i64| (low + delta.min(0), high + delta.max(0));
         // Running sums of the negative and of the positive deltas, with an entry for each prefix of `deltas`.
@@ -82,7 +82,8 @@ impl Counter {
         self.reads.iter().map(horizon).collect()
     }
 
-    /// The last read of the load that can have been up to date, and the first few adds that it did not see. Lasting damage came after that read.
+    /// Returns the id of the last read during the load that may have been up to date, and the ids of the first few adds that this read
+    /// did not see. Whatever left the counter wrong for good must have happened after that read.
     fn last_fresh_read(&self, history: &[Operation]) -> (Option<usize>, Vec<usize>) {
         let horizons = self.horizons(history);
         let is_fresh = |(id, horizon): &(usize, usize)| {

@@ -159,8 +159,8 @@ impl Kafka {
         Ok((!commits.is_empty()).then(|| json!({ "offsets": commits, "type": "commit_offsets" })))
     }
 
-    /// Checks that no listed offset skips a message that was never committed. As in Maelstrom, the client then polls each key from where it
-    /// was, or from 0.
+    /// Handles the reply to `list_committed_offsets`. Fails if a client that began at a listed offset would skip a message that no client
+    /// has committed. As in Maelstrom, the client then goes on polling each key from its previous offset, or from 0.
     fn on_committed_offsets(
         &mut self,
         operation: &Operation,
@@ -356,7 +356,7 @@ impl Workload for Kafka {
         true
     }
 
-    /// A new client polls every key from its beginning to its end.
+    /// The worker's next step in the final reads: it first reconnects, and then polls every key from its beginning to its end.
     fn final_step(&mut self, worker: usize) -> Option<ClientStep> {
         let consumer = &mut self.consumers[worker];
         consumer.final_steps += 1;

@@ -216,7 +216,8 @@ fn verdict(operations: &[RecordedOperation], initial: &Value) -> Verdict {
     report.expect("the model has all three functions").valid
 }
 
-/// Shrinks the history of a key that is not linearizable to a few operations that no order explains, whatever the others did.
+/// Builds the violation for a key whose history is not linearizable. It shrinks that history to a few operations that have no valid
+/// order, whatever the remaining operations did.
 fn explain(
     key: u64,
     operations_of_key: Vec<RecordedOperation>,

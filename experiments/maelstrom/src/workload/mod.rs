@@ -127,7 +127,7 @@ pub(crate) trait Workload {
         TIMEOUT
     }
 
-    /// How long nodes may take to answer their first request of a type.
+    /// How long the nodes may leave a type of request unanswered at the start of the load, before that counts as not handling it at all.
     fn patience(&self) -> Duration {
         self.timeout()
     }
@@ -183,8 +183,8 @@ fn items(list: &Value) -> Option<&[Value]> {
     }
 }
 
-/// Ends a sentence about a value that no client sent. If the value is another spelling of a number that was sent, like `"1"` or `1.0`, the
-/// ending names that number.
+/// The end of an error message about a value that no client sent. It is a full stop, unless the value is another spelling of a number
+/// that was sent, like `"1"` or `1.0`. It then also names that number.
 fn sentence_ending(value: &Value, was_sent: impl Fn(u64) -> bool) -> String {
     let number = value.as_f64().or_else(|| value.as_str()?.parse().ok());
     let number = number
@@ -197,7 +197,8 @@ fn sentence_ending(value: &Value, was_sent: impl Fn(u64) -> bool) -> String {
     )
 }
 
-/// `Right` if every node has served a final read. Otherwise the history cannot be judged, and the result names the first node that has not.
+/// Checks that every node has served a final read. If one has not, the history cannot be judged, and the result names the first such
+/// node.
 fn check_final_reads_served(history: &[Operation], nodes: &[String]) -> CheckResult {
     let finals = |node: usize| {
         history

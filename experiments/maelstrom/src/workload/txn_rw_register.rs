@@ -36,7 +36,8 @@ struct Transactions {
     reads: Vec<ExternalRead>,
     /// Whether any transaction has read a write that was sent to another node; `None` if clients use only one node.
     is_replicated: Option<bool>,
-    /// What reads return for a key without a value, if that is not null.
+    /// The value, `0` or the string `"null"`, that the nodes have returned for a key without a value, although the protocol asks for
+    /// null. `None` if they never did.
     missing_as: Option<String>,
     /// The result of each step of each transaction that succeeded: what it read or wrote.
     results: BTreeMap<usize, Vec<Option<u64>>>,

@@ -30,7 +30,7 @@ impl StrategyOptions for Options {}
 
 #[derive(Serialize, Deserialize)]
 enum Message {
-    /// All keys of the primary, after its incarnation and the round in which it sent them.
+    /// A copy of all keys of the primary. The first field is the primary's incarnation and the round in which it sent the copy.
     Copy((u32, u64), Vec<(Bytes, Vec<Version<()>>)>),
 }
 

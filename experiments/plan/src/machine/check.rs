@@ -210,7 +210,8 @@ fn check_amounts(fault: &MachineFault, table: &Path) -> Vec<PlanError> {
     }
 }
 
-/// The error for the fault with which the plan reaches the limit on injections.
+/// The error for a plan whose machine faults strike too often in total. `fault` is the fault that brings the total up to
+/// `MAX_INJECTIONS`.
 fn too_many_injections_error(fault: &MachineFault, table: &Path) -> PlanError {
     let Some(every) = fault.every else {
         let reason = format!(

@@ -198,5 +198,5 @@ fn site_error(path: &Path, name: &str, reason: &str, spec: &NetworkSpec) -> Plan
 const RANDOM_TARGETS: [&str; 6] = ["any", "any-two", "minority", "some", "all", "a-coordinator"];
 /// The limit on the links that one link with sites expands to, because the network compares each new lane with all of them.
 const MAX_LINKS: usize = 10_000;
-/// The most sites and nodes in the default name of a fault.
+/// The largest number of sites and nodes that the default name of a fault lists.
 const MAX_LISTED_NAMES: usize = 3;

@@ -13,7 +13,8 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 /// Zipfian popularity, spread over all records.
 pub struct ScrambledZipfian {
     ranks: Zipfian,
-    /// Ranks are hashed onto this many records. Some of them may not exist yet.
+    /// The number of record numbers onto which ranks are hashed. It doubles when the records outgrow it, so some of these records may not
+    /// exist yet.
     space: u64,
 }
 
@@ -50,7 +51,8 @@ impl Popularity for ScrambledZipfian {
 const ITEMS: u64 = 10_000_000_000;
 /// The sum of the items' weights, from YCSB.
 const ZETA: f64 = 26.469_028_201_783_02;
-/// The limit on draws for a record that exists. About half of all draws succeed or more, so the limit is practically never reached.
+/// How many times a record is drawn at most in order to find one that exists. At least about half of all draws find one, so the limit is
+/// practically never reached.
 const MAX_DRAWS: u32 = 64;
 
 #[cfg(test)]

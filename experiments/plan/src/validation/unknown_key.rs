@@ -86,7 +86,6 @@ impl SchemaValidator<'_> {
     }
 }
 
-/// Names that other stores use for a setting, each with the path of that setting in a plan.
 /// True if `path` is one table of the top-level list with this name, like `network[0]`.
 fn is_item_of(path: &Path, list: &str) -> bool {
     matches!(path.steps(), [PathSegment::Key(name), PathSegment::Index(_)] if name == list)
@@ -99,6 +98,7 @@ fn is_fault_key(key: &str) -> bool {
         || MemberChange::KINDS.contains(&key)
 }
 
+/// Names that other stores use for a setting, each with the path of that setting in a plan.
 const KEYS_OF_OTHER_STORES: [(&str, &str); 6] = [
     ("replicas", "replication.n"),
     ("replication_factor", "replication.n"),

@@ -24,7 +24,8 @@ struct Seeds {
 pub(super) struct SweepSeeds {
     /// The seeds that every cell runs with first.
     pub(super) initial: Vec<u64>,
-    /// The most seeds that a cell can get. A precision may add seeds to the initial ones.
+    /// The most seeds that a cell can get. If `vary.seed` asks for a `precision`, the sweep adds seeds to the initial ones, up to this
+    /// count.
     pub(super) max_count: usize,
 }
 

@@ -30,7 +30,7 @@ pub struct OperationMix {
 pub struct OperationShares {
     /// The share of operations that read a record.
     pub read: f64,
-    /// The share of operations that write a record, as `client.update` says.
+    /// The share of operations that write a record. The plan's `client.update` decides which context the write carries.
     pub update: f64,
     /// The share of operations that write a new record.
     pub insert: f64,
@@ -38,7 +38,7 @@ pub struct OperationShares {
     pub scan: f64,
     /// The share of operations that read a record and then write it.
     pub read_modify_write: f64,
-    /// The share of operations that delete a record, as `client.update` says.
+    /// The share of operations that delete a record. The plan's `client.update` decides which context the delete carries.
     pub delete: f64,
 }
 

@@ -61,7 +61,8 @@ pub trait Workload: Send {
         None
     }
 
-    /// How long before the measured operation an arrival starts, to write the key's first value. Zero except for visibility probes.
+    /// The time from the write of a key's first value to the operation that is measured. Zero except for visibility probes, which write
+    /// each key before they overwrite it.
     fn lead(&self) -> Duration {
         Duration::ZERO
     }
@@ -122,9 +123,9 @@ pub enum ObjectKind {
 pub enum PlannedOperation {
     /// Read a key.
     Read(Bytes),
-    /// Write a key, as `client.update` says.
+    /// Write a key. The plan's `client.update` decides which context the write carries.
     Update(Bytes),
-    /// Delete a key, as `client.update` says.
+    /// Delete a key. The plan's `client.update` decides which context the delete carries.
     Delete(Bytes),
     /// Read a key, then write it with the context of the read.
     ReadModifyWrite(Bytes),
@@ -159,7 +160,7 @@ pub enum ConditionalWrite {
 }
 
 impl ConditionalWrite {
-    /// The kind of operation as which the history records this write.
+    /// The kind of operation that the history records for this write: a delete for `Take`, and otherwise a put.
     #[must_use]
     pub fn kind(self) -> OperationKind {
         match self {

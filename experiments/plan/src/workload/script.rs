@@ -207,7 +207,7 @@ impl Script {
         })
     }
 
-    /// When a step is done for the last time.
+    /// The time by which the last repetition of `step` is due for every key.
     #[must_use]
     pub fn end_of(&self, step: &Step) -> Duration {
         step.at.0 + step.every.0 * step.times.saturating_sub(1) + self.over.0

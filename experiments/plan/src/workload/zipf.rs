@@ -52,7 +52,7 @@ struct ZipfOptions {
     value_bytes: LengthDistribution,
 }
 
-/// YCSB's constant.
+/// The default exponent s, which is the one that YCSB uses.
 fn default_exponent() -> f64 {
     0.99
 }

@@ -201,7 +201,7 @@ impl ClientPrograms {
         }
     }
 
-    /// Why [`Self::set_up`] has not returned.
+    /// What [`Self::set_up`] is still waiting for, as the text of the error in case it times out.
     pub(crate) fn awaited(&self) -> String {
         self.awaited
             .lock()

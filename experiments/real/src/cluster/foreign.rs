@@ -99,7 +99,8 @@ impl ForeignServers {
         self.shared.as_ref()
     }
 
-    /// The orders that turn a process into the server for this slot, on this machine.
+    /// Creates the data folder of the server that `slot` describes. Returns the role that makes a child process execute that server,
+    /// with the emulated disk and clock of `machine`.
     fn orders(&self, slot: &ServerSlot, machine: &ServerMachine) -> anyhow::Result<ChildRole> {
         fs::create_dir_all(&slot.data)?;
         let command = machine.launch(self.system.command(&self.program, slot)?)?;
@@ -373,7 +374,8 @@ impl Cluster {
         hint.unwrap_or_default().to_owned() + &last_words(&self.log(id))
     }
 
-    /// The orders for a foreign server.
+    /// The role that makes a child process execute the foreign server `id`, listening at `address`. Fails if the nodes are Tidemark's
+    /// own.
     pub(super) fn program(&self, id: NodeId, address: SocketAddr) -> anyhow::Result<ChildRole> {
         let foreign = self
             .foreign

@@ -60,7 +60,8 @@ impl NetworkBackend {
         Namespaces::make(&plan.spec().participants).map(Self::Namespaces)
     }
 
-    /// Has the switch report fates to `note`. The proxy reports to the observer itself.
+    /// Makes the switch report the fate of each message to `note`, up to the level of detail `keep`. Does nothing for the proxy, which
+    /// reports to the observer itself.
     pub(super) fn report_to(&self, keep: DetailLevel, note: &EventSink) {
         if let Self::Namespaces(namespaces) = self {
             namespaces.switch.report_to(FateJournal {

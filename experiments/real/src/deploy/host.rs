@@ -198,7 +198,7 @@ impl Host {
 }
 
 impl RemoteNode {
-    /// Sends an order. Fails if the node has ended.
+    /// Sends a command to the node. Fails if the node has ended.
     pub(crate) fn order(&self, order: NodeCommand) -> anyhow::Result<()> {
         if let NodeCommand::Start(start) = &order {
             let observer = start

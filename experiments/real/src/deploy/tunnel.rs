@@ -77,7 +77,8 @@ impl TlsKeys {
         })
     }
 
-    /// Opens a tunnel, and returns it with the agent's answer.
+    /// Opens a tunnel to the agent at `address`, and sends the token and `request`. Returns the tunnel with the agent's answer, which
+    /// for `HasData` says whether the node has data.
     pub(super) async fn dial(
         &self,
         address: &str,
@@ -101,7 +102,8 @@ impl TlsKeys {
             .context("no answer in time")?
     }
 
-    /// Returns a tunnel and its purpose, if the caller has the token. The agent must then [`answer`].
+    /// Accepts a tunnel on the agent's side, and returns it with the caller's request. Fails unless the caller sends the right token.
+    /// The agent must then reply with [`answer`].
     pub(super) async fn accept(
         &self,
         stream: TcpStream,

@@ -18,12 +18,13 @@ use std::process::{Command, Stdio};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::scratch::ScratchFolder;
 
-/// The launcher's orders.
+/// The settings of a launcher: which server to run, and what to mount for it.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Launch {
     /// The server's command. If it is empty, the launcher only tests whether the mounts can be made.
     pub(super) command: Vec<String>,
-    /// The data folder. The runner listens beside it, at [`socket`].
+    /// The data folder to mount FUSE over; `None` if the disk is not emulated. The runner waits for the FUSE connection beside that
+    /// folder, at [`socket`].
     pub(super) disk: Option<PathBuf>,
     pub(super) has_faketime: bool,
 }

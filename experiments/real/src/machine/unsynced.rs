@@ -19,7 +19,7 @@ pub(super) struct UnsyncedFiles {
     by_inode: BTreeMap<u64, SyncedState>,
 }
 
-/// The state of a file at its last sync, as far as it has changed since.
+/// What is needed to restore a file to its state at its last sync: its length then, and the old contents of the changed pages.
 struct SyncedState {
     file: Arc<File>,
     length: u64,

@@ -21,7 +21,7 @@ pub struct InitReply {
     pub has_lockstep: bool,
 }
 
-/// Starts the nodes for a trial, and returns what the first one to answer `init` says about itself.
+/// Starts the nodes briefly, only to send them `init`. Returns what the first node to answer says about itself.
 pub fn introduce(
     command: &[String],
     nodes: &[NodeId],

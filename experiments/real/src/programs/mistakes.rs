@@ -66,7 +66,7 @@ impl MalformedReplies {
     }
 }
 
-/// Whether a body is meant as the answer to a request of this type.
+/// True if `body` looks like an answer to a request of the type `kind`: its type is `error`, or `kind` followed by `_ok`.
 #[must_use]
 pub fn is_meant_for(kind: &str, body: &Value) -> bool {
     let answer = text(body, "type");

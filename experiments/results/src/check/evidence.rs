@@ -48,7 +48,8 @@ pub(super) fn could_be_stale(history: &ParsedHistory) -> bool {
     })
 }
 
-/// The number of reads that count as concurrent with another process's write, which ended just as they began.
+/// Counts the reads that began at exactly the time at which another process's write of the same key ended. Such a read counts as
+/// concurrent with that write. The count is 0 for every format but `jsonl`.
 pub(super) fn tied_reads(history: &ParsedHistory, format: &Format) -> u64 {
     // In Jepsen's formats, the order of the lines breaks every tie. The times of a run are exact.
     if format.name != "jsonl" {

@@ -9,7 +9,7 @@ use tidemark_core::event::Outcome;
 use tidemark_metrics::figures::SummaryRow;
 
 impl CheckResult {
-    /// The verdict, and the scores of every key: `gamma_ns`, `delta_ns` and `k` are null if there are none.
+    /// The result as JSON: the verdict, and the scores of every key. `gamma_ns`, `delta_ns` and `k` are null for a key without scores.
     #[must_use]
     pub fn json(&self) -> Json {
         let keys = self.report.keys.iter();

@@ -16,7 +16,7 @@ use tidemark_sweep::precision::Tolerance;
 use tidemark_sweep::{Difference, words};
 use tidemark_verdict::{Chances, Claim, NotJudgedReason, ReasonKind, Status};
 
-/// A change that fails a comparison.
+/// A limit on how much a figure may change from the first result to another. A change beyond it fails the comparison.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RegressionLimit {
     text: String,
@@ -42,7 +42,7 @@ pub(super) struct Side<'a> {
     pub(super) missing: MissingEvidence<'a>,
 }
 
-/// A limit beside the change that was measured.
+/// The result of checking one limit against one measured change.
 pub struct LimitResult<'a> {
     limit: &'a RegressionLimit,
     title: &'a str,
@@ -75,7 +75,8 @@ impl RegressionLimit {
         })
     }
 
-    /// Says that the limit probably points the wrong way, if only an improvement or too small a worsening would break it.
+    /// Returns a warning if the limit probably points the wrong way, as `availability > +1pt` does: only an improvement, or too small a
+    /// worsening, would break it.
     #[doc(hidden)]
     #[must_use]
     pub fn warning(&self) -> Option<String> {
@@ -154,7 +155,8 @@ impl RegressionLimit {
         }
     }
 
-    /// Why a limit that the observed figures keep may be broken all the same. `None` if the missing observations cannot break it.
+    /// The reason why the limit cannot be judged although the observed figures are within it: observations are missing, and they could
+    /// break the limit. `None` if the missing observations cannot break it.
     fn doubt(
         &self,
         change: &Difference,
@@ -197,7 +199,8 @@ impl RegressionLimit {
         side.missing.first_reason()
     }
 
-    /// The estimate that the bound applies to, and that bound.
+    /// Returns the estimate to compare with the limit (the difference or the ratio of the two figures), and the bound to compare it
+    /// with.
     fn compared<'a>(&self, change: &'a Difference) -> (&'a Estimate, f64) {
         match (self.bound, &change.ratio) {
             (LimitKind::Difference(bound), _) => (&change.difference, bound),
@@ -302,7 +305,7 @@ fn map_ends(estimate: &mut Estimate, change: impl Fn(f64) -> f64) {
     }
 }
 
-/// Why a limit is not judged on a figure that a result lacks.
+/// The reason to give for not judging a limit if a result has no value for its figure.
 pub(super) fn no_value() -> NotJudgedReason {
     let remedy =
         "check that both plans have the operations, the phase and the events that it needs";

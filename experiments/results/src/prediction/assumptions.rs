@@ -312,5 +312,5 @@ const DELAY_RULES: [&str; 5] = ["latency", "round-trip", "reorder", REGIONS, WAV
 const REGIONS: &str = "regions";
 const WAVE: &str = "wave";
 pub(super) const PROBE: &str = "visibility-probe";
-/// A share of requests below this shows in no figure.
+/// The share of requests that may time out without breaking an assumption of the model. So small a share shows in no figure.
 const NEGLIGIBLE_SHARE: f64 = 1e-4;

@@ -168,8 +168,8 @@ impl RunFolder {
     }
 }
 
-/// The operations that returned during a run. A replay would go on past the point where the run was interrupted, so only as many are
-/// taken as `figures` counts.
+/// The operations that returned during a run. The iterator stops after the number of operations that `figures` counts, because the
+/// replay of an interrupted run would go on past the interruption.
 fn returned(
     events: RunEvents,
     figures: &Figures,

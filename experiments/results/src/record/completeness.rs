@@ -60,8 +60,8 @@ impl SweepFolder {
         folder.sample(&run).ok()
     }
 
-    /// For each cell, a verdict with the incidents of its runs and no claims yet. The opportunities that claims had to break are read
-    /// only if `has_claims` is true.
+    /// For each cell, a verdict with the incidents of its runs and no claims yet. Only if `has_claims` is true does it also have the
+    /// coverage of the runs: how many opportunities there were for a claim to break.
     pub(crate) fn blank_verdicts(
         &self,
         record: &SweepManifest,

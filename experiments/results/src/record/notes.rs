@@ -73,7 +73,7 @@ pub fn unrecorded<'a>(
     })
 }
 
-/// Whether quorums overlap, and wall clocks decide which write wins.
+/// True if the plan relies on wall clocks for consistency: R + W > N, and wall clocks decide which write wins.
 fn trusts_clocks(plan: &Plan) -> bool {
     let clock = plan.versioning.options.get("clock");
     plan.versioning.kind == "last-write"
@@ -106,5 +106,6 @@ const CLOCKS_NOTE: &str =
     "With “last-write”, quorum reads are fresh only while clocks are synchronised.";
 const TOKEN_NOTE: &str =
     "A session's extra bytes are mostly its token, which lists every key that the client has used.";
-/// A rule for fewer messages than this share shapes the tails, but hardly the medians.
+/// A latency rule counts as rare if it applies to less than this share of messages. It then changes the tails of latencies, but
+/// hardly the medians.
 const RARE: f64 = 0.25;

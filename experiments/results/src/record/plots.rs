@@ -16,8 +16,9 @@ pub fn sweep_plots(figures: &SweepFigures, samples: &RunsByCell, plan_toml: &str
 }
 
 impl SweepFolder {
-    /// Draws the plot that `asked` describes. Options that it leaves open come from the report's plot of that name, or from the plan's
-    /// first plot if it names nothing to show. The outer error is for unreadable files, the inner one for invalid options.
+    /// Draws the plot that `asked` describes. If `asked` has a name, its unset options come from the report's plot of that name. If it
+    /// has no name and says nothing about what to show, they come from the plan's first plot. The outer error is for unreadable files,
+    /// the inner one for invalid options.
     pub fn plot(
         &self,
         record: &SweepManifest,

@@ -42,7 +42,7 @@ impl SweepFolder {
         })
     }
 
-    /// Names the lost writes of the first complete run of a cell that has any.
+    /// Describes the lost writes of one run of `cell`: the first complete run that lost any. Empty if no run did.
     fn first_losses(&self, sweep: &SweepFacts, cell: &str) -> anyhow::Result<Vec<String>> {
         for seed in &sweep.seeds {
             let folder = Self::run_path(cell, *seed);

@@ -46,7 +46,8 @@ impl StoredPromise {
 }
 
 impl RunFolder {
-    /// Adds the promises of the run to its verdict, if its plan asks for that. A simulated run is repeated for it.
+    /// Checks the store's promises and adds the results to the run's verdict, if the plan sets `check_promises`. A simulated run is
+    /// simulated again for this check.
     pub(super) fn verify(
         &self,
         record: &RunManifest,
@@ -94,7 +95,8 @@ impl RunFolder {
         self.write_verdict(&analysis.verdict)
     }
 
-    /// Checks the promises against the history, and writes the results. If any is broken, also writes a counterexample for the clearest.
+    /// Checks the promises against the history, and writes the results. If any promise is broken, also writes a counterexample for the
+    /// one that is easiest to explain.
     fn check_promises(&self, record: &RunManifest, analysis: &Analysis) -> anyhow::Result<()> {
         let events = || anyhow::Ok(EventReader::new(self.history(record)?)?);
         let claims = fuzz::claims(

@@ -16,7 +16,7 @@ use tidemark_sim::{EventCount, MessageFilter, Simulation};
 /// The events of a run, in order of time.
 pub type RunEvents = Box<dyn Iterator<Item = anyhow::Result<Event>>>;
 
-/// A simulated run that this version repeats exactly.
+/// A simulated run that this version of the program can simulate again with exactly the same events.
 pub struct Replay(RunContext);
 
 /// The content of `replay.json`.
@@ -141,7 +141,7 @@ impl EventBatches {
     }
 }
 
-/// Moves the events of one moment to `ready`, in the order that they have in the history's files.
+/// Sorts `moment`, whose events all have the same time, into the order of the history's files, and moves them to `ready`.
 fn flush_moment(moment: &mut Vec<Event>, ready: &mut VecDeque<Event>) {
     moment.sort_by_key(rank);
     ready.extend(moment.drain(..));

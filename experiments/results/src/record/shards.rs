@@ -27,7 +27,8 @@ pub struct ShardsFolder {
     pub record: ShardsManifest,
 }
 
-/// The content of `manifest.json` in a folder of shards. Like any result folder, that folder can be passed as a plan.
+/// The content of `manifest.json` in a folder of shards. Like any result folder, a folder of shards can be given to a command in
+/// place of a plan.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ShardsManifest {
     /// The plan's short name.
@@ -156,8 +157,8 @@ impl ShardsFolder {
         self.folder.write(JOB, id.unwrap_or_default())
     }
 
-    /// The path of the folder's own copy of this program, which is made on first use. A rebuild then does not change shards that are
-    /// waiting.
+    /// The path of the folder's own copy of this executable, which is made on first use. Shards run that copy, so rebuilding the
+    /// program does not affect shards that are still queued.
     pub fn program(&self) -> anyhow::Result<PathBuf> {
         let path = std::path::absolute(self.path().join("tidemark"))?;
         if !path.exists() {
@@ -192,7 +193,7 @@ impl ShardsFolder {
         Ok(())
     }
 
-    /// With the work split into `count` shards, those that are not complete or have a damaged run.
+    /// The shards that are incomplete or have a damaged run, if the work is split into `count` shards.
     pub fn missing(&self, count: u32) -> anyhow::Result<Vec<Shard>> {
         let complete = self.complete()?;
         let folder = SweepFolder::of(self);
@@ -301,7 +302,7 @@ impl ShardsFolder {
 }
 
 impl ShardsManifest {
-    /// The path of the folder, relative to that of all results.
+    /// The path of the shards' folder, relative to the folder of all results.
     #[must_use]
     pub fn place(&self) -> PathBuf {
         let above = match self.work {

@@ -105,7 +105,8 @@ impl SweepFolder {
         Self(RunFolder::at(shards.path().to_owned()))
     }
 
-    /// Copies a run from another folder of the same sweep. `replay` gives the command that repeats the run in a folder.
+    /// Copies a run into this folder from `from`, another folder of the same sweep. `replay` takes the run's new path, and returns the
+    /// command that repeats the run.
     pub fn take_run(
         &self,
         from: &Self,

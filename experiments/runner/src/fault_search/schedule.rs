@@ -238,7 +238,7 @@ const fn family(
     }
 }
 
-/// A schedule has at most one draw of faults for each such stretch of the run.
+/// A schedule has at most one draw of faults per this many milliseconds of the run.
 const MS_PER_FAULT: u64 = 1_000;
 const MAX_FAULTS: u64 = 12;
 const MAX_DRAWS: usize = 100;

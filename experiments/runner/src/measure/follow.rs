@@ -252,8 +252,8 @@ impl LagFollower {
         servers.primaries.push(primary);
     }
 
-    /// In a read-only measurement, explains why the application's writes cannot tell the lag; `None` if they can. `followed` is their
-    /// number.
+    /// In a read-only measurement, explains why the lag cannot be derived from the application's writes; `None` if it can. `followed`
+    /// is the number of writes that were followed.
     fn primary_problem(&self, primary: &Server, followed: u64) -> Option<ReplicaProblem> {
         let (kind, words) = if self.shared.is_demoted.load(Ordering::Relaxed) {
             (

@@ -283,7 +283,8 @@ impl ReplicaLagTracker {
     }
 }
 
-/// How long to wait between two reads for a heartbeat of this age. It bounds the error of the lag, and the load.
+/// How long to wait between two reads that look for a heartbeat of this age. The pause bounds both the error of the measured lag
+/// and the load on the server.
 pub(super) fn pause(age: Duration) -> Duration {
     if age < MIN_PAUSE_AGE {
         Duration::ZERO
@@ -297,7 +298,8 @@ fn lag_time(time: Duration, is_lower_bound: bool) -> LagTime {
     LagTime { ms, is_lower_bound }
 }
 
-/// A younger heartbeat is read again without a pause, because timers are too coarse for a shorter one.
+/// A heartbeat younger than this is read again without a pause, because timers are too coarse for the short pause that it would
+/// get.
 const MIN_PAUSE_AGE: Duration = Duration::from_millis(1);
 /// A write that the first read returns within this time has no lag.
 const NEGLIGIBLE_LAG: Duration = Duration::from_millis(5);

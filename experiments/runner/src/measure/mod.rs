@@ -39,7 +39,7 @@ pub struct Measurement {
     pub length: Span,
     /// Probes per second, each with two writes and a read.
     pub rate: f64,
-    /// The greatest age of a write at which it is read.
+    /// The longest time that a probe waits between its write and its read.
     pub ages: Span,
     /// Requirements for figures.
     pub goals: Vec<Goal>,

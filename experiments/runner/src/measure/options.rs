@@ -199,5 +199,6 @@ const PLAN: &str = include_str!("plan.toml");
 /// The time before the measured time, as in `plan.toml`.
 const WARMUP: Duration = Duration::from_secs(1);
 const DEFAULT_WAIT: Duration = Duration::from_secs(600);
-/// A rate above this does not shorten the pause between queries for the primary's position.
+/// The highest rate per second that counts for polling the primary's position. A higher `rate` does not make the polls more
+/// frequent.
 const MAX_POLL_RATE: f64 = 100.0;

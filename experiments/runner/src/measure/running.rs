@@ -21,7 +21,7 @@ use tokio::runtime::Runtime;
 /// The servers of a measurement, after they have passed the checks. Dropping this value removes what was written to them.
 pub(super) struct CheckedServers {
     pub(super) runtime: Runtime,
-    /// Probes go to the first shard, and heartbeats to all.
+    /// The primary and the replicas of each shard of the store. Probes go to the first shard, and heartbeats to all.
     pub(super) shards: Vec<Arc<dyn MonitoredCluster>>,
     /// The stop flag that Ctrl-C sets. The handler is installed before the first write.
     pub(super) progress: Arc<Progress>,

@@ -40,7 +40,7 @@ pub(super) struct RepeatedMeasurement<'a> {
     period: Option<Duration>,
     budget: Arc<WriteBudget>,
     table_mark: MeasurementName,
-    /// The last repetition that has written. Its table is still there.
+    /// The servers of the latest repetition that wrote to them. The measurement's table is still on these servers.
     last: Option<CheckedServers>,
     /// The folders of the results so far, the oldest first.
     folders: VecDeque<PathBuf>,

@@ -24,7 +24,8 @@ pub fn observe(path: &Path, (format, verbosity): (OutputFormat, Verbosity)) -> a
     conclude(&folder, &record, OnlineResults::default(), format)
 }
 
-/// Judges a stored sweep by other `goals`, or reports other figures of it, and prints the result. It changes no file.
+/// Judges a stored sweep by `goals` in place of its own, or shows the figures in `report` in place of its own, and prints the
+/// result. No file is changed.
 pub fn judge(
     path: &Path,
     goals: &[Goal],

@@ -23,8 +23,8 @@ pub fn stopped_by_ctrlc() -> anyhow::Result<Arc<Progress>> {
     Ok(progress)
 }
 
-/// Calls `stop` at the first Ctrl-C, or when the terminal closes. Another one, at least a second later, ends the process at once:
-/// `timeout` signals both a process and its group, which is a single request to stop.
+/// Calls `stop` at the first Ctrl-C, or when the terminal closes. A second signal ends the process at once, if it comes at least a
+/// second later. Closer signals count as one, because the `timeout` command signals both a process and its group.
 pub fn ctrlc(stop: impl Fn() + Send + 'static) -> anyhow::Result<()> {
     listeners()?.callbacks.push(Box::new(stop));
     Ok(())

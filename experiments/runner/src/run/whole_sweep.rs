@@ -54,7 +54,8 @@ pub(super) fn run(
     complete(request, sweep, created.class(ErrorClass::File)?, length)
 }
 
-/// The manifest of the sweep. If `single` says that even single runs keep no history, its runs keep none either.
+/// Builds the manifest of the sweep. `single` says whether single runs keep their history; if they do not, neither do the sweep's
+/// runs.
 fn manifest(
     request: &RunOptions,
     backends: &[String],

@@ -412,8 +412,8 @@ const CLAIMS: &[Claim] = &[
         evidence: ClaimRuns::Plan("partial-partitions", changes_leader_less_often),
     },
 ];
-/// A workload whose writes do not read first. A client whose read fails does not write, so read-modify-writes would spare a store the
-/// writes that reach only a minority.
+/// The plan override for a workload whose writes do not read first. A client whose read fails does not write, so with
+/// read-modify-writes a store would never be tested with writes that can reach only a minority of nodes.
 const PLAIN_WRITES: &str =
     "workload={ kind = 'zipf', keys = 100, exponent = 0.99, reads = 0.5, value_bytes = 100 }";
 /// Figures that are 0 in a linearizable store, each with what it counts.
@@ -425,7 +425,8 @@ const VIOLATIONS: [(&str, &str); 3] = [
 const WRITES: &str = "writes_available";
 const GOODPUT: &str = "goodput";
 const CHANGES: &str = "leader_changes_per_minute";
-/// The share of writes that must succeed. The rest allows for an election.
+/// The share of writes that must succeed for a store to count as surviving the loss of nodes. The other writes may fail during an
+/// election.
 const MIN_WRITE_AVAILABILITY: f64 = 0.9;
 
 #[cfg(test)]

@@ -163,7 +163,8 @@ impl Job {
     }
 }
 
-/// The number of shards for `total` runs that take `seconds` on the cores of one shard.
+/// Chooses how many shards to split `total` runs into. `seconds` is the time that all runs together would take on the cores of one
+/// shard.
 pub fn shards_for(total: u64, seconds: f64) -> u32 {
     let shards = (seconds / SHORTEST_SHARD.as_secs_f64()) as u64;
     shards.min(total).clamp(1, MAX_SHARDS) as u32

@@ -195,7 +195,8 @@ fn split_option(option: &str) -> (&str, &str) {
     option.split_at(end.map_or(option.len(), |end| end + 1))
 }
 
-/// Whether a value needs no quotes, or has them already. Apostrophes within it are text.
+/// True if sbatch reads `value` as one word as it stands, because it needs no quotes or already has them. An apostrophe within the
+/// value counts as an ordinary character.
 fn is_one_word(value: &str) -> bool {
     match shlex::split(value).as_deref() {
         Some([_]) if value.trim().starts_with(['"', '\'']) => true,

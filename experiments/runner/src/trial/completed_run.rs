@@ -24,7 +24,7 @@ pub(super) struct CompletedRun {
     pub(super) recording: Recording,
     /// The node that each operation was sent to, by the operation's name.
     asked: BTreeMap<String, NodeId>,
-    /// For each key, the write that each node returned at the end: [`OperationId::NONE`] if it gave no answer.
+    /// For each key, the write that each node returned at the end of the run. It is [`OperationId::NONE`] if the node gave no answer.
     pub(super) final_reads: BTreeMap<String, BTreeMap<NodeId, Option<OperationId>>>,
     pub(super) crashes: Vec<Crash>,
     /// The faults of the network.
@@ -108,7 +108,7 @@ impl CompletedRun {
         self.asked.get(operation.name.as_deref()?).copied()
     }
 
-    /// The write whose value an operation wrote or returned.
+    /// For a read, the write whose value it returned; `None` if there is no such write. For any other operation, the operation itself.
     pub(super) fn write_behind<'a>(
         &'a self,
         operation: &'a RecordedOperation,

@@ -128,8 +128,8 @@ impl PromiseTest {
         )
     }
 
-    /// The promises to test: those that the user named, or else those that the program has `claimed`. A program that claims none is
-    /// tested for the strongest, and every program for availability.
+    /// The promises to test. If the user named any, exactly those. Otherwise they are the ones that the program has `claimed` (or the
+    /// strongest promise, if it claims none), plus availability.
     fn promises(&self, mut claimed: Vec<String>) -> anyhow::Result<Vec<&'static Promise>> {
         if claimed.is_empty() {
             claimed.push(PROMISES[0].name.to_owned());

@@ -96,7 +96,7 @@ impl Promise {
         format!("{} ({})", self.name, self.about)
     }
 
-    /// Checks the promise in a run. Unless it is broken, it is undecided if too few operations succeeded.
+    /// Checks the promise in a run. If no violation is found but too few operations succeeded, the result is undecided.
     pub(super) fn judge(&self, run: &CompletedRun) -> anyhow::Result<Finding> {
         let whole = &run.figures.whole;
         let finding = (self.judge)(run)?;
@@ -240,8 +240,9 @@ impl CompletedRun {
         }
     }
 
-    /// Looks for a loss that a later write has hidden: after a crash, a node that had a write returns an older state, and no node ever
-    /// returns that write again. Another node may still have had it, unless all of them returned an older state.
+    /// Looks for a lost write that the final reads cannot show, because a later write has replaced it. The sign is that after a crash,
+    /// a node that had the write returns an older state, and no node ever returns that write again. The loss is certain only if all
+    /// nodes returned an older state, since otherwise another node may still have had the write.
     fn overwritten_loss(&self) -> Finding {
         let succeeded = || {
             self.recording
@@ -438,11 +439,13 @@ fn client(operation: &RecordedOperation) -> Option<&str> {
 
 /// The name of the promise that every program is tested for, unless the user names the promises.
 pub(super) const AVAILABLE: &str = "available";
-/// The final read of a node that gave no answer.
+/// The value in `final_reads` for a node that gave no answer.
 const UNANSWERED: Option<OperationId> = Some(OperationId::NONE);
-/// The share of operations that must succeed without faults. A leader that serves only its own clients is above it.
+/// The share of operations that must succeed in a run without faults. It is low enough that a store passes in which only the leader
+/// serves, and only its own clients.
 const MIN_AVAILABILITY_WHEN_CALM: f64 = 0.15;
-/// A store has failed if it serves only reads for this long. It is longer than a fault of the test and an election together.
+/// A store counts as unavailable if it serves reads but no writes for this long. This is longer than one of the test's faults plus
+/// an election.
 const READ_ONLY_FOR: Duration = Duration::from_secs(7);
 /// If a smaller share of its operations succeeded, a run is not judged.
 const MIN_AVAILABILITY_TO_JUDGE: f64 = 0.05;

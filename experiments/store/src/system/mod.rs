@@ -24,7 +24,7 @@ use tidemark_replica::config::StrategyChoice;
 
 /// A store that is not Tidemark's own: what a plan can ask of it, and how to run it.
 pub struct ForeignStore {
-    /// Whether only n1 takes writes, unless gateways say otherwise.
+    /// True if only n1 takes writes. If the plan has gateways, they decide where writes go instead.
     pub has_primary: bool,
     /// Whether a write is acknowledged as soon as the primary has it.
     pub acknowledges_at_once: bool,
@@ -52,7 +52,8 @@ pub trait ForeignSystem: Send {
     fn folders(&self) -> Vec<PathBuf> {
         Vec::new()
     }
-    /// Which port of a server all other servers reach under one shared address; `None` if each gets an address of its own.
+    /// The port to use if all servers must dial the same address to reach a given server; `None` if each caller can be given its own
+    /// address for that server.
     fn shared_port(&self, has_gateways: bool) -> Option<SharedPort>;
     /// Prepares the data folder of a node's server, and returns the command that starts the server.
     fn command(&self, program: &Path, slot: &ServerSlot) -> anyhow::Result<Vec<String>>;
@@ -113,7 +114,8 @@ pub struct ServerSlot {
     pub peer_port: Option<u16>,
     /// An existing folder for the server's data.
     pub data: PathBuf,
-    /// The address to dial for each other node. If all dial the same address, this node's own is there too.
+    /// The address to dial for each other node. If all servers dial the same address to reach a given server, the map also has this
+    /// node's own address.
     pub links: BTreeMap<NodeId, String>,
 }
 

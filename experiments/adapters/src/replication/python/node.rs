@@ -123,8 +123,8 @@ impl PythonProtocol {
         self.interpreter.set_busy(false);
     }
 
-    /// Carries out one command from Python. Returns `None` if it is malformed, `Some(Some(result))` for a query, and otherwise
-    /// `Some(None)`.
+    /// Carries out one command from Python. Returns `None` if the command is malformed, `Some(Some(result))` if it is a query whose
+    /// result Python waits for, and `Some(None)` for any other command.
     fn carry_out(&mut self, node: &mut Node<'_>, command: Value) -> Option<Option<Value>> {
         let mut parts = value::items(command)?.into_iter();
         let name = parts.next()?;
@@ -199,7 +199,7 @@ impl Drop for PythonProtocol {
     }
 }
 
-/// Ends the node as a panic does, but without Rust's own message, which would point here.
+/// Stops the node by unwinding, as a panic does. It skips Rust's panic message, which would name this line and not the Python code.
 fn fail(node: &Node<'_>, reason: &str) -> ! {
     resume_unwind(Box::new(format!(
         "{} at {}: {reason}",

@@ -81,8 +81,8 @@ fn column(text: &str, name: &str) -> Result<RawColumn, TableError> {
     add_histogram(raw, name, buckets)
 }
 
-/// Converts the cumulative buckets of the histogram `name` into percentiles, and adds them to `raw`. The keys are the bits of the
-/// bounds.
+/// Converts the cumulative buckets of the histogram `name` into percentiles, and adds them to `raw`. Each key of `buckets` is a bucket's
+/// upper bound, as `f64::to_bits` gives it.
 fn add_histogram(
     mut raw: RawColumn,
     name: &str,
@@ -155,5 +155,5 @@ impl<'a> Sample<'a> {
     }
 }
 
-/// The tiny percentage assigned to a run of empty buckets, so that its two ends are different percentiles.
+/// The tiny percentage that is added across a sequence of empty buckets, so that its first and last bounds become different percentiles.
 const EMPTY_BUCKETS_PERCENT: f64 = 1e-9;

@@ -412,8 +412,8 @@ pub(super) const COLUMNS: [(&str, &str); 5] = [
     ("client", "client clientid"),
 ];
 
-/// The words that traces use for operations: the kind as which they are replayed, whether that simplifies them, and the words, separated
-/// by spaces.
+/// The words that traces use for operations. Each entry has the kind of operation to replay, true if the recorded operation did
+/// more than that kind does, and the words, separated by spaces.
 const WORDS: [(OperationKind, bool, &str); 4] = [
     (OperationKind::Get, false, "get gets read r"),
     (OperationKind::Put, false, "put set write w update insert"),

@@ -185,7 +185,7 @@ impl<'a, A> ProgramHost<'a, A> {
         self.now
     }
 
-    /// The real time that was lost because this machine did not let Tidemark, or a node that Tidemark waited for, run.
+    /// The total real time during which this machine stalled Tidemark, or stalled a node that Tidemark was waiting for.
     pub fn stalled(&mut self) -> Duration {
         self.tick();
         self.patience.stalled

@@ -98,7 +98,7 @@ impl<A> ProgramHost<'_, A> {
         self.nodes[index].is_ready
     }
 
-    /// How often a node has been started, and the id of its process if it is up.
+    /// The number of times that a node has been started, and the id of its process if it is up.
     #[must_use]
     pub fn process(&self, index: usize) -> (u32, Option<u32>) {
         let node = &self.nodes[index];

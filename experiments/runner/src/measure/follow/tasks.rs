@@ -15,8 +15,8 @@ impl FollowerState {
         beats[..beats.partition_point(|beat| beat.made < until)].to_vec()
     }
 
-    /// Writes heartbeats to the primary, one after another, or in a read-only measurement waits for the application's writes. The pauses
-    /// vary around `period`, so that heartbeats meet a periodic flush in every phase.
+    /// Writes heartbeats to the primary, one after another, or in a read-only measurement waits for the application's writes. The
+    /// pauses vary around `period`, so that heartbeats do not fall into step with a periodic flush of the store.
     pub(super) async fn write_heartbeats(self: Arc<Self>, period: Duration) {
         let is_read_only = self.store.survey().is_read_only;
         for number in 1_u64.. {
@@ -217,7 +217,8 @@ fn on_read(
     }
 }
 
-/// Behind a load balancer, the connections take turns. This many reads use each of them.
+/// The most reads in one round at an address with several servers. Behind a load balancer the connections take turns, and this many
+/// reads use each connection.
 const READS_PER_ROUND: usize = 12;
 /// The pause after a failed read, or a failed query for the primary's position.
 const RETRY_DELAY: Duration = Duration::from_millis(100);

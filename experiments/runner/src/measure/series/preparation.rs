@@ -108,5 +108,6 @@ impl RepeatedMeasurement<'_> {
     }
 }
 
-/// How long keys outlive the measurement if they cannot be removed.
+/// The margin that is added to the longest possible duration of a measurement to get the expiry time of its keys. Keys that cannot
+/// be removed outlive the measurement by this much.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(60);
