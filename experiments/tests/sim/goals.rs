@@ -79,9 +79,22 @@ fn a_limit_counts_the_timeouts_of_the_newer_result() {
             code,
         )
     };
-    assert!(compare("fast", "slow", 10).contains("missing observations"));
+    assert!(compare("fast", "slow", 9).contains("missing observations"));
     compare("slow", "fast", 0);
     compare("slow", "again", 0);
+
+    // A result without failures has no outages, so the figure has no value there.
+    for (first, second, code) in [("fast", "slow", 9), ("slow", "fast", 0)] {
+        let limit = "outage_max_ms>+100ms";
+        bench.says(
+            &format!("compare {first}/latest {second}/latest --fail-on {limit}"),
+            code,
+        );
+    }
+    bench.says(
+        "compare fast/latest slow/latest --fail-on t_staleness_p99_ms>+10%",
+        0,
+    );
 
     let backwards = bench.says(
         "compare fast/latest slow/latest --fail-on availability>-1pt",
@@ -232,6 +245,12 @@ fn a_goal_that_tests_nothing_is_not_a_pass() {
             "no value of the figure could miss",
         ),
         (weak, "t-staleness max <= 60s", "too briefly"),
+        (weak, "t-staleness max during faults <= 60s", "too briefly"),
+        (
+            reads_only,
+            "converged_after_heal_s <= 1s",
+            "no write was acknowledged",
+        ),
         (reads_only, "stale <= 0%", "no write was acknowledged"),
         (
             reads_only,

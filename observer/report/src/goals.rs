@@ -38,7 +38,7 @@ pub struct GoalRuns<'a> {
 
 /// Judges a goal: held, broken or not judged. If the goal's figure has no value, but one can be computed from the histograms of the
 /// runs, that value is stored in `checked`.
-pub(crate) fn status(checked: &mut OracleResult, coverage: &Coverage, data: GoalRuns) -> Status {
+pub fn status(checked: &mut OracleResult, coverage: &Coverage, data: GoalRuns) -> Status {
     let goal = &checked.oracle;
     let Some(figure) = FigureDefinition::named(&goal.metric) else {
         return no_value(None);
@@ -79,7 +79,7 @@ pub(crate) fn status(checked: &mut OracleResult, coverage: &Coverage, data: Goal
             value(measured)
         ),
         None if measured.value.is_none() => {
-            let reason = missing.first_reason();
+            let reason = missing.main_reason();
             return reason.map_or_else(|| no_value(Some(figure)), Status::NotJudged);
         }
         // More data is no remedy if something else is missing too.
@@ -163,7 +163,9 @@ fn cannot_be_missed(
         .values()
         .map(RunSummary::length_s)
         .fold(0.0, f64::max);
-    let is_age = figure.name.starts_with("t_staleness_") && figure.phase().is_none();
+    // Each session guarantee has a t-staleness of its own, such as `monotonic_reads_t_max_ms`.
+    let bare_name = figure.name.split(' ').next().unwrap_or_default();
+    let is_age = bare_name.starts_with("t_staleness_") || bare_name.contains("_t_");
     if is_age && measured.value.is_some() && longest_s > 0.0 && limit >= 1e3 * longest_s {
         let cause = format!(
             "the load lasted only {}, too briefly for a read to be that stale",

@@ -2,19 +2,20 @@
 //! +10%`.
 
 use super::Comparison;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure;
 use tidemark_metrics::figure::Unit;
-use tidemark_metrics::oracle::Verdict;
+use tidemark_metrics::oracle::{Oracle, Verdict};
 use tidemark_plan::{MetricName, change};
 use tidemark_report::claims::property;
-use tidemark_report::goals::{MissingEvidence, more_seeds};
-use tidemark_sweep::goal::seeds_to_narrow;
+use tidemark_report::goals::{self, DataSource, GoalRuns, MissingEvidence, more_seeds};
+use tidemark_sweep::goal::{PassWithoutInterval, pass_without_interval, seeds_to_narrow};
 use tidemark_sweep::precision::Tolerance;
-use tidemark_sweep::{Difference, words};
-use tidemark_verdict::{Chances, Claim, NotJudgedReason, ReasonKind, Status};
+use tidemark_sweep::{Difference, RunSummary, words};
+use tidemark_verdict::{Chances, Claim, Coverage, NotJudgedReason, ReasonKind, Status};
 
 /// A limit on how much a figure may change from the first result to another. A change beyond it fails the comparison.
 #[derive(Clone, Debug, PartialEq)]
@@ -36,8 +37,9 @@ enum LimitKind {
 
 /// What one of two compared results shows about the limited figure.
 pub(super) struct Side<'a> {
-    /// The figure's value; 0 if it has none.
-    pub(super) value: f64,
+    pub(super) measured: &'a Estimate,
+    pub(super) runs: &'a BTreeMap<u64, RunSummary>,
+    pub(super) coverage: &'a Coverage,
     pub(super) chances: Chances,
     pub(super) missing: MissingEvidence<'a>,
 }
@@ -114,6 +116,9 @@ impl RegressionLimit {
                 remedy,
             ));
         }
+        if let Some(status) = self.status_as_goal(change, first, other) {
+            return self.claim_with(status);
+        }
         let described = self.describe(change);
         self.claim_with(match self.judge(change) {
             Verdict::Fails => Status::broken(described),
@@ -129,7 +134,7 @@ impl RegressionLimit {
                 Status::held(described, chances)
             }
             Verdict::Unknown if change.difference.value.is_none() => {
-                Status::NotJudged(other.missing.first_reason().unwrap_or_else(no_value))
+                Status::NotJudged(other.missing.main_reason().unwrap_or_else(no_value))
             }
             Verdict::Unknown => {
                 let cause = format!("the change may be on either side of the limit: {described}");
@@ -138,6 +143,58 @@ impl RegressionLimit {
                 Status::not_judged(ReasonKind::TooUncertain, cause, remedy)
             }
         })
+    }
+
+    /// Judges an upper limit where the difference of the figures cannot: by the highest value that it allows the other result.
+    ///
+    /// That is needed if a result lacks the flaw that the figure measures, and so has no value. It is also needed if the observations
+    /// that the other result lacks are known to break the limit. Returns `None` in every other case.
+    fn status_as_goal(
+        &self,
+        change: &Difference,
+        first: &Side<'_>,
+        other: &Side<'_>,
+    ) -> Option<Status> {
+        if !self.is_upper {
+            return None;
+        }
+        let goal_from = |baseline: f64| Oracle {
+            metric: self.figure.clone(),
+            at_most: Some(match self.bound {
+                LimitKind::Difference(bound) => baseline + bound,
+                LimitKind::Ratio(bound) => baseline * bound,
+            }),
+            goal: true,
+            ..Oracle::default()
+        };
+        let is_flawless = |side: &Side<'_>| {
+            let pass = pass_without_interval(&goal_from(0.0), side.measured, side.runs);
+            matches!(pass, Some(PassWithoutInterval::Flawless(_)))
+                && side.missing.count() == Some(0)
+        };
+        let lacks_a_flaw =
+            is_flawless(first) || first.measured.value.is_some() && is_flawless(other);
+        if lacks_a_flaw && first.chances.gap().is_none() {
+            let goal = goal_from(first.measured.value.unwrap_or(0.0));
+            // No result can be better than flawless.
+            if goal.at_most < Some(0.0) {
+                return None;
+            }
+            let data = GoalRuns {
+                runs: other.runs,
+                source: DataSource::Seeds,
+            };
+            let mut checked = goal.check(Some(other.measured.clone()));
+            return Some(goals::status(&mut checked, other.coverage, data));
+        }
+
+        if self.judge(change) == Verdict::Fails {
+            return None;
+        }
+        let highest_baseline =
+            first.measured.high.or(first.measured.value)? + first.missing.possible_rise();
+        let evidence = other.missing.breach(&goal_from(highest_baseline))?;
+        Some(Status::broken(evidence))
     }
 
     fn claim_with(&self, status: Status) -> Claim {
@@ -187,7 +244,9 @@ impl RegressionLimit {
         let mut worst = change.clone();
         map_ends(&mut worst.difference, |end| end + other_shift - first_shift);
         if let Some(ratio) = &mut worst.ratio {
-            let factor = |side: &Side<'_>, shift: f64| (1.0 + shift / side.value).max(0.0);
+            let factor = |side: &Side<'_>, shift: f64| {
+                (1.0 + shift / side.measured.value.unwrap_or(0.0)).max(0.0)
+            };
             map_ends(ratio, |end| {
                 end * factor(other, other_shift) / factor(first, first_shift)
             });
@@ -196,7 +255,7 @@ impl RegressionLimit {
             return None;
         }
         let side = if other_shift == 0.0 { first } else { other };
-        side.missing.first_reason()
+        side.missing.main_reason()
     }
 
     /// Returns the estimate to compare with the limit (the difference or the ratio of the two figures), and the bound to compare it

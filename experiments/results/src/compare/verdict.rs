@@ -104,7 +104,9 @@ impl StoredResult {
         let coverage = &self.verdict_of(cell).coverage;
         let (_, runs) = &self.cells[self.index_of(cell)];
         Side {
-            value: measured.value.unwrap_or_default(),
+            measured,
+            runs,
+            coverage,
             chances: chances_of(figure.name, 0, coverage),
             missing: MissingEvidence::of(figure, measured, coverage, runs),
         }

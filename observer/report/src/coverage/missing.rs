@@ -123,20 +123,24 @@ fn undetected_crashes(figures: &Figures) -> Option<MissingObservations> {
     })
 }
 
-/// Reports the observations of freshness as missing if no write was acknowledged during the load. Reads of the initial keys cannot
-/// be stale once every replica has them, unless a fault takes them away again.
-fn load_without_writes(figures: &Figures) -> Option<MissingObservations> {
+/// Reports the observations of freshness and convergence as missing if no write was acknowledged during the load. Once every replica has
+/// the initial keys, no read can be stale and nothing can diverge, unless a fault takes those keys away again.
+fn load_without_writes(figures: &Figures) -> Vec<MissingObservations> {
     let whole = &figures.whole;
     let is_tested = whole.writes_available.count > 0
         || (figures.faults.iter()).any(|fault| threatens_old_writes(fault, figures));
     // A stale read shows that there was a chance after all.
-    (!is_tested && whole.stale.count == 0 && whole.stale.of > 0).then(|| {
-        MissingObservations::uncounted(
-            ObservationKind::ReadFreshness,
-            "no write was acknowledged during the load, so no read had anything to miss",
-            "let clients write during the load",
-        )
-    })
+    if is_tested || whole.stale.count > 0 || whole.stale.of == 0 {
+        return Vec::new();
+    }
+    let kinds = [
+        ObservationKind::ReadFreshness,
+        ObservationKind::ConvergenceAfterLoad,
+        ObservationKind::ConvergenceAfterPartition,
+    ];
+    let cause = "no write was acknowledged during the load, so no replica had anything to miss";
+    let remedy = "let clients write during the load";
+    Vec::from(kinds.map(|kind| MissingObservations::uncounted(kind, cause, remedy)))
 }
 
 fn fault_within_warmup(figures: &Figures) -> Option<MissingObservations> {

@@ -80,7 +80,7 @@ impl<'a> MissingEvidence<'a> {
     /// The main reason why observations are missing: that of a group of unknown size if there is one, and otherwise that of the largest
     /// group, together with the total number. `None` if no observations are missing.
     #[must_use]
-    pub fn first_reason(&self) -> Option<NotJudgedReason> {
+    pub fn main_reason(&self) -> Option<NotJudgedReason> {
         // Observations of unknown number decide alone, whatever else is missing.
         let uncounted = self.missing.iter().find(|missing| missing.count.is_none());
         if let Some(missing) = uncounted {
@@ -94,11 +94,18 @@ impl<'a> MissingEvidence<'a> {
         let mut reason = largest.reason.clone();
         let count = counted(self.count()?, "missing observations");
         reason.cause = format!("{count} could break it: {}", reason.cause);
+        // Waiting for longer ends only some timeouts, and any that is left leaves a mean without a bound.
+        let is_mean = self.is_of_distribution() && self.figure.percentile().is_none();
+        if is_mean && self.figure.name.starts_with("latency_") {
+            "use a percentile such as p50 or p90 in place of the mean"
+                .clone_into(&mut reason.remedy);
+        }
         Some(reason)
     }
 
     /// The evidence that the goal is missed, if enough of the missing observations are known to be beyond its limit.
-    pub(super) fn breach(&self, goal: &Oracle) -> Option<String> {
+    #[must_use]
+    pub fn breach(&self, goal: &Oracle) -> Option<String> {
         let limit = goal.at_most?;
         let is_beyond_limit = |missing: &&MissingObservations| match missing.value {
             MissingValue::AtLeast(time) => time.as_secs_f64() * 1e3 > limit,
@@ -129,7 +136,7 @@ impl<'a> MissingEvidence<'a> {
 
     /// Why the goal may be missed although the measured figure meets it. `None` if the missing observations cannot break the goal.
     pub(super) fn doubt(&self, goal: &Oracle, source: DataSource) -> Option<NotJudgedReason> {
-        let mut reason = self.first_reason()?;
+        let mut reason = self.main_reason()?;
         let Some(count) = self.count() else {
             return Some(reason);
         };
