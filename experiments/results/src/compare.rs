@@ -174,6 +174,7 @@ fn figures_to_compare(
     {
         names.clone_from(&first.about);
     }
+    // A comparison shows the usual figures only if none are named. The limits are about to name some, so add the main ones here.
     if names.is_empty() && !limits.is_empty() {
         names.extend(HEADLINES.map(str::to_owned));
     }

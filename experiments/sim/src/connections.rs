@@ -59,7 +59,7 @@ struct TcpConnection {
 struct UndeliveredMessage {
     message: Message,
     lane: LaneId,
-    /// The message's number on its lane.
+    /// The message's sequence number among those of the same link, method and direction, which form its lane.
     k: u64,
     retransmissions: u32,
     /// When the message reaches the receiver's buffer; `None` if it has to be retransmitted.

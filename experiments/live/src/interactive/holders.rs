@@ -63,6 +63,7 @@ fn holders_by_plan(plan: &Plan, folder: &Path, key: &str) -> anyhow::Result<Vec<
     for row in rows.into_deserialize::<MembershipRow>() {
         members.extend(row?.change());
     }
+    // A ring that removes dead members by itself makes changes that `faults.csv` does not list.
     if plan.membership.remove_after().is_some() {
         members = reported_members(folder)?.unwrap_or(members);
     }

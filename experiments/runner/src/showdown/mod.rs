@@ -78,6 +78,7 @@ pub fn run(request: &ShowdownOptions, progress: &Arc<Progress>) -> anyhow::Resul
         eprintln!("showdown: {}", request.remaining(&sweeps[index..]));
         match request.execute(sweep, &folder, progress) {
             Ok(Some(completed)) => done.push(completed),
+            // An interruption and an error both end the showdown, which still reports the sweeps that are done.
             cut_short => {
                 let context = || format!("the showdown was cut short at {}", sweep.name);
                 ended = cut_short
@@ -90,6 +91,8 @@ pub fn run(request: &ShowdownOptions, progress: &Arc<Progress>) -> anyhow::Resul
     if done.is_empty() {
         return ended;
     }
+
+    // The table has a column for each fault, and a row for each system whose sweep is done.
     let columns = request.faults.iter().map(|fault| FaultColumn {
         name: fault.name,
         label: fault.label,
@@ -116,6 +119,7 @@ pub fn run(request: &ShowdownOptions, progress: &Arc<Progress>) -> anyhow::Resul
         claims: claims::judged(request, &done),
         took: time(started.elapsed().as_secs_f64()),
     };
+    // The report also says where each preset departs from the system that it models.
     let departures = request.systems.iter();
     let departures = departures.map(|system| (system.name, system.departures()));
     let written = folder.write(&showdown, &departures.collect());

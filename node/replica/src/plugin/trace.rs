@@ -70,6 +70,7 @@ pub(super) fn on_send(kind: MessageType, payload: &Bytes, message: &impl Seriali
 
 /// Formats a value as `Debug` would, but without quotes, and cut to a limited length.
 pub(super) fn describe(value: &impl Serialize) -> String {
+    // While the flag is set, versions inside the value serialize themselves in a short form for people.
     let was_describing = IS_DESCRIBING.replace(true);
     let text = serde_fmt::to_debug(value).to_string();
     IS_DESCRIBING.set(was_describing);

@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What is missing from one source, or when the observer was down. Times are seconds since the run's epoch.
+/// The gaps in the events of one source: a node, the proxy, the runner, or the observer itself while it was down.
+/// Times are seconds since the run's epoch.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct GapFigures {
     /// The source whose events are missing: `n3~1`, `netfuzz` or `runner`; a file if some of its rows are unreadable;

@@ -99,7 +99,8 @@ impl RecentAnswers {
         self.answers.get_mut(id)
     }
 
-    /// Adds an operation's answer, unless it has one. If that exceeds the horizon, returns the oldest operation for the caller to retire.
+    /// Remembers the answer of an operation, unless one is remembered already. If more than `horizon` operations are then remembered,
+    /// returns the oldest one, which the caller must forget.
     pub(super) fn insert(
         &mut self,
         id: OperationId,

@@ -345,7 +345,7 @@ pub(crate) struct RunContext<'a> {
 }
 
 impl RunContext<'_> {
-    /// The time block that `at` belongs to; the first one for times before the measured time.
+    /// The index of the block of 250 ms that contains the time `at`. Intervals of shares resample such blocks. The warm-up counts as block 0.
     pub(crate) fn block(&self, at: Duration) -> u32 {
         self.course.block(at)
     }

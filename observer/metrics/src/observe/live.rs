@@ -47,8 +47,8 @@ impl OnlineObserver {
         }
     }
 
-    /// Returns the results. Returns `None` if an event came too late, such as the end of a membership change, which is reported
-    /// with the time of its start. Files can put such events in order.
+    /// Returns the results, or `None` if an event arrived after later ones had been processed. The end of a membership change does that,
+    /// because it carries the time of its start. The caller must then compute the results from the history's files.
     #[must_use]
     pub fn report(self) -> Option<RunResults> {
         self.report_with(&mut |_, _| {})

@@ -77,6 +77,7 @@ pub fn render_chosen(
 ) -> Result<Plot, PlotError> {
     let view = PlotView::new(figures, samples, options)?;
     view.require_values()?;
+    // A sweep of choices has a fixed plot of its own. Any other sweep, or options that this plot cannot follow, get the general layout.
     let plot = of_choices(&view).unwrap_or_else(|| {
         let (sheet, caption) = on_paper(&view);
         let plot = Plot::new(options.name.as_deref().unwrap_or(CELLS), sheet);

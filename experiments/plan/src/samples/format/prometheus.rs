@@ -18,8 +18,8 @@ struct Sample<'a> {
     value: f64,
 }
 
-/// Offers a column for each metric, and for each series if a metric has several. A column is likely if its metric's name has a unit of
-/// time.
+/// Offers a column for each metric, and for each series if a metric has several. A column is marked as likely to hold latencies if its
+/// metric's name has a unit of time.
 fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
     let mut metrics = BTreeMap::<(&str, bool), BTreeSet<String>>::new();
     for sample in lines(text).filter_map(|(_, line)| Sample::of(line)) {
@@ -34,6 +34,7 @@ fn layout(text: &str) -> Result<Option<ColumnLayout>, TableError> {
         let has_overall_column = is_bucket || series.len() == 1;
         if Unit::of(metric).is_ok_and(|unit| unit.is_some()) {
             let count = if has_overall_column { 1 } else { series.len() };
+            // These are the indices of the columns that are added next.
             layout.likely.extend((layout.names.len()..).take(count));
         }
         if has_overall_column {

@@ -447,5 +447,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const MAX_BYTES: usize = 1 << 30;
 /// How many messages may be delivered at one instant of virtual time.
 const MAX_MESSAGES_PER_INSTANT: u64 = 100_000;
-/// How many more messages each request of a client allows at its instant.
+/// By how much each request of a client raises the limit on the messages of one instant, so that a burst of requests is not taken for
+/// nodes that send each other messages without end.
 const CREDIT_PER_REQUEST: u64 = 1_000;

@@ -129,7 +129,7 @@ impl StreamReplication {
         Ok(())
     }
 
-    /// Hides a write from the member with the index `from` until [`Self::stabilize`] finds all its causes stable.
+    /// Keeps a write invisible until [`Self::stabilize`] finds all its causes stable. `from` is the index of the member that sent it.
     pub(super) fn hold_back(&mut self, from: usize, write: StreamWrite) {
         // A write's causal past includes the write itself, so it first waits for its own number.
         let key = WaitKey {
