@@ -82,13 +82,11 @@ pub fn status(checked: &mut OracleResult, coverage: &Coverage, data: GoalRuns) -
             let reason = missing.main_reason();
             return reason.map_or_else(|| no_value(Some(figure)), Status::NotJudged);
         }
-        // More data is no remedy if something else is missing too.
         None => {
-            let reason = (missing.lasting_doubt(goal, data.source))
-                .or_else(|| chances_of(&goal.metric, measured.count, coverage).gap());
-            return Status::NotJudged(
-                reason.unwrap_or_else(|| too_uncertain(goal, measured, data)),
-            );
+            // More data is no remedy if the missing observations could break the goal however precise its figure is.
+            let doubt = missing.lasting_doubt(goal, data.source);
+            let reason = doubt.unwrap_or_else(|| too_uncertain(goal, measured, coverage, data));
+            return Status::NotJudged(reason);
         }
     };
 
@@ -214,14 +212,26 @@ fn no_value(figure: Option<FigureDefinition<'_>>) -> Status {
     Status::not_judged(ReasonKind::NoOpportunity, "the figure has no value", remedy)
 }
 
-fn too_uncertain(goal: &Oracle, measured: &Estimate, data: GoalRuns) -> NotJudgedReason {
+fn too_uncertain(
+    goal: &Oracle,
+    measured: &Estimate,
+    coverage: &Coverage,
+    data: GoalRuns,
+) -> NotJudgedReason {
     let cause = if goal.is_thin(measured) {
         format!("there are only {} observations", count(measured.count))
     } else {
         format!("the interval includes the goal: {}", estimate(measured))
     };
     let remedy = data.source.remedy(goal, measured, None, data.runs);
-    NotJudgedReason::new(ReasonKind::TooUncertain, cause, remedy)
+    let mut reason = NotJudgedReason::new(ReasonKind::TooUncertain, cause, remedy);
+
+    // More data alone would only reveal the next obstacle, such as a fault that hits nothing.
+    if let Some(gap) = chances_of(&goal.metric, measured.count, coverage).gap() {
+        reason.cause = format!("{}; also, {}", reason.cause, gap.cause);
+        reason.remedy = format!("{}; then {}", gap.remedy, reason.remedy);
+    }
+    reason
 }
 
 const MAX_NAMED_PHASES: usize = 3;

@@ -223,7 +223,7 @@ impl RunCoverage {
         if let Some(node) = self.emptied_node.filter(|_| run.has_hidden_keys) {
             all.push(unchecked(
                 format!(
-                    "{node} came back empty, and nobody checked the loaded keys that no client used"
+                    "{node} came back empty, and the loaded keys that no client used were not checked"
                 ),
                 "set sim.bulk_load = false",
             ));

@@ -105,7 +105,7 @@ fn unread_writes(figures: &Figures) -> Option<MissingObservations> {
         ),
         None => missing(
             figures.lifecycle.never_read,
-            "nobody read the last writes of some keys, so they may be gone",
+            "the last writes of some keys were never read, so they may be gone",
             "set events = \"arrivals\", so that every key is checked at the end",
         ),
     }
