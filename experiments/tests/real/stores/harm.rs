@@ -67,7 +67,7 @@ fn a_password_that_stops_working_is_tried_once() {
 
 /// If this fails, a measurement passes although a replica refused its reads.
 #[test]
-fn failed_reads_are_named_and_meet_no_goal() {
+fn failed_reads_are_named_and_leave_the_measurement_incomplete() {
     let Some(redis) = Redis::start() else { return };
     let out = TempDir::new().unwrap();
     let file = out.path().join("tidemark.prom");
@@ -75,7 +75,7 @@ fn failed_reads_are_named_and_meet_no_goal() {
         "--for",
         "6s",
         "--goal",
-        "stale <= 100%",
+        "stale <= 99%",
         "--metrics",
         file.to_str().unwrap(),
     ];
@@ -89,7 +89,7 @@ fn failed_reads_are_named_and_meet_no_goal() {
     for part in [
         &place,
         "reads failed (",
-        "not judged\n  Too many operations failed",
+        "not judged\n  The measurement is incomplete",
     ] {
         assert!(said.contains(part), "{said}");
     }

@@ -167,7 +167,7 @@ fn the_seconds_of_a_remedy_decide_the_goal() {
     let urls = [primary.url(), replica.url()];
     let goal = "--goal lag_p99<=1m";
     let short = of(&urls, &format!("--for 3s {goal}")).says(10, &["could be followed"]);
-    let (_, advised) = short.said.split_once("--for ").unwrap();
+    let (_, advised) = short.said.split_once(" s: --for ").unwrap();
     let length = advised.split('.').next().unwrap();
     of(&urls, &format!("--for {length} {goal}")).measures(&["✓ lag p99"]);
 }
