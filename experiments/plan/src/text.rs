@@ -104,8 +104,7 @@ fn distinct_values(plans: &[&Plan], part: &dyn Fn(&Plan) -> String) -> String {
 }
 
 /// The cluster and its load in one line; empty without plans.
-#[must_use]
-pub fn setup(plans: &[&Plan]) -> String {
+fn setup(plans: &[&Plan]) -> String {
     if plans.is_empty() {
         return String::new();
     }

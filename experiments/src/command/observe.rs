@@ -5,8 +5,9 @@ use std::process::ExitCode;
 use tidemark_core::event::Milestone;
 use tidemark_live::interactive::node_selector::{newest, option};
 use tidemark_plan::{Goal, MetricName};
-use tidemark_report::summary::{self, Verbosity};
-use tidemark_results::record::{ClusterRecord, RunFolder};
+use tidemark_report::overview::RunOverview;
+use tidemark_report::summary::{self, RunState, Verbosity};
+use tidemark_results::record::{ClusterRecord, RunFolder, setup_of_run};
 use tidemark_runner::run::{OutputFormat, judge, observe, style};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::name::shortened;
@@ -76,19 +77,19 @@ fn print_figures_so_far(run: &Path, out: &Path, format: OutputFormat) -> anyhow:
     // Without an end, the summary would say that the run broke off.
     figures.run.ended = Some(Milestone::Ended);
     let verdict = tidemark_report::claims::of_figures(&figures);
-    let text = summary::text(
-        &figures,
-        &verdict,
-        &record.plan.question,
-        &record.manifest,
-        style(),
-    );
-    let lines = text.lines().filter(|line| !line.starts_with("report "));
-    let lines: Vec<_> = lines.collect();
+    let overview = RunOverview {
+        question: &record.plan.question,
+        setup: &setup_of_run(&record, &figures),
+        figures: &figures,
+        verdict: &verdict,
+        notes: &[],
+        manifest: &record.manifest,
+    };
+    let text = summary::text(overview, "", RunState::Running, style());
     print(&format!(
         "The cluster is still running. These are its figures so far; `{} cluster down{}` ends it and writes the report.\n\n{}\n",
         program(),
         option(out),
-        shortened(&lines.join("\n"))
+        shortened(text.trim_end())
     ))
 }

@@ -305,6 +305,31 @@ impl Distribution {
     }
 }
 
+impl Distribution {
+    /// Describes the distribution for a reader who does not know the notation of plans, such as "10ms on average (exponential)".
+    pub(crate) fn in_words(&self) -> String {
+        match &self.0 {
+            DistributionSpec::Uniform { from, to } => format!("{from} to {to} (uniform)"),
+            DistributionSpec::Exponential(mean) => format!("{mean} on average (exponential)"),
+            DistributionSpec::Lognormal { median, sigma } => {
+                format!("{median} at the median (lognormal, σ = {sigma})")
+            }
+            DistributionSpec::Normal { mean, deviation } => {
+                format!("{mean} ± {deviation} (normal)")
+            }
+            DistributionSpec::Mixture(components) => {
+                format!("a mixture of {} distributions", components.len())
+            }
+            DistributionSpec::Constant(_)
+            | DistributionSpec::Pareto { .. }
+            | DistributionSpec::Weibull { .. }
+            | DistributionSpec::Gamma { .. }
+            | DistributionSpec::Percentiles(_)
+            | DistributionSpec::Samples(_) => self.to_string(),
+        }
+    }
+}
+
 impl fmt::Display for Distribution {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {

@@ -10,6 +10,8 @@ mod names;
 mod reports;
 mod scheduled_rule;
 
+pub use reports::RuleSummary;
+
 use crate::draw::MessageRng;
 use crate::fate::{Fate, RuleSet};
 use crate::packet::{Packet, travel};

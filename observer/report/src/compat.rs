@@ -1,4 +1,8 @@
-//! Released methods of types that the crate `tidemark-observer` shares with the working code.
+//! Released functions and methods that the crate `tidemark-observer` offers, and that need this crate's private parts.
+
+mod sentences;
+
+pub use sentences::verdict;
 
 use crate::timeline::Timeline;
 use std::time::Duration;

@@ -3,7 +3,6 @@
 use crate::table::wordy;
 use maud::{Markup, html};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::cause::{FailureCause, FailureReason};
 use tidemark_metrics::figure::FigureDefinition;
@@ -29,32 +28,6 @@ pub fn of_sweep(samples: &RunsByCell) -> Option<String> {
             count(likely)
         ),
     })
-}
-
-/// A sentence on why operations failed in one run. `None` if every operation succeeded.
-pub(crate) fn of_run(figures: &Figures) -> Option<String> {
-    let rows = figures.failures.as_ref()?;
-    let mut causes = BTreeMap::<String, u64>::new();
-    for row in rows {
-        let mut reason = row.reason.clone();
-        // With many faults, their names would hide the causes. The table has them.
-        if rows.len() > MAX_NAMED_CAUSES {
-            reason.fault = None;
-        }
-        *causes.entry(reason.to_string()).or_default() += row.operations;
-    }
-    let scope = if figures.phases.len() > 1 {
-        " in the whole run"
-    } else {
-        ""
-    };
-    sentence(
-        causes
-            .into_iter()
-            .map(|(cause, operations)| (operations, cause))
-            .collect(),
-        scope,
-    )
 }
 
 /// A warning that some operations were timed by nodes, not by clients, and so may have failed unnoticed. `None` if there were none.
@@ -99,7 +72,7 @@ pub(crate) fn section(figures: &Figures, manifest: &Manifest) -> Markup {
 }
 
 /// Names the most frequent causes of failures, given as (number of operations, cause). `scope` is text such as " in all runs".
-fn sentence(mut causes: Vec<(u64, String)>, scope: &str) -> Option<String> {
+pub(crate) fn sentence(mut causes: Vec<(u64, String)>, scope: &str) -> Option<String> {
     causes.retain(|(operations, _)| *operations > 0);
     causes.sort_by_key(|(operations, _)| Reverse(*operations));
     let total: u64 = causes.iter().map(|(operations, _)| operations).sum();
@@ -128,4 +101,4 @@ fn sentence(mut causes: Vec<(u64, String)>, scope: &str) -> Option<String> {
 }
 
 /// How many causes a sentence names.
-const MAX_NAMED_CAUSES: usize = 3;
+pub(crate) const MAX_NAMED_CAUSES: usize = 3;

@@ -4,17 +4,22 @@
 //!
 //! Begin with [`pages::page`] and [`summary::text`].
 
+mod caveats;
 pub mod claims;
-mod compat;
+pub mod compat;
 pub mod coverage;
 pub mod explain;
 pub mod failures;
+pub mod findings;
 pub mod goals;
 pub mod losses;
+mod main_figures;
+pub mod overview;
 pub mod pages;
 pub mod plot;
 pub mod preface;
 pub mod replicas;
+pub mod setup;
 pub mod showdown;
 pub mod style;
 pub mod summary;

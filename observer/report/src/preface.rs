@@ -1,6 +1,7 @@
 //! What the report and the summary of a sweep say beside its figures.
 
 use crate::claims;
+use crate::setup::Setup;
 use tidemark_history::manifest::Manifest;
 use tidemark_sweep::SweepFigures;
 use tidemark_sweep::words::{adaptive_facts, facts};
@@ -9,10 +10,8 @@ use tidemark_verdict::Verdict;
 /// The parts of a sweep's report that come from its plans and not from its figures.
 #[derive(Clone, Debug, Default)]
 pub struct PlanSummary {
-    /// The store and its load, in one line; empty if they are not known.
-    pub setup: String,
-    /// Sentences that describe the network and the faults, with their amounts.
-    pub conditions: Vec<String>,
+    /// The set-up of each cell, in the order of the cells; empty if the plans are not known.
+    pub setups: Vec<Setup>,
     /// Sentences about what the figures depend on, or lack.
     pub notes: Vec<String>,
     /// True if the number of seeds differs by cell, according to the precision that the plan asks for.

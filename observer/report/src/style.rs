@@ -27,6 +27,23 @@ pub(crate) fn clipped(text: &str, width: usize) -> String {
     text.chars().take(width - 1).chain(['…']).collect()
 }
 
+/// Breaks a text at spaces into lines that fit the terminal if they begin at the column `indent`. The lines after the first are indented
+/// by two more spaces, to show that they continue it. A word that is too long for a line stays whole.
+pub(crate) fn hanging(text: &str, indent: usize) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split(' ') {
+        match lines.last_mut() {
+            Some(line) if indent + line.chars().count() + 1 + word.chars().count() <= COLUMNS => {
+                line.push(' ');
+                line.push_str(word);
+            }
+            Some(_) => lines.push(format!("  {word}")),
+            None => lines.push(word.to_owned()),
+        }
+    }
+    lines
+}
+
 /// The width of terminal output, in characters.
 pub(crate) const COLUMNS: usize = 100;
 

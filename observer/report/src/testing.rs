@@ -1,7 +1,9 @@
 //! Shortcuts for this crate's tests, which render reports and summaries from figures alone.
 
 use crate::explain::StaleReadTrace;
+use crate::overview::RunOverview;
 use crate::preface::PlanSummary;
+use crate::setup::Setup;
 use crate::style::ColourMode;
 use crate::timeline::Timeline;
 use crate::{claims, pages, plot, summary};
@@ -15,9 +17,22 @@ pub(crate) fn page(
     scenes: &[StaleReadTrace],
     manifest: &Manifest,
 ) -> String {
-    let shown = (scenes, &Timeline::default(), &plot::render(figures)[..]);
-    let judged = (&claims::of_figures(figures), &Default::default());
-    pages::page(figures, question, shown, (judged, None, &[]), manifest)
+    let overview = RunOverview {
+        question,
+        setup: &Setup::of_figures(figures),
+        figures,
+        verdict: &claims::of_figures(figures),
+        notes: &[],
+        manifest,
+    };
+    let details = pages::RunDetails {
+        scenes,
+        timeline: &Timeline::default(),
+        plots: &plot::render(figures),
+        counterexample: &Default::default(),
+        servers: None,
+    };
+    pages::page(overview, details)
 }
 
 pub(crate) fn sweep_page(figures: &SweepFigures, manifest: &Manifest) -> String {
@@ -44,13 +59,15 @@ pub(crate) fn text(
     manifest: &Manifest,
     style: ColourMode,
 ) -> String {
-    summary::text(
-        figures,
-        &claims::of_figures(figures),
+    let overview = RunOverview {
         question,
+        setup: &Setup::of_figures(figures),
+        figures,
+        verdict: &claims::of_figures(figures),
+        notes: &[],
         manifest,
-        style,
-    )
+    };
+    summary::text(overview, "", summary::RunState::Ended, style)
 }
 
 pub(crate) fn measured(

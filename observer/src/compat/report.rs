@@ -15,9 +15,11 @@ use tidemark_proto::event::{Event, MachineChange};
 use tidemark_proto::message::Method;
 use tidemark_proto::{released_struct, released_traits, released_wrapper};
 use tidemark_report::explain::{StaleRead, StoredPeriod};
+use tidemark_report::overview::RunOverview;
 use tidemark_report::pages::LinkTargets;
 use tidemark_report::plot::Plot;
 use tidemark_report::preface::PlanSummary;
+use tidemark_report::setup::Setup;
 use tidemark_report::showdown::Showdown;
 use tidemark_report::style::ColourMode;
 use tidemark_report::{claims, pages, plot, summary};
@@ -138,18 +140,22 @@ pub fn page(
     for check in &promises.checks {
         verdict.judge(ClaimSource::Promise, claims::promise(check));
     }
-    let judged = (
-        (&verdict, &promises.timeline.0.counterexample()),
-        None,
-        &[][..],
-    );
-    pages::page(
-        &figures,
+    let overview = RunOverview {
         question,
-        (&scenes, timeline, &plots),
-        judged,
+        setup: &Setup::of_figures(&figures),
+        figures: &figures,
+        verdict: &verdict,
+        notes: &[],
         manifest,
-    )
+    };
+    let details = pages::RunDetails {
+        scenes: &scenes,
+        timeline,
+        plots: &plots,
+        counterexample: &promises.timeline.0.counterexample(),
+        servers: None,
+    };
+    pages::page(overview, details)
 }
 
 /// Renders the report of a showdown as HTML that links to the reports of its runs.
@@ -176,12 +182,12 @@ pub fn sweep_markdown(figures: &SweepFigures, manifest: &Manifest) -> String {
 
 /// What the run has shown, one sentence per finding, most important first.
 pub fn verdict(figures: &Figures) -> Vec<String> {
-    tidemark_report::pages::verdict::verdict(&figures.to_open())
+    tidemark_report::compat::verdict(&figures.to_open())
 }
 
 /// Identifies the run in one line.
 pub fn facts(figures: &Figures, manifest: &Manifest) -> String {
-    tidemark_report::pages::verdict::facts(&figures.to_open(), manifest)
+    tidemark_report::findings::facts(&figures.to_open(), manifest)
 }
 
 /// Tells the story of an operation, or returns `None` if the run does not contain it.
@@ -209,13 +215,17 @@ where
 /// Returns the summary, with a line break after each line.
 pub fn text(figures: &Figures, question: &str, manifest: &Manifest, style: ColourMode) -> String {
     let figures = figures.to_open();
-    summary::text(
-        &figures,
-        &claims::of_figures(&figures),
+    // Programs print goals by themselves, with `summary::oracles`, so the verdict gets only the incidents.
+    let incidents = Vec::from_iter(claims::of_figures(&figures).incidents().cloned());
+    let overview = RunOverview {
         question,
+        setup: &Setup::of_figures(&figures),
+        figures: &figures,
+        verdict: &tidemark_verdict::Verdict::new(incidents),
+        notes: &[],
         manifest,
-        style,
-    )
+    };
+    summary::text(overview, "", summary::RunState::Ended, style)
 }
 
 /// Returns how fresh reads were by the age of the write, in a sentence and in tables.

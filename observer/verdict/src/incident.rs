@@ -190,11 +190,11 @@ impl Incident {
             Self::UnwrittenKeys { failed, of } => (
                 ReasonKind::FailedOperations,
                 format!(
-                    "{} of {} initial writes did not succeed, so keys may be missing; {MORE_WARMUP}",
+                    "{} of {} initial writes did not succeed, so keys may be missing",
                     count(*failed),
                     count(*of)
                 ),
-                MORE_WARMUP,
+                "raise `warmup`, or use fewer keys",
             ),
             Self::NoRecovery { operation, at_s } => (
                 ReasonKind::FailedOperations,
@@ -280,6 +280,5 @@ impl Overload {
     }
 }
 
-const MORE_WARMUP: &str = "raise `warmup`, or use fewer keys";
 /// Messages that are late by less than this are assumed to cause no timeout.
 const SHORTEST_TIMEOUT_MS: f64 = 100.0;

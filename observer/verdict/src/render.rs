@@ -2,6 +2,7 @@
 
 use crate::claim::Status;
 use crate::incident::Incident;
+use crate::reason::NotJudgedReason;
 use crate::verdict::{ClaimEntry, ClaimSource, Outcome, Verdict};
 use maud::{Markup, html};
 use std::collections::BTreeSet;
@@ -10,21 +11,41 @@ impl Verdict {
     /// Describes each incident in a sentence. An incident that happened in several cells gets one sentence that names them.
     #[must_use]
     pub fn incident_sentences(&self) -> Vec<String> {
-        let mut causes: Vec<(String, Vec<&str>)> = Vec::new();
+        let incidents = self.distinct_incidents();
+        incidents.iter().map(DistinctIncident::sentence).collect()
+    }
+
+    /// Like [`Self::incident_sentences`], but a second sentence says what to do about each incident.
+    #[must_use]
+    pub fn incidents_with_remedies(&self) -> Vec<String> {
+        let with_remedy = |incident: &DistinctIncident<'_>| {
+            let remedy = &incident.reason.remedy;
+            if remedy.is_empty() {
+                incident.sentence()
+            } else {
+                format!("{} {}", incident.sentence(), sentence(remedy))
+            }
+        };
+        self.distinct_incidents().iter().map(with_remedy).collect()
+    }
+
+    /// Groups the incidents that read the same, in order of their first appearance.
+    fn distinct_incidents(&self) -> Vec<DistinctIncident<'_>> {
+        let mut distinct: Vec<DistinctIncident<'_>> = Vec::new();
         for scoped in &self.incidents {
-            let cause = scoped.incident.obstacle().cause;
-            match causes.iter_mut().find(|(known, _)| *known == cause) {
-                Some((_, scopes)) => scopes.push(&scoped.scope),
-                None => causes.push((cause, vec![&scoped.scope])),
+            let reason = scoped.incident.obstacle();
+            match distinct
+                .iter_mut()
+                .find(|known| known.reason.cause == reason.cause)
+            {
+                Some(known) => known.scopes.push(&scoped.scope),
+                None => distinct.push(DistinctIncident {
+                    reason,
+                    scopes: vec![&scoped.scope],
+                }),
             }
         }
-        let to_sentence = |(cause, scopes): (String, Vec<&str>)| match scopes[..] {
-            [] | ["", ..] => sentence(&cause),
-            [first] => format!("In “{first}”, {cause}."),
-            [first, second] => format!("In “{first}” and “{second}”, {cause}."),
-            [first, ..] => format!("In “{first}” and {} others, {cause}.", scopes.len() - 1),
-        };
-        causes.into_iter().map(to_sentence).collect()
+        distinct
     }
 
     /// Formats the claims that `is_shown` accepts for the terminal. Each topic begins with an empty line and a heading.
@@ -125,7 +146,7 @@ impl Verdict {
         };
         let [held, broken, open] = [Outcome::Held, Outcome::Broken, Outcome::NotJudged].map(count);
         html! {
-            @for sentence in self.incident_sentences() { p.incident { (sentence) } }
+            @for sentence in self.incidents_with_remedies() { p.incident { (sentence) } }
             @for (_, lines) in self.deaths().filter(|(_, lines)| !lines.is_empty()) {
                 p { "The process that died had last printed:" }
                 pre { (lines.join("\n")) }
@@ -187,6 +208,27 @@ impl Verdict {
             | Incident::ExitAfterFault { last_lines, .. } => Some((incident, last_lines)),
             _ => None,
         })
+    }
+}
+
+/// An incident, and the cells or runs in which it happened.
+struct DistinctIncident<'a> {
+    reason: NotJudgedReason,
+    scopes: Vec<&'a str>,
+}
+
+impl DistinctIncident<'_> {
+    fn sentence(&self) -> String {
+        let cause = &self.reason.cause;
+        match self.scopes[..] {
+            [] | ["", ..] => sentence(cause),
+            [first] => format!("In “{first}”, {cause}."),
+            [first, second] => format!("In “{first}” and “{second}”, {cause}."),
+            [first, ..] => format!(
+                "In “{first}” and {} others, {cause}.",
+                self.scopes.len() - 1
+            ),
+        }
     }
 }
 

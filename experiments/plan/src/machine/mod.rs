@@ -126,7 +126,12 @@ impl MachineFault {
     #[must_use]
     pub fn called(&self) -> String {
         let name = self.name.clone();
-        name.unwrap_or_else(|| self.kind.targets().describe(self.kind.verbs()))
+        name.unwrap_or_else(|| self.default_name())
+    }
+
+    /// The name that the fault has if the plan gives it none. It says what the fault does, such as `n2 crashes`.
+    pub(crate) fn default_name(&self) -> String {
+        self.kind.targets().describe(self.kind.verbs())
     }
 
     /// Multiplies every time by `scale`.

@@ -5,7 +5,7 @@ use crate::ring::uneven_ring;
 use tidemark_core::event::DetailLevel;
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::figure::FigureDefinition;
-use tidemark_plan::{Plan, advice, conditions};
+use tidemark_plan::{Plan, advice};
 use tidemark_report::goals::events_setting;
 use tidemark_stats::words::number;
 use tidemark_store::system::OWN;
@@ -13,11 +13,9 @@ use tidemark_sweep::choice::ChoiceTable;
 use tidemark_sweep::{SweepFacts, SweepFigures};
 
 impl RunFolder {
-    /// The notes for a run's report: those that its back-end left, a description of its network and faults, and a warning if its ring is
-    /// uneven.
+    /// The notes for a run's report: those that its back-end left, advice on its settings, and a warning if its ring is uneven.
     pub fn all_notes(&self, record: &RunManifest) -> anyhow::Result<Vec<String>> {
         let mut notes = self.notes()?;
-        notes.extend(conditions::sentences(std::slice::from_ref(&record.plan)));
         notes.extend(advice::notes(&record.plan));
         notes.extend(uneven_ring([&record.plan], &[record.plan.seed]));
         Ok(notes)

@@ -1,9 +1,10 @@
 //! What the report of a sweep says before its figures: what was run, and what the figures lack.
 
+use super::setup::setup_of_cell;
 use super::{RunFolder, SweepFolder, SweepManifest, notes};
 use std::collections::BTreeSet;
 use tidemark_metrics::hlog;
-use tidemark_plan::{conditions, precision, text};
+use tidemark_plan::precision;
 use tidemark_report::preface::PlanSummary;
 use tidemark_report::{claims, failures, losses};
 use tidemark_sweep::{RunSummary, RunsByCell, SweepFacts, SweepFigures};
@@ -34,8 +35,7 @@ impl SweepFolder {
         notes.extend(unrecorded.or_else(|| unknown_phase(figures, samples)));
         notes.extend(notes::of_sweep(&plans, figures));
         Ok(PlanSummary {
-            setup: text::setup(&plans.iter().collect::<Vec<_>>()),
-            conditions: conditions::sentences(&plans),
+            setups: plans.iter().map(setup_of_cell).collect(),
             notes,
             verdict,
             is_adaptive: precision.is_some(),

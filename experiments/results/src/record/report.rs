@@ -1,6 +1,7 @@
 //! The report of a run, with its plots.
 
 use super::analysis::Analysis;
+use super::setup::setup_of_run;
 use super::{RunFolder, fresh_folder, point_latest};
 use anyhow::Context as _;
 use std::collections::BTreeSet;
@@ -9,7 +10,8 @@ use std::path::Path;
 use std::sync::Mutex;
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::figures::Figures;
-use tidemark_report::pages::{page, read_only_page};
+use tidemark_report::overview::RunOverview;
+use tidemark_report::pages::{RunDetails, page, read_only_page};
 use tidemark_report::plot::{
     CLOCK_DISTANCE_FILE, Plot, missing_letters, render, render_clock_distance,
 };
@@ -25,22 +27,23 @@ impl RunFolder {
         analysis: &Analysis,
     ) -> anyhow::Result<()> {
         let figures = &analysis.figures;
-        let page = page(
+        let servers = self.servers()?;
+        let overview = RunOverview {
+            question: &record.plan.question,
+            setup: &setup_of_run(record, figures),
             figures,
-            &record.plan.question,
-            (
-                &analysis.scenes,
-                &analysis.timeline,
-                &self.all_plots(record, figures)?,
-            ),
-            (
-                (&analysis.verdict, &analysis.counterexample),
-                self.servers()?.as_ref(),
-                &self.all_notes(record)?,
-            ),
-            &record.manifest,
-        );
-        self.write("report.html", shortened(&page))
+            verdict: &analysis.verdict,
+            notes: &self.all_notes(record)?,
+            manifest: &record.manifest,
+        };
+        let details = RunDetails {
+            scenes: &analysis.scenes,
+            timeline: &analysis.timeline,
+            plots: &self.all_plots(record, figures)?,
+            counterexample: &analysis.counterexample,
+            servers: servers.as_ref(),
+        };
+        self.write("report.html", shortened(&page(overview, details)))
     }
 
     /// What a measurement found out about its servers; `None` for any other run.

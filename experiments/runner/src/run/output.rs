@@ -3,10 +3,11 @@
 use super::{OutputFormat, style};
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::oracle::RUNNING;
-use tidemark_report::summary;
+use tidemark_report::overview::RunOverview;
+use tidemark_report::summary::{self, RunState};
 use tidemark_results::exit;
-use tidemark_results::record::RunFolder;
 use tidemark_results::record::analysis::Analysis;
+use tidemark_results::record::{RunFolder, setup_of_run};
 use tidemark_support::name::shortened;
 use tidemark_support::terminal::print;
 
@@ -30,23 +31,32 @@ pub(super) fn say(
             let prediction = prediction
                 .map(|prediction| prediction.text())
                 .unwrap_or_default();
-            let question = &record.plan.question;
-            let manifest = &record.manifest;
             let style = style();
-            let oracles = summary::theory(&figures.oracles, style);
+            let notes = folder.all_notes(record)?;
+            let theory = summary::theory(&figures.oracles, style) + &prediction;
             let text = if record.backend == RUNNING {
-                summary::measured(
+                let measured = summary::measured(
                     figures,
                     (verdict, servers.as_ref()),
-                    question,
-                    manifest,
+                    &record.plan.question,
+                    &record.manifest,
                     style,
-                )
+                );
+                let claims = summary::claims(verdict, |_| true, style);
+                measured + &summary::notes(&notes) + &theory + &claims
             } else {
-                summary::text(figures, verdict, question, manifest, style)
+                let overview = RunOverview {
+                    question: &record.plan.question,
+                    setup: &setup_of_run(record, figures),
+                    figures,
+                    verdict,
+                    notes: &notes,
+                    manifest: &record.manifest,
+                };
+                let appendix = theory + &summary::held_claims(verdict, style);
+                summary::text(overview, &appendix, RunState::Ended, style)
             };
-            let text = text + &summary::notes(&folder.all_notes(record)?);
-            shortened(&(text + &oracles + &prediction + &summary::claims(verdict, |_| true, style)))
+            shortened(&text)
         }
     })
 }

@@ -60,6 +60,13 @@ impl Rule for BurstLoss {
         format!("{}% lost, {burst} in a row on average", 100.0 * share)
     }
 
+    fn effect_on_messages(&self) -> Option<String> {
+        let Self { share, burst } = self;
+        Some(format!(
+            "are lost with probability {share}, in bursts of {burst} on average"
+        ))
+    }
+
     fn apply(
         &self,
         packet: &Packet,

@@ -17,6 +17,10 @@ impl Rule for Corrupt {
         format!("corrupted with probability {}", self.probability)
     }
 
+    fn effect_on_messages(&self) -> Option<String> {
+        Some(format!("are {}", self.about()))
+    }
+
     fn apply(
         &self,
         _packet: &Packet,

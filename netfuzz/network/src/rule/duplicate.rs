@@ -19,6 +19,10 @@ impl Rule for Duplicate {
         format!("duplicated with probability {}", self.probability)
     }
 
+    fn effect_on_messages(&self) -> Option<String> {
+        Some(format!("are {}", self.about()))
+    }
+
     /// Only messages between nodes are duplicated. The calls of clients run over TCP, which drops duplicates.
     fn concerns(&self, sender: NodeId, receiver: NodeId) -> bool {
         !has_client(sender, receiver)

@@ -17,6 +17,10 @@ impl Rule for Latency {
         format!("delayed by {}", self.distribution)
     }
 
+    fn effect_on_messages(&self) -> Option<String> {
+        Some(format!("are delayed by {}", self.distribution.in_words()))
+    }
+
     fn apply(
         &self,
         _packet: &Packet,

@@ -20,6 +20,10 @@ impl Rule for Loss {
         format!("lost with probability {}", self.probability)
     }
 
+    fn effect_on_messages(&self) -> Option<String> {
+        Some(format!("are {}", self.about()))
+    }
+
     fn apply(
         &self,
         _packet: &Packet,

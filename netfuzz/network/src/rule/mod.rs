@@ -34,6 +34,13 @@ pub trait Rule: Send + Sync {
     /// Describes the rule and its options in words.
     fn about(&self) -> String;
 
+    /// What happens to the messages that the rule applies to, as the end of a sentence that begins with "messages", such as "are lost
+    /// with probability 0.1". `None` if the rule is not about single messages.
+    #[doc(hidden)]
+    fn effect_on_messages(&self) -> Option<String> {
+        None
+    }
+
     /// Returns `true` if the rule can affect messages from this sender to this receiver.
     fn concerns(&self, _sender: NodeId, _receiver: NodeId) -> bool {
         true

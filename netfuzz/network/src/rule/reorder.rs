@@ -28,6 +28,10 @@ impl Rule for Reorder {
         format!("held back by {by} with probability {probability}")
     }
 
+    fn effect_on_messages(&self) -> Option<String> {
+        Some(format!("are {}", self.about()))
+    }
+
     fn apply(
         &self,
         _packet: &Packet,

@@ -45,6 +45,10 @@ impl Rule for Tcp {
         format!("sent again after {}, as by TCP", self.retransmit)
     }
 
+    fn effect_on_messages(&self) -> Option<String> {
+        Some(format!("that get lost are {}", self.about()))
+    }
+
     fn concerns(&self, sender: NodeId, receiver: NodeId) -> bool {
         !has_client(sender, receiver)
     }

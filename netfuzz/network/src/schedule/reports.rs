@@ -10,6 +10,18 @@ use std::time::Duration;
 use tidemark_core::event::{FaultSpan, FaultTargets, MessageRecord};
 use tidemark_core::id::NodeId;
 
+/// A rule of the network, described for people.
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct RuleSummary<'a> {
+    /// The rule's name in results.
+    pub name: &'a str,
+    /// What the rule does to which messages.
+    pub effect: String,
+    /// When the rule is in force if it is a fault; `None` if it is always in force.
+    pub period: Option<ActivePeriod>,
+}
+
 impl Network {
     /// Returns the history's record of message `k` on a lane, which was sent at `at` and had this fate. `achieved` is its actual delay,
     /// if it has been delivered.
@@ -67,12 +79,13 @@ impl Network {
             .is_some_and(|fault| fault.selector.concerns_any(&*fault.rule, &[first, second]))
     }
 
-    /// Returns three things for each rule: its kind, a description of what it does to which messages, and its period if it is a fault.
+    /// Describes each rule, in the order of the plan.
     #[doc(hidden)]
-    pub fn summaries(&self) -> impl Iterator<Item = (&str, String, Option<ActivePeriod>)> {
-        self.rules.iter().map(|rule| {
-            let fault_period = (rule.part == PlanSection::Fault).then_some(rule.period);
-            (rule.kind, rule.summary(), fault_period)
+    pub fn summaries(&self) -> impl Iterator<Item = RuleSummary<'_>> {
+        self.rules.iter().map(|rule| RuleSummary {
+            name: &rule.name,
+            effect: rule.summary(),
+            period: (rule.part == PlanSection::Fault).then_some(rule.period),
         })
     }
 

@@ -85,22 +85,20 @@ impl ScheduledRule {
         let restrictions = [
             methods.as_ref().map(|methods| methods.join(", ")),
             direction.map(|direction| format!("{direction:?}s").to_lowercase()),
-            probability.map(|probability| format!("with probability {probability}")),
+            probability.map(|probability| format!("applies with probability {probability}")),
             every.map(|n| format!("1 in {n}")),
             first.map(|n| format!("the first {n}")),
         ];
         let on_links = match links {
             LinkSelector::All => String::new(),
             LinkSelector::Peers => " between nodes".to_owned(),
-            LinkSelector::Clients => " on client links".to_owned(),
+            LinkSelector::Clients => " between clients and nodes".to_owned(),
             LinkSelector::Listed(_) => format!(" on {}", self.links),
         };
-        let subject = if matches!(self.kind, "latency" | "loss") {
-            "messages "
-        } else {
-            ""
+        let effect = match self.rule.effect_on_messages() {
+            Some(effect) => format!("messages{on_links} {effect}"),
+            None => format!("{}{on_links}, {}", self.kind, self.rule.about()),
         };
-        let effect = format!("{subject}{}{on_links}", self.rule.about());
         match &restrictions.into_iter().flatten().collect::<Vec<_>>()[..] {
             [] => effect,
             restrictions => format!("{effect} ({})", restrictions.join(", ")),

@@ -1,7 +1,6 @@
 //! The report of a run or a sweep: one self-contained HTML page.
 
 mod causes;
-mod caveats;
 pub(crate) mod choices;
 pub mod counterexample;
 mod diagram;
@@ -19,7 +18,6 @@ mod showdown;
 pub(crate) mod sites;
 mod stale_diagram;
 mod sweep;
-pub mod verdict;
 
 pub use showdown::{LinkTargets, showdown_markdown, showdown_page};
 pub use sweep::{sweep_markdown, sweep_page};
@@ -27,31 +25,50 @@ pub use sweep::{sweep_markdown, sweep_page};
 pub(crate) use overlay::text as overlay_text;
 
 use crate::explain::StaleReadTrace;
-use crate::failures;
+use crate::main_figures::main_figures;
+use crate::overview::RunOverview;
 use crate::plot::Plot;
 use crate::replicas::MeasuredServers;
+use crate::table::wordy;
 use crate::timeline::Timeline;
+use crate::{failures, findings};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
-use tidemark_history::manifest::Manifest;
-use tidemark_metrics::figures::Figures;
 use tidemark_metrics::metric::ReportSection;
 use tidemark_stats::words;
 use tidemark_verdict::Verdict;
 
-/// Renders the report of a run, including its plots. `question` is what the plan asks, and `scenes` has the traces of some stale
-/// reads, which are drawn as message diagrams. An empty `timeline` leaves the page without a script.
+/// What the report of a run shows besides its overview.
+#[derive(Clone, Copy)]
+pub struct RunDetails<'a> {
+    /// The traces of some stale reads, which are drawn as message diagrams.
+    pub scenes: &'a [StaleReadTrace],
+    /// The operations over time, for the interactive chart. If it is empty, the page has no script.
+    pub timeline: &'a Timeline,
+    pub plots: &'a [Plot],
+    /// The evidence of a broken promise, if there is one.
+    pub counterexample: &'a counterexample::Counterexample,
+    /// What a measurement found out about its servers; `None` for any other run.
+    pub servers: Option<&'a MeasuredServers>,
+}
+
+/// Renders the report of a run, including its plots.
 #[must_use]
-pub fn page(
-    figures: &Figures,
-    question: &str,
-    (scenes, timeline, plots): (&[StaleReadTrace], &Timeline, &[Plot]),
-    ((verdict, counterexample), servers, notes): (
-        (&Verdict, &counterexample::Counterexample),
-        Option<&MeasuredServers>,
-        &[String],
-    ),
-    manifest: &Manifest,
-) -> String {
+pub fn page(overview: RunOverview<'_>, details: RunDetails<'_>) -> String {
+    let RunOverview {
+        question,
+        setup,
+        figures,
+        verdict,
+        notes,
+        manifest,
+    } = overview;
+    let RunDetails {
+        scenes,
+        timeline,
+        plots,
+        counterexample,
+        servers,
+    } = details;
     let run = &figures.run;
     // The times of several nodes may come from different clocks, so chapters that compare them start with the clock error.
     let timed = |chapter: Markup| {
@@ -122,15 +139,18 @@ pub fn page(
     let sentences: Vec<_> = servers
         .into_iter()
         .flat_map(MeasuredServers::verdict)
-        .chain(verdict::findings(figures))
+        .chain(findings::warnings(figures))
+        .chain(findings::notes(figures))
         .chain(notes.iter().cloned())
         .collect();
     let body = html! {
         header {
             h1 { (run.plan) }
-            p.muted { (verdict::facts(figures, manifest)) }
+            p.muted { (findings::facts(figures, manifest)) }
         }
         (section::verdict(question, &verdict.opening(), &sentences))
+        (setup)
+        (wordy(["", "", ""], main_figures(figures).into_iter().map(|row| [row.topic.label().to_owned(), row.value, row.details.join("; ")])))
         (contents(chapters, Some(FIRST_FOLDED)))
     };
     document(
@@ -266,7 +286,7 @@ mod tests {
     use super::*;
 
     use crate::testing::page;
-    use tidemark_metrics::figures::MaybeMeasured;
+    use tidemark_metrics::figures::{Figures, MaybeMeasured};
     use tidemark_testing::figures as sample;
 
     /// The text of a page's body, without tags.
@@ -320,7 +340,7 @@ mod tests {
     fn it_says_all_that_a_reader_needs() {
         let text = text(&sample());
         for words in [
-            "During “n3 is cut off”, 11.9% [10.8, 13.0] of 5,968 reads were stale",
+            "11.9% [10.8, 13.0]",
             "after n3 is cut off",
             "tidemark run quickstart --backend real --seed 7",
             "question = \"How stale do reads get",

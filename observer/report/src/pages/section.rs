@@ -1,6 +1,7 @@
 //! The sections of a run's report, in reading order.
 
-use super::{figure, plain, verdict as wording};
+use super::{figure, plain};
+use crate::findings;
 use crate::plot::Plot;
 use crate::table::{marked, table, wordy};
 use maud::{Markup, html};
@@ -170,10 +171,10 @@ pub(super) fn versions(figures: &Figures, plots: &[Plot]) -> Markup {
 
 /// The section on the end of the run: whether the replicas converged, and whether writes were lost.
 pub(super) fn aftermath(figures: &Figures) -> Markup {
-    let convergence = figures.convergence.map(wording::convergence);
+    let convergence = figures.convergence.map(findings::convergence);
     let lost = figures
         .lost_writes
-        .map(|writes| wording::lost(writes, figures));
+        .map(|writes| findings::lost(writes, figures));
     let known = figures.lost_writes.known();
     let [examples, overwritten] = known.map_or_else(Default::default, |lost| {
         [&lost.examples, &lost.overwritten_examples].map(|writes| writes.join(", "))
@@ -182,7 +183,7 @@ pub(super) fn aftermath(figures: &Figures) -> Markup {
         p {
             @match &convergence {
                 MaybeMeasured::Known(text) => (sentence(text)),
-                MaybeMeasured::Missing(reason) => @match super::nodes::last_reads(figures) {
+                MaybeMeasured::Missing(reason) => @match findings::last_reads(figures) {
                     Some(found) => { (sentence(&found)) " The time to converge is not known: " (reason) "." }
                     None => { "Convergence is not known: " (reason) "." }
                 },
@@ -222,7 +223,7 @@ pub(super) fn repairs(figures: &Figures) -> Markup {
                 "Repaired: how often the repair changed what a replica held. Anti-entropy compared " (count(repairs.compared)) " keys one by \
                  one. Repair messages while all replicas were equal and no client was active: " (describe(&at_idle)) "."
             }
-            @if repairs.hints != HintCounts::default() { p { (sentence(&wording::hints(&repairs.hints, figures))) } }
+            @if repairs.hints != HintCounts::default() { p { (sentence(&findings::hints(&repairs.hints, figures))) } }
         }
         @if !lags.is_empty() {
             (table(["replica", "writes held", "mean", "p50", "p90", "p99", "max"], lag_rows))

@@ -101,7 +101,7 @@ pub fn sweep_page(
         header {
             h1 { (facts.plan) }
             p.muted { (opening(figures, manifest, preface)) }
-            @if !preface.conditions.is_empty() { p.muted { (preface.conditions.join(" ")) } }
+            @if let Some(baseline) = preface.setups.first() { (baseline) }
         }
         section.verdict.answer {
             @if !facts.question.is_empty() { p.question { (facts.question) } }
@@ -128,9 +128,6 @@ pub fn sweep_markdown(
     let facts = &figures.facts;
     let mut text = format!("# {}\n\n", markdown(&facts.plan));
     text += &format!("{}\n", markdown(&opening(figures, manifest, preface)));
-    for condition in &preface.conditions {
-        text += &format!("\n{}\n", markdown(condition));
-    }
     if !facts.question.is_empty() {
         text += &format!("\n**{}**\n", markdown(facts.question.trim()));
     }
@@ -223,9 +220,9 @@ fn claims_markdown(preface: &PlanSummary) -> String {
 
 /// What was run, in one line.
 fn opening(figures: &SweepFigures, manifest: &Manifest, preface: &PlanSummary) -> String {
-    match preface.setup.as_str() {
-        "" => preface.facts(figures, manifest),
-        setup => format!("{setup} · {}", preface.facts(figures, manifest)),
+    match preface.setups.first() {
+        None => preface.facts(figures, manifest),
+        Some(baseline) => format!("{} · {}", baseline.store, preface.facts(figures, manifest)),
     }
 }
 
@@ -396,7 +393,10 @@ mod tests {
     fn it_opens_with_what_was_run_the_answer_and_the_plot() {
         let figures = sweeps::stale([0.002, 0.01, 0.03, 0.02]);
         let preface = PlanSummary {
-            setup: "5 nodes, N = 3".to_owned(),
+            setups: vec![crate::setup::Setup {
+                store: "5 nodes, N = 3".to_owned(),
+                ..Default::default()
+            }],
             ..PlanSummary::default()
         };
         let plots = plot::render_sweep(&figures);

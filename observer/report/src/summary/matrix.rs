@@ -112,13 +112,10 @@ impl SummarySections {
             figures.facts.plan,
             preface.facts(figures, manifest)
         );
-        let texts = [&preface.setup]
-            .into_iter()
-            .chain(&preface.conditions)
-            .chain([&figures.facts.question]);
-        let texts = texts
-            .filter(|text| !text.is_empty())
-            .flat_map(|text| wrapped(text, 2));
+        let question = Some(&figures.facts.question).filter(|question| !question.is_empty());
+        let question = question.into_iter().flat_map(|text| wrapped(text, 2));
+        let baseline = preface.setups.iter().take(1);
+        let texts = question.chain(baseline.flat_map(|setup| setup.lines(style)));
         let parts = Self {
             head: [heading(&title, style)].into_iter().chain(texts).collect(),
             incidents: incidents(&preface.verdict, style),

@@ -1,13 +1,14 @@
 //! What `tidemark measure` found, for the terminal.
 
-use super::{ended, heading, incidents, latency};
+use super::{ended, heading, incidents};
 use crate::replicas::MeasuredServers;
 use crate::style::{BOLD, COLUMNS, ColourMode, DIM, YELLOW};
-use crate::table::table;
+use crate::table::{Table, table};
+use tidemark_core::event::Outcome;
 use tidemark_history::manifest::Manifest;
-use tidemark_metrics::figures::{Figures, MaybeMeasured};
+use tidemark_metrics::figures::{Figures, LatencyRow, MaybeMeasured, WHOLE};
 use tidemark_stats::rate::AgeBin;
-use tidemark_stats::words::{count, level, milliseconds, percent, rate, share};
+use tidemark_stats::words::{count, kind, level, milliseconds, percent, rate, share};
 use tidemark_verdict::Verdict;
 
 /// Returns how fresh reads were by the age of the write, in a sentence and in tables.
@@ -180,6 +181,16 @@ fn sentence(figures: &Figures) -> String {
             )
         }
     }
+}
+
+fn latency(figures: &Figures) -> Table {
+    let whole = |row: &&LatencyRow| row.phase == WHOLE && row.outcome == Outcome::Ok;
+    let rows = figures.latency.iter().filter(whole).map(|row| {
+        let [p50, p99, p999, max] =
+            [row.ms.p50, row.ms.p99, row.ms.p999, row.ms.max].map(milliseconds);
+        [kind(row.kind).to_owned(), p50, p99, p999, max]
+    });
+    table(["latency", "p50", "p99", "p99.9", "max"], rows)
 }
 
 fn row(bin: &AgeBin) -> [String; 3] {

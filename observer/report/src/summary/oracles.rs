@@ -7,7 +7,7 @@ use crate::style::{BOLD, COLUMNS, ColourMode, DIM, YELLOW, clipped};
 use std::collections::BTreeMap;
 use tidemark_metrics::oracle::{OracleResult, Verdict, WITHOUT_CAUSE};
 use tidemark_sweep::words::{estimate, expected, verdict_of};
-use tidemark_verdict::ClaimEntry;
+use tidemark_verdict::{ClaimEntry, Outcome};
 
 /// Returns the lines of each goal, then two for each oracle of theory; nothing if there are none.
 #[must_use]
@@ -30,6 +30,18 @@ pub fn oracles(checked: &[OracleResult], style: ColourMode) -> String {
         );
     }
     claims(&goals, |_| true, style) + &theory(checked, style)
+}
+
+/// Formats the claims that were broken or not judged, which a summary shows before its figures.
+#[must_use]
+pub fn open_claims(verdict: &tidemark_verdict::Verdict, style: ColourMode) -> String {
+    claims(verdict, |claim| claim.outcome() != Outcome::Held, style)
+}
+
+/// Formats the claims that held, which a summary shows after its figures.
+#[must_use]
+pub fn held_claims(verdict: &tidemark_verdict::Verdict, style: ColourMode) -> String {
+    claims(verdict, |claim| claim.outcome() == Outcome::Held, style)
 }
 
 /// Formats the claims of a verdict that `is_shown` accepts. They are grouped by topic, with an empty line before each group.

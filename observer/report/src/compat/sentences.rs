@@ -1,16 +1,16 @@
-//! The verdict: what a run has shown, in plain English.
+//! The released function `report::verdict::verdict`, which tells a run's findings as sentences. Tidemark's own summaries and reports show
+//! them as a table: see `main_figures.rs`.
 
-use super::caveats::{clocks, gaps, unjudged_reads};
-use super::{members, nodes};
+use crate::caveats::{clocks, gaps, unjudged_reads};
 use crate::claims::of_figures;
+use crate::findings::{convergence, duplicates, hints, last_reads, lost, wrong};
 use crate::{failures, losses};
 use std::cmp::Reverse;
-use tidemark_history::manifest::Manifest;
+use std::collections::BTreeMap;
 use tidemark_metrics::cause::Cause;
-use tidemark_metrics::figure::FigureDefinition;
 use tidemark_metrics::figures::{
-    CauseRow, Causes, Convergence, Detection, FaultFigures, Figures, GuaranteeFigures, HintCounts,
-    LostWrites, PhaseFigures, Value,
+    CauseRow, Causes, Detection, FaultFigures, Figures, GuaranteeFigures, HintCounts,
+    MaybeMeasured, MemberChange, PhaseFigures, Value,
 };
 use tidemark_metrics::metric::effect_before_cause::EFFECT_BEFORE_CAUSE;
 use tidemark_stats::rate::{DistributionSummary, FEW, Rate};
@@ -25,14 +25,14 @@ pub fn verdict(figures: &Figures) -> Vec<String> {
 }
 
 /// Like [`verdict`], without the incidents.
-pub(crate) fn findings(figures: &Figures) -> Vec<String> {
+fn findings(figures: &Figures) -> Vec<String> {
     let mut sentences = Vec::new();
     if figures.whole.operations == 0 {
         sentences.extend(gaps(figures));
         sentences.push("No operations were issued.".to_owned());
         return sentences;
     }
-    sentences.extend(nodes::divergence(figures));
+    sentences.extend(divergence(figures));
     // What another store has lost matters more than how stale it was.
     let episodes = losses::sentences(&figures.loss_episodes);
     let mut lost = figures
@@ -59,7 +59,7 @@ pub(crate) fn findings(figures: &Figures) -> Vec<String> {
     sentences.extend(figures.unjudged_reads.as_ref().map(unjudged_reads));
     sentences.extend(failures::timed_by_nodes(figures));
     sentences.extend(figures.causes.known().and_then(causes));
-    sentences.extend(failures::of_run(figures));
+    sentences.extend(failure_causes(figures));
     sentences.extend(after(figures));
     let kept = figures.repairs.known().map(|repairs| repairs.hints);
     let kept = kept.filter(|kept| *kept != HintCounts::default());
@@ -68,29 +68,11 @@ pub(crate) fn findings(figures: &Figures) -> Vec<String> {
     sentences.extend(wrong(figures).chain(duplicates(figures)));
     sentences.extend(guarantees(&figures.guarantees));
     sentences.extend(effects(figures));
-    sentences.extend(members::verdict(figures));
+    sentences.extend(member_changes(figures));
     sentences.extend(figures.detection.known().into_iter().flat_map(detection));
     sentences.extend(clocks(&figures.clocks));
     sentences.extend(gaps(figures));
     sentences
-}
-
-/// Identifies the run in one line.
-#[must_use]
-pub fn facts(figures: &Figures, manifest: &Manifest) -> String {
-    let run = &figures.run;
-    let measured = seconds(run.until_s - run.from_s);
-    let operations = counted(figures.whole.operations, "operations");
-    let backend = match run.backend.as_str() {
-        "real" => "real processes",
-        "namespaces" => "real servers in namespaces",
-        "sim" => "simulated",
-        other => other,
-    };
-    format!(
-        "{backend} · seed {} · {measured} measured · {operations} · {}",
-        run.seed, manifest.started_utc
-    )
 }
 
 fn comes_first(figures: &Figures, phase: &PhaseFigures) -> bool {
@@ -248,62 +230,11 @@ fn after(figures: &Figures) -> Option<String> {
         )
     });
     let healed = figures.convergence.known().map(convergence);
-    let healed = healed.or_else(|| nodes::last_reads(figures));
+    let healed = healed.or_else(|| last_reads(figures));
     // Otherwise the verdict begins with it.
-    let healed = healed.filter(|_| nodes::divergence(figures).is_none());
+    let healed = healed.filter(|_| divergence(figures).is_none());
     let parts: Vec<_> = [later, healed].into_iter().flatten().collect();
     (!parts.is_empty()).then(|| sentence(&parts.join("; ")))
-}
-
-pub(super) fn hints(hints: &HintCounts, figures: &Figures) -> String {
-    let ends = figures.other_hint_ends;
-    let others = [
-        ("merged into earlier ones", ends.merged),
-        ("passed on", ends.passed_on),
-        ("lost with a node's storage", ends.lost),
-    ];
-    let others = others.into_iter().filter(|(_, number)| *number > 0);
-    let counts = [
-        ("delivered", hints.delivered),
-        ("expired", hints.expired),
-        ("still kept at the end", hints.outstanding),
-    ];
-    let fates: Vec<_> = counts
-        .into_iter()
-        .chain(others)
-        .map(|(fate, number)| format!("{} {fate}", count(number)))
-        .collect();
-    let dropped = match hints.dropped {
-        0 => String::new(),
-        dropped => format!("; {} more were dropped", count(dropped)),
-    };
-    let kept = count(hints.kept);
-    format!(
-        "writes stored as hints: {kept} (one hint can hold several writes). Hints: {}{dropped}",
-        fates.join(", ")
-    )
-}
-
-pub(super) fn convergence(convergence: &Convergence) -> String {
-    let keys = count(convergence.keys);
-    let all = match convergence.keys {
-        1 => "the one key".to_owned(),
-        _ => format!("all {keys} keys"),
-    };
-    match convergence.after_heal_s {
-        _ if convergence.keys == 0 => "no key was written".to_owned(),
-        Some(_) if convergence.diverged_at_heal == 0 => {
-            format!("all replicas of {all} were equal when the load ended")
-        }
-        Some(after) => format!(
-            "all replicas of {all} were equal {} after the load ended",
-            seconds(after)
-        ),
-        None => format!(
-            "the replicas of {} of {keys} keys still differed at the end",
-            count(convergence.diverged_at_end)
-        ),
-    }
 }
 
 fn detection(detection: &Detection) -> Vec<String> {
@@ -328,69 +259,6 @@ fn detection(detection: &Detection) -> Vec<String> {
     let lasted = lasted.map_or_else(String::new, |lasted| format!(", for {}", median(lasted)));
     let wrong = format!("False positives of the failure detector: {often} per minute{lasted}.");
     noticed.into_iter().chain([wrong]).collect()
-}
-
-/// How many acknowledged writes were lost, and why there may be more.
-pub(super) fn lost(writes: &LostWrites, figures: &Figures) -> String {
-    match losses::hidden(figures) {
-        None => counted_losses(writes),
-        Some(hidden) if writes.lost.count == 0 => {
-            let all = counted(writes.lost.of, "acknowledged writes");
-            format!("The check at the end found no loss among {all}. {hidden}")
-        }
-        Some(hidden) => format!("{} {hidden}", counted_losses(writes)),
-    }
-}
-
-fn counted_losses(writes: &LostWrites) -> String {
-    let Rate {
-        count: lost, of, ..
-    } = writes.lost;
-    let overwritten = writes.overwritten.count;
-    let all = counted(of, "acknowledged writes");
-    let were = if lost == 1 { "was" } else { "were" };
-    let text = match lost {
-        0 if of == 0 => "No write was acknowledged.".to_owned(),
-        0 => format!("None of {all} was lost."),
-        _ if overwritten == 0 => format!("{} of {all} {were} lost.", count(lost)),
-        _ => format!(
-            "{} of {all} {were} lost, {} of them overwritten by clients that had not seen them.",
-            count(lost),
-            count(overwritten)
-        ),
-    };
-    match writes.with_storage.count {
-        0 => text,
-        gone => format!(
-            "{text} {} of them were lost with a node's storage.",
-            count(gone)
-        ),
-    }
-}
-
-/// Sentences about anomalies that a correct store never shows, for those that occurred.
-fn wrong(figures: &Figures) -> impl Iterator<Item = String> {
-    figures.values.iter().filter_map(|named| {
-        let figure = FigureDefinition::named(&named.name).filter(|figure| figure.is_wrong)?;
-        match named.value.known()? {
-            Value::Share { rate, .. } if rate.count > 0 => {
-                let (found, of) = (count(rate.count), count(rate.of));
-                Some(sentence(&format!("{}: {found} of {of}", figure.about())))
-            }
-            _ => None,
-        }
-    })
-}
-
-/// Says how many reads returned a write twice. Only for sets: a register may rightly keep a retried write as two siblings.
-fn duplicates(figures: &Figures) -> Option<String> {
-    let reads = figures.lifecycle.duplicates;
-    (reads > 0 && figures.shows_every_loss).then(|| {
-        format!(
-            "Reads that returned an element more than once: {}.",
-            count(reads)
-        )
-    })
 }
 
 fn effects(figures: &Figures) -> Option<String> {
@@ -423,12 +291,82 @@ fn guarantees(guarantees: &[GuaranteeFigures]) -> impl Iterator<Item = String> {
     })
 }
 
+/// Sentences that sum up the membership changes: reads that missed a value, how long the changes took, and how much data moved.
+fn member_changes(figures: &Figures) -> Vec<String> {
+    let changes = &figures.member_changes;
+    let longest = changes.iter().map(MemberChange::took_s).fold(0.0, f64::max);
+    let incomplete = changes.iter().filter(|change| !change.is_complete).count();
+    let subject = match changes.len() {
+        0 => return Vec::new(),
+        1 => "One membership change".to_owned(),
+        number => format!("{number} membership changes"),
+    };
+    let ended = match incomplete {
+        0 => format!("took at most {}", seconds(longest)),
+        _ if changes.len() == 1 => "did not complete".to_owned(),
+        incomplete => format!("were requested; {incomplete} did not complete"),
+    };
+    let share = |change: &MemberChange| change.moved.known()?.share;
+    let moved: Option<f64> = changes.iter().map(share).sum();
+    let ideal: f64 = changes.iter().map(|change| change.ideal).sum();
+    let moved = moved.filter(|_| incomplete == 0);
+    let moved = moved.map_or_else(String::new, |moved| {
+        let over = number(moved / ideal);
+        format!(" and moved {over} times as many copies as ideally needed")
+    });
+    let missed = figures.rate("false_not_found").map(|missed| {
+        let found = match missed.count {
+            0 => "None".to_owned(),
+            missed => count(missed),
+        };
+        let of = count(missed.of);
+        format!("{found} of {of} reads found no value although the key had one.")
+    });
+    let changes = format!("{subject} {ended}{moved}.");
+    missed.into_iter().chain([changes]).collect()
+}
+
+/// A sentence on why operations failed in one run. `None` if every operation succeeded.
+fn failure_causes(figures: &Figures) -> Option<String> {
+    let rows = figures.failures.as_ref()?;
+    let mut causes = BTreeMap::<String, u64>::new();
+    for row in rows {
+        let mut reason = row.reason.clone();
+        // With many faults, their names would hide the causes. The table has them.
+        if rows.len() > failures::MAX_NAMED_CAUSES {
+            reason.fault = None;
+        }
+        *causes.entry(reason.to_string()).or_default() += row.operations;
+    }
+    let scope = if figures.phases.len() > 1 {
+        " in the whole run"
+    } else {
+        ""
+    };
+    failures::sentence(
+        causes
+            .into_iter()
+            .map(|(cause, operations)| (operations, cause))
+            .collect(),
+        scope,
+    )
+}
+
+/// A sentence if the final reads of an external store found that its replicas differ, or if those reads failed.
+fn divergence(figures: &Figures) -> Option<String> {
+    match figures.last_reads()? {
+        MaybeMeasured::Known(result) if result.diverged == 0 => None,
+        MaybeMeasured::Known(_) => last_reads(figures).map(|result| sentence(&result)),
+        MaybeMeasured::Missing(reason) => Some(format!("Convergence is unknown: {reason}.")),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use tidemark_core::event::{EventGap, Milestone};
     use tidemark_history::ClockFigures;
-    use tidemark_metrics::figures::{GapFigures, MaybeMeasured};
+    use tidemark_metrics::figures::{Convergence, GapFigures, LostWrites};
     use tidemark_testing::figures::{figures, rate as made};
 
     fn words(figures: &Figures) -> String {

@@ -6,7 +6,7 @@ use tidemark_metrics::figures::{Figures, GapFigures, UnjudgedReads};
 use tidemark_stats::words::{count, counted, milliseconds, seconds};
 
 /// Says how many reads could not be judged, and names the first.
-pub(super) fn unjudged_reads(reads: &UnjudgedReads) -> String {
+pub(crate) fn unjudged_reads(reads: &UnjudgedReads) -> String {
     let verb = if reads.count == 1 { "was" } else { "were" };
     format!(
         "{} {verb} not judged, because the history does not show what a write replaced; `tidemark why` explains {}.",
@@ -16,7 +16,7 @@ pub(super) fn unjudged_reads(reads: &UnjudgedReads) -> String {
 }
 
 /// Says when the observer was down, which events are missing, and how often nodes were killed.
-pub(super) fn gaps(figures: &Figures) -> impl Iterator<Item = String> {
+pub(crate) fn gaps(figures: &Figures) -> impl Iterator<Item = String> {
     let missing: u64 = figures.gaps.iter().map(|gap| gap.missing).sum();
     let consequence = match missing {
         0 => "every event from that time was sent again".to_owned(),
@@ -59,7 +59,7 @@ pub(super) fn gaps(figures: &Figures) -> impl Iterator<Item = String> {
 }
 
 /// Says that timestamps were corrected, because these clocks differ from the observer's. `None` if there are no such clocks.
-pub(super) fn clocks(clocks: &[ClockFigures]) -> Option<String> {
+pub(crate) fn clocks(clocks: &[ClockFigures]) -> Option<String> {
     if let [only] = clocks {
         return Some(clock(only));
     }

@@ -1,0 +1,280 @@
+//! Describes a plan's store, load, network and faults in plain words, for the top of a summary or a report.
+//!
+//! Each function returns one text for each line to show. Times are those of the plan that it is given, so a caller that wants the times
+//! of a stretched run passes [`Plan::scaled`].
+
+use super::machine::{FaultKind, MachineFault, injections_of};
+use super::members::steps;
+use super::{Fault, Plan};
+use crate::client::ContextPolicy;
+use serde_json::Value;
+use std::time::Duration;
+use tidemark_network::Network;
+use tidemark_stats::words::{count, counted, level, number, seconds};
+use tidemark_store::system::OWN;
+
+/// The store in one line, such as "5 nodes, sloppy quorum, N = 3, R = 1, W = 1, vector clocks".
+#[must_use]
+pub fn store(plan: &Plan) -> String {
+    let cluster = &plan.cluster;
+    let mut parts = vec![counted(cluster.nodes.into(), "nodes")];
+    if plan.system.kind != OWN {
+        parts.insert(0, plan.system.kind.clone());
+    }
+    if cluster.sites.len() > 1 {
+        parts.push(counted(cluster.sites.len() as u64, "sites"));
+    }
+    if cluster.gateways > 0 {
+        parts.push(counted(cluster.gateways.into(), "gateways"));
+    }
+    if cluster.spares > 0 {
+        parts.push(counted(cluster.spares.into(), "spare nodes"));
+    }
+    if plan.system.kind == OWN {
+        parts.extend(replication(plan));
+    }
+    parts.join(", ")
+}
+
+/// Explains the letters N, R and W in the line of [`store`]. `None` if that line has none of them.
+#[must_use]
+pub fn quorum_legend(plan: &Plan) -> Option<&'static str> {
+    if plan.system.kind != OWN {
+        None
+    } else if plan.log().is_some() {
+        Some("a key has N replicas")
+    } else if plan.quorums().is_some() {
+        Some("a key has N replicas; a read waits for R of them, and a write for W")
+    } else {
+        None
+    }
+}
+
+/// The mechanisms that repair replicas, such as "read repair, hinted handoff". `None` for a store that does not replicate by quorums,
+/// because it brings its replicas up to date in a way of its own.
+#[must_use]
+pub fn repair(plan: &Plan) -> Option<String> {
+    if plan.system.kind != OWN || plan.log().is_some() || plan.quorums().is_none() {
+        return None;
+    }
+    let names = plan.repair.iter().map(|repair| match repair.kind.as_str() {
+        "read" => "read repair",
+        "hint" => "hinted handoff",
+        "pull" => "a starting node pulls its keys",
+        other => other,
+    });
+    let names: Vec<_> = names.collect();
+    if names.is_empty() {
+        return Some("none".to_owned());
+    }
+    Some(names.join(", "))
+}
+
+/// How much the clients ask for, and when, such as "15 clients send 400 operations a second, from 1 s to 9 s".
+#[must_use]
+pub fn load(plan: &Plan) -> String {
+    let clients = counted(plan.client.count.into(), "clients");
+    let end = time(plan.duration.0);
+    let targets = plan.client.stages.iter().map(|stage| stage.target);
+    let lowest = targets.fold(plan.client.rate, f64::min);
+    let highest = plan.client.rates().peak();
+    let rate = match plan.workload.kind.as_str() {
+        "script" => return format!("a script for {clients}, until {end}"),
+        "trace" => return format!("a recorded trace from {clients}, until {end}"),
+        _ if highest == 0.0 => return "none".to_owned(),
+        _ if lowest < highest => format!("between {} and {}", number(lowest), number(highest)),
+        _ => number(highest),
+    };
+    let start = time(plan.warmup.0);
+    format!("{rate} operations a second from {clients}, from {start} to {end}")
+}
+
+/// What the operations of the load are, such as "200 equally popular keys; 50% reads". `None` if [`load`] says it all.
+#[must_use]
+pub fn workload(plan: &Plan) -> Option<String> {
+    if plan.client.rates().peak() == 0.0 {
+        return None;
+    }
+    let options = &plan.workload.options;
+    let whole = |name| options.get(name).and_then(Value::as_u64);
+    let real = |name| options.get(name).and_then(Value::as_f64);
+    let keys = whole("keys").or_else(|| whole("records"));
+    let keys = keys.map(|keys| counted(keys, "keys"));
+    let reads = real("reads").or_else(|| real("read"));
+
+    let kind = plan.workload.kind.as_str();
+    let popularity = match (kind, keys) {
+        ("script" | "trace", _) => return None,
+        ("uniform", Some(keys)) => format!("{keys}, chosen uniformly"),
+        ("zipf", Some(keys)) => {
+            let exponent = number(real("exponent")?);
+            format!("{keys}, chosen by Zipf's law with exponent {exponent}")
+        }
+        ("clustered", Some(keys)) => {
+            let hot_keys = count(whole("hot_keys")?);
+            let hot_share = level(real("hot_share")?);
+            format!("{keys}, of which {hot_keys} get {hot_share} of the operations")
+        }
+        (_, Some(keys)) => format!("the workload “{kind}” on {keys}"),
+        (_, None) => format!("the workload “{kind}”"),
+    };
+    let mut parts = vec![popularity];
+    if let Some(reads) = reads {
+        parts.push(format!("{} reads", level(reads)));
+    }
+
+    // Such reads count as operations, which explains why a run has more operations than its rate suggests.
+    let has_plain_writes = matches!(kind, "uniform" | "zipf" | "clustered" | "ycsb");
+    let reads_first = plan.client.update == ContextPolicy::ReadFirst;
+    if has_plain_writes && reads_first && reads != Some(1.0) {
+        parts.push("each write adds a read before it".to_owned());
+    }
+    Some(parts.join("; "))
+}
+
+/// The network conditions outside faults, one rule a line. Empty for a network without rules.
+#[must_use]
+pub fn network(plan: &Plan) -> Vec<String> {
+    let Ok(network) = Network::new(plan.seed, &plan.with_stand_ins().spec()) else {
+        return Vec::new();
+    };
+    let rules = network.summaries().filter(|rule| rule.period.is_none());
+    rules.map(|rule| rule.effect).collect()
+}
+
+/// The faults and membership changes with their times, one a line, the earliest first.
+#[must_use]
+pub fn faults(plan: &Plan) -> Vec<String> {
+    let mut faults = network_faults(plan);
+    for (index, fault) in plan.fault.iter().enumerate() {
+        if let Fault::Machine(machine_fault) = fault.or_stand_in() {
+            let is_by_role = matches!(fault, Fault::ByRole(_));
+            faults.push(TimedText {
+                at: machine_fault.at.0,
+                text: describe_machine_fault(plan, index, machine_fault, is_by_role),
+            });
+        }
+    }
+    faults.extend(steps(plan).into_iter().map(|step| TimedText {
+        at: step.at,
+        text: format!("at {}: {}", time(step.at), step.name),
+    }));
+    faults.sort_by_key(|fault| fault.at);
+    faults.into_iter().map(|fault| fault.text).collect()
+}
+
+/// The description of a fault, and when the fault begins.
+struct TimedText {
+    at: Duration,
+    text: String,
+}
+
+/// How Tidemark's own nodes replicate: the strategy, the quorums and the versioning.
+fn replication(plan: &Plan) -> Vec<String> {
+    let kind = plan.replication.kind.as_str();
+    let strategy = match kind {
+        "strict" | "sloppy" => format!("{kind} quorum"),
+        "raft" => "Raft".to_owned(),
+        "python" => "a protocol in Python".to_owned(),
+        _ => format!("“{kind}” replication"),
+    };
+    if let Some(log) = plan.log() {
+        return vec![strategy, format!("N = {}", log.n)];
+    }
+    let Some(options) = plan.replication.quorums() else {
+        return vec![strategy];
+    };
+    let [r, w] = options.names();
+    let versioning = match plan.versioning.kind.as_str() {
+        "vector" => "vector clocks".to_owned(),
+        "dotted" => "dotted version vectors".to_owned(),
+        "last-write" => "last write wins".to_owned(),
+        other => format!("“{other}” versioning"),
+    };
+    let quorums = format!("N = {}, R = {r}, W = {w}", options.quorums.n);
+    vec![strategy, quorums, versioning]
+}
+
+/// The faults that are rules of the network.
+fn network_faults(plan: &Plan) -> Vec<TimedText> {
+    let spec = plan.with_stand_ins().spec();
+    let Ok(network) = Network::new(plan.seed, &spec) else {
+        return Vec::new();
+    };
+    let is_by_role = |name: &str| {
+        let stand_ins = plan.role_faults().map(|(_, fault)| fault.stand_in());
+        let mut rules = stand_ins.filter_map(|stand_in| match stand_in {
+            Fault::Rule(rule) => rule.name.as_deref(),
+            Fault::Machine(_) | Fault::Members(_) | Fault::ByRole(_) => None,
+        });
+        rules.any(|rule_name| rule_name == name)
+    };
+    let faults = network.summaries().filter_map(|rule| {
+        let period = rule.period?;
+        // Which node has a role is known only during a run, so the rule's own description would name the wrong node.
+        let what = if is_by_role(rule.name) {
+            rule.name.to_owned()
+        } else {
+            // The table of phases calls the fault by this name.
+            format!("{} (“{}”)", rule.effect, rule.name)
+        };
+        let until = period.until.min(plan.duration.0);
+        Some(TimedText {
+            at: period.from,
+            text: format!("from {} to {}: {what}", time(period.from), time(until)),
+        })
+    });
+    faults.collect()
+}
+
+/// Describes the machine fault with this index in the plan, such as "at 1.5 s: n1 crashes; down until 4 s".
+fn describe_machine_fault(
+    plan: &Plan,
+    index: usize,
+    fault: &MachineFault,
+    is_by_role: bool,
+) -> String {
+    let name = fault.called();
+    let injections = injections_of(plan, std::iter::once((index, fault)));
+    let size = injections.first().map(|injection| injection.effect.about());
+    let size = size.unwrap_or_default();
+    let default_name = fault.default_name();
+    let what = if is_by_role || name == default_name {
+        format!("{name}{size}")
+    } else {
+        format!("{default_name}{size} (“{name}”)")
+    };
+
+    let from = time(fault.at.0);
+    let healed = plan.duration.0;
+    if let Some(every) = fault.every {
+        let until = time(fault.until.map_or(healed, |until| until.0.min(healed)));
+        let each = fault.length.map_or_else(String::new, |length| {
+            format!(", each time for {}", time(length.0))
+        });
+        return format!(
+            "every {} from {from} to {until}: {what}{each}",
+            time(every.0)
+        );
+    }
+    let length = fault.length.map_or(Duration::MAX, |length| length.0);
+    let until = time(fault.at.0.saturating_add(length).min(healed));
+    let jitter = fault.jitter.map_or_else(String::new, |jitter| {
+        format!(", or up to {} later", time(jitter.0))
+    });
+    match fault.kind {
+        FaultKind::Crash(_) | FaultKind::PowerLoss(_) | FaultKind::Wipe(_) => {
+            format!("at {from}{jitter}: {what}; down until {until}")
+        }
+        FaultKind::BitRot(_) => format!("at {from}{jitter}: {what}"),
+        FaultKind::Pause(_)
+        | FaultKind::Clock(_)
+        | FaultKind::SlowSync(_)
+        | FaultKind::DiskFull(_)
+        | FaultKind::Command(_) => format!("from {from} to {until}{jitter}: {what}"),
+    }
+}
+
+fn time(time: Duration) -> String {
+    seconds(time.as_secs_f64())
+}

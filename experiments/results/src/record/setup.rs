@@ -1,0 +1,43 @@
+//! The set-up of a run or of a sweep's cell in words, from its plan.
+
+use tidemark_harness::run_dir::RunManifest;
+use tidemark_metrics::figures::Figures;
+use tidemark_plan::{Plan, describe};
+use tidemark_report::setup::Setup;
+
+/// The set-up of a single run. Its times are those of the run, and so stretched by the plan's `time_scale`.
+#[must_use]
+pub fn setup_of_run(record: &RunManifest, figures: &Figures) -> Setup {
+    let mut setup = described(&record.plan.clone().scaled());
+
+    // The plan does not know the operations and the faults that a user adds to a cluster by hand.
+    if figures.run.by_hand {
+        setup.load = "operations sent by hand".to_owned();
+        setup.workload.clear();
+    }
+    if figures.run.by_hand || setup.faults.is_empty() {
+        setup.faults = Setup::of_figures(figures).faults;
+    }
+    setup
+}
+
+/// The set-up of a sweep's cell. Its times are as the plan has them, because a sweep reports its figures without `time_scale`.
+#[must_use]
+pub fn setup_of_cell(plan: &Plan) -> Setup {
+    described(&Plan {
+        time_scale: 1.0,
+        ..plan.clone()
+    })
+}
+
+fn described(plan: &Plan) -> Setup {
+    Setup {
+        store: describe::store(plan),
+        quorum_legend: describe::quorum_legend(plan).unwrap_or_default().to_owned(),
+        repair: describe::repair(plan).unwrap_or_default(),
+        load: describe::load(plan),
+        workload: describe::workload(plan).unwrap_or_default(),
+        network: describe::network(plan),
+        faults: describe::faults(plan),
+    }
+}

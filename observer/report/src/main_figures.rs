@@ -1,0 +1,185 @@
+//! The main figures of a run, as the rows of the small table that opens its summary and its report.
+//!
+//! Every row explains its own number, so that a reader needs no legend. Rows about things that did not happen, such as hints or
+//! membership changes, are left out.
+
+mod causes;
+mod service;
+mod upkeep;
+
+use tidemark_metrics::figures::Figures;
+
+/// What a row of the table is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Topic {
+    Availability,
+    StaleReads,
+    TStaleness,
+    TVisibility,
+    LostWrites,
+    ReadLatency,
+    WriteLatency,
+    DeleteLatency,
+    Siblings,
+    ReadYourWrites,
+    MonotonicReads,
+    MonotonicWrites,
+    WritesFollowReads,
+    Causality,
+    Convergence,
+    Hints,
+    MembershipChanges,
+    CrashDetection,
+    FalseAlarms,
+}
+
+impl Topic {
+    /// The name of the row.
+    pub(crate) const fn label(self) -> &'static str {
+        match self {
+            Self::Availability => "availability",
+            Self::StaleReads => "stale reads",
+            Self::TStaleness => "t-staleness",
+            Self::TVisibility => "t-visibility",
+            Self::LostWrites => "lost writes",
+            Self::ReadLatency => "read latency",
+            Self::WriteLatency => "write latency",
+            Self::DeleteLatency => "delete latency",
+            Self::Siblings => "siblings",
+            Self::ReadYourWrites => "read-your-writes",
+            Self::MonotonicReads => "monotonic reads",
+            Self::MonotonicWrites => "monotonic writes",
+            Self::WritesFollowReads => "writes follow reads",
+            Self::Causality => "causality",
+            Self::Convergence => "convergence",
+            Self::Hints => "hints",
+            Self::MembershipChanges => "membership",
+            Self::CrashDetection => "crash detection",
+            Self::FalseAlarms => "false alarms",
+        }
+    }
+}
+
+/// One row of the table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct MainFigure {
+    pub(crate) topic: Topic,
+    /// The figure itself, in a few characters, such as "4.1%" or "none".
+    pub(crate) value: String,
+    /// What the value counts, and then further facts about it. Each is a line of its own.
+    pub(crate) details: Vec<String>,
+    /// True if data is gone or replicas stay apart, which a reader must not overlook.
+    pub(crate) is_alarming: bool,
+}
+
+impl MainFigure {
+    fn new(topic: Topic, value: impl Into<String>, detail: impl Into<String>) -> Self {
+        Self {
+            topic,
+            value: value.into(),
+            details: vec![detail.into()],
+            is_alarming: false,
+        }
+    }
+}
+
+/// The rows of the table, the most important first. Empty for a run without operations.
+pub(crate) fn main_figures(figures: &Figures) -> Vec<MainFigure> {
+    if figures.whole.operations == 0 {
+        return Vec::new();
+    }
+    let mut rows = vec![service::availability(figures)];
+    rows.extend(service::stale_reads(figures));
+    rows.extend(service::t_staleness(figures));
+    rows.extend(service::t_visibility(figures));
+    rows.extend(upkeep::lost_writes(figures));
+    rows.extend(service::latencies(figures));
+    rows.extend(service::siblings(figures));
+    rows.extend(service::broken_guarantees(figures));
+    rows.extend(service::effects_before_causes(figures));
+    rows.extend(upkeep::convergence(figures));
+    rows.extend(upkeep::hints(figures));
+    rows.extend(upkeep::membership_changes(figures));
+    rows.extend(upkeep::crash_detection(figures));
+    rows.extend(upkeep::false_alarms(figures));
+    rows
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tidemark_metrics::figures::{Convergence, LostWrites, MaybeMeasured};
+    use tidemark_stats::words::SPACE;
+    use tidemark_testing::figures::{figures, rate};
+
+    fn row(figures: &Figures, topic: Topic) -> Option<MainFigure> {
+        let mut rows = main_figures(figures).into_iter();
+        rows.find(|row| row.topic == topic)
+    }
+
+    fn text(figures: &Figures, topic: Topic) -> String {
+        let row = row(figures, topic).unwrap();
+        format!("{} | {}", row.value, row.details.join(" | ")).replace(SPACE, " ")
+    }
+
+    /// If this fails, a share stands without its base, or "none" without a bound.
+    #[test]
+    fn stale_reads_come_with_their_base_and_their_interval() {
+        let mut figures = figures();
+        figures.whole.stale = rate(0, 20_000);
+        figures.causes = MaybeMeasured::Missing(String::new());
+        assert_eq!(
+            text(&figures, Topic::StaleReads),
+            "none | of 20,000 reads missed a completed write | 95% confidence interval of the share: 0% to 0.005%"
+        );
+        figures.whole.stale = rate(3, 12);
+        assert_eq!(
+            text(&figures, Topic::StaleReads),
+            "3 | of 12 reads missed a completed write"
+        );
+    }
+
+    /// If this fails, a figure that nothing could measure looks like a good result.
+    #[test]
+    fn what_was_not_measured_is_not_shown_as_none() {
+        let mut figures = figures();
+        figures.whole.stale = rate(0, 0);
+        figures.lost_writes = MaybeMeasured::Missing("events were not kept".to_owned());
+        figures.convergence = MaybeMeasured::Missing("events were not kept".to_owned());
+        for topic in [Topic::StaleReads, Topic::LostWrites, Topic::Convergence] {
+            assert_eq!(row(&figures, topic).unwrap().value, "unknown", "{topic:?}");
+        }
+    }
+
+    /// If this fails, lost data looks like any other figure.
+    #[test]
+    fn lost_writes_and_replicas_that_stay_apart_are_marked() {
+        let mut figures = figures();
+        assert!(main_figures(&figures).iter().all(|row| !row.is_alarming));
+        figures.lost_writes = MaybeMeasured::Known(LostWrites {
+            lost: rate(4, 900),
+            with_storage: rate(1, 900),
+            overwritten: rate(3, 900),
+            examples: Vec::new(),
+            overwritten_examples: Vec::new(),
+        });
+        figures.convergence = MaybeMeasured::Known(Convergence {
+            keys: 100,
+            diverged_at_heal: 6,
+            diverged_at_end: 2,
+            after_heal_s: None,
+            after_partition_s: None,
+        });
+        assert_eq!(
+            text(&figures, Topic::LostWrites),
+            "4 | of 900 acknowledged writes | 3 overwritten by a client that had not seen them | 1 lost with a node's storage"
+        );
+        assert_eq!(
+            text(&figures, Topic::Convergence),
+            "no | the replicas of 2 of 100 keys still differed at the end"
+        );
+        for topic in [Topic::LostWrites, Topic::Convergence] {
+            assert!(row(&figures, topic).unwrap().is_alarming, "{topic:?}");
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! The main figures that clients see directly: availability, stale reads, latency, siblings and broken guarantees.
+
+use super::{MainFigure, Topic, causes};
+use tidemark_core::event::{OperationKind, Outcome};
+use tidemark_metrics::figures::{Figures, Value, WHOLE};
+use tidemark_metrics::metric::effect_before_cause::EFFECT_BEFORE_CAUSE;
+use tidemark_stats::rate::Rate;
+use tidemark_stats::words::{count, counted, level, milliseconds, percent};
+
+pub(super) fn availability(figures: &Figures) -> MainFigure {
+    let whole = &figures.whole;
+    let mut row = share_row(
+        Topic::Availability,
+        &whole.availability,
+        "operations",
+        "succeeded",
+    );
+
+    // A store that serves all reads and no writes is not "half available", so a large gap between the two is shown.
+    if let (Some(reads), Some(writes)) = (whole.reads_available.share, whole.writes_available.share)
+        && (reads - writes).abs() >= NOTABLE_GAP
+    {
+        let (reads, writes) = (percent(reads), percent(writes));
+        row.details[0] += &format!(": {reads} of reads, {writes} of writes");
+    }
+    let failures = figures.failures.as_deref().unwrap_or_default();
+    row.details.extend(causes::of_failures(failures));
+    row
+}
+
+/// `None` if the load has no reads.
+pub(super) fn stale_reads(figures: &Figures) -> Option<MainFigure> {
+    let stale = &figures.whole.stale;
+    if figures.whole.reads_available.of == 0 {
+        return None;
+    }
+    if stale.share.is_none() {
+        let reason = if figures.unjudged_reads.is_some() {
+            "no read could be judged"
+        } else {
+            "no read succeeded after a write of its key, so none could be stale"
+        };
+        return Some(MainFigure::new(Topic::StaleReads, "unknown", reason));
+    }
+    let mut row = share_row(
+        Topic::StaleReads,
+        stale,
+        "reads",
+        "missed a completed write",
+    );
+    if let Some(causes) = figures.causes.known() {
+        row.details.extend(causes::of_stale_reads(causes));
+    }
+    if !stale.is_thin() {
+        let (low, high) = (percent(stale.low), percent(stale.high));
+        row.details.push(format!(
+            "95% confidence interval of the share: {low} to {high}"
+        ));
+    }
+    if !figures.loss_episodes.is_empty() && stale.count > 0 {
+        let remark = "every read that lacks a lost write counts as stale";
+        row.details.push(remark.to_owned());
+    }
+    Some(row)
+}
+
+/// `None` without stale reads.
+pub(super) fn t_staleness(figures: &Figures) -> Option<MainFigure> {
+    let age = figures.whole.t_staleness_ms.as_ref()?;
+    let detail = format!(
+        "median age of the write that a stale read missed; {} at p99",
+        milliseconds(age.p99)
+    );
+    Some(MainFigure::new(
+        Topic::TStaleness,
+        milliseconds(age.p50),
+        detail,
+    ))
+}
+
+/// The time after a write from which reads see it, at the highest probability for which the reads show that time.
+pub(super) fn t_visibility(figures: &Figures) -> Option<MainFigure> {
+    // With faults, the time mixes phases that have nothing in common. Without stale reads, it is 0.
+    if !figures.faults.is_empty() || figures.whole.stale.count == 0 {
+        return None;
+    }
+    let mut levels = figures.freshness.t_visibility.iter().rev();
+    levels.find_map(|visibility| {
+        let ms = *visibility.from_reads_ms.known()?;
+        let detail = format!(
+            "after a write has completed, {} of reads see it",
+            level(visibility.p)
+        );
+        Some(MainFigure::new(
+            Topic::TVisibility,
+            milliseconds(ms),
+            detail,
+        ))
+    })
+}
+
+/// A row for each kind of operation, with the latency of the operations that succeeded.
+pub(super) fn latencies(figures: &Figures) -> impl Iterator<Item = MainFigure> {
+    let rows = figures.latency.iter();
+    let successful = rows.filter(|row| row.phase == WHOLE && row.outcome == Outcome::Ok);
+    successful.map(|row| {
+        let topic = match row.kind {
+            OperationKind::Get => Topic::ReadLatency,
+            OperationKind::Put => Topic::WriteLatency,
+            OperationKind::Delete => Topic::DeleteLatency,
+        };
+        let detail = format!("at the median; {} at p99", milliseconds(row.ms.p99));
+        MainFigure::new(topic, milliseconds(row.ms.p50), detail)
+    })
+}
+
+/// `None` if no read returned siblings.
+pub(super) fn siblings(figures: &Figures) -> Option<MainFigure> {
+    let siblings = &figures.whole.siblings;
+    let what = "returned several concurrent versions";
+    (siblings.count > 0).then(|| share_row(Topic::Siblings, siblings, "reads", what))
+}
+
+/// A row for each session guarantee that some read broke.
+pub(super) fn broken_guarantees(figures: &Figures) -> impl Iterator<Item = MainFigure> {
+    let guarantees = figures.guarantees.iter();
+    let broken = guarantees.filter(|guarantee| guarantee.broken.count > 0);
+    broken.filter_map(|guarantee| {
+        let (topic, what) = match guarantee.name.as_str() {
+            "read_your_writes" => (Topic::ReadYourWrites, "missed their client's own write"),
+            "monotonic_reads" => (
+                Topic::MonotonicReads,
+                "missed what their client had read before",
+            ),
+            "monotonic_writes" => (
+                Topic::MonotonicWrites,
+                "had a write, but not its client's earlier ones",
+            ),
+            "writes_follow_reads" => (
+                Topic::WritesFollowReads,
+                "had a write, but not what its client had read",
+            ),
+            // The same guarantees, judged as if the store kept one value per key, are only in the report.
+            _ => return None,
+        };
+        Some(violation_row(topic, &guarantee.broken, what))
+    })
+}
+
+/// `None` unless a read showed an effect before its cause.
+pub(super) fn effects_before_causes(figures: &Figures) -> Option<MainFigure> {
+    let Value::Share { rate, examples } = figures.value(EFFECT_BEFORE_CAUSE)? else {
+        return None;
+    };
+    let what = format!(
+        "showed an effect before its cause, such as {}",
+        examples.first()?
+    );
+    Some(violation_row(Topic::Causality, rate, &what))
+}
+
+/// A row for a guarantee that these reads broke. `what` says what they did.
+fn violation_row(topic: Topic, reads: &Rate, what: &str) -> MainFigure {
+    let detail = format!(
+        "{} of {} {what}",
+        count(reads.count),
+        counted(reads.of, "reads")
+    );
+    MainFigure::new(topic, "violated", detail)
+}
+
+/// A row like "4.1%  129 of 3,123 reads missed a completed write", where `nouns` is "reads" and `what` is the rest of the sentence.
+fn share_row(topic: Topic, rate: &Rate, nouns: &str, what: &str) -> MainFigure {
+    let base = format!("of {} {what}", counted(rate.of, nouns));
+    match rate.share {
+        _ if rate.count == 0 => MainFigure::new(topic, "none", base),
+        Some(share) if !rate.is_thin() => {
+            let detail = format!("{} {base}", count(rate.count));
+            MainFigure::new(topic, percent(share), detail)
+        }
+        // A percentage of a few would suggest a precision that is not there.
+        Some(_) | None => MainFigure::new(topic, count(rate.count), base),
+    }
+}
+
+/// The availabilities of reads and of writes are shown apart if they differ by this much.
+const NOTABLE_GAP: f64 = 0.05;

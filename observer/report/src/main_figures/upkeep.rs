@@ -1,0 +1,186 @@
+//! The main figures on how the store looked after its data: lost writes, convergence, hints, membership changes and failure detection.
+
+use super::{MainFigure, Topic};
+use crate::losses;
+use tidemark_metrics::figures::{Figures, HintCounts, MaybeMeasured, MemberChange};
+use tidemark_stats::words::{count, counted, milliseconds, number, percent, seconds};
+
+/// `None` if the load has no writes.
+pub(super) fn lost_writes(figures: &Figures) -> Option<MainFigure> {
+    let has_writes = figures.whole.writes_available.of > 0;
+    let writes = match &figures.lost_writes {
+        MaybeMeasured::Known(writes) if writes.lost.of > 0 => writes,
+        _ if !has_writes => return None,
+        MaybeMeasured::Known(_) => {
+            return Some(unknown(Topic::LostWrites, "no write was acknowledged"));
+        }
+        MaybeMeasured::Missing(reason) => return Some(unknown(Topic::LostWrites, reason)),
+    };
+    let hidden = losses::hidden(figures);
+    let value = match writes.lost.count {
+        0 if hidden.is_some() => "none seen".to_owned(),
+        0 => "none".to_owned(),
+        lost => count(lost),
+    };
+    let base = format!("of {}", counted(writes.lost.of, "acknowledged writes"));
+    let mut row = MainFigure::new(Topic::LostWrites, value, base);
+    row.is_alarming = writes.lost.count > 0 || hidden.is_some();
+    for (lost, how) in [
+        (
+            writes.overwritten,
+            "overwritten by a client that had not seen them",
+        ),
+        (writes.with_storage, "lost with a node's storage"),
+    ] {
+        if lost.count > 0 {
+            row.details.push(format!("{} {how}", count(lost.count)));
+        }
+    }
+    row.details.extend(hidden);
+    Some(row)
+}
+
+/// Whether all replicas of each key were equal in the end. `None` if no key was written.
+pub(super) fn convergence(figures: &Figures) -> Option<MainFigure> {
+    // The replicas of another store are compared by reading them all once more at the end. Tidemark's own nodes report what they hold.
+    let (keys, diverged, when) = match (&figures.convergence, figures.last_reads()) {
+        (MaybeMeasured::Known(convergence), _) => {
+            let when = match convergence.after_heal_s {
+                _ if convergence.diverged_at_heal == 0 => "when the load ended".to_owned(),
+                Some(after) => format!("{} after the load ended", seconds(after)),
+                None => "at the end".to_owned(),
+            };
+            (convergence.keys, convergence.diverged_at_end, when)
+        }
+        (_, Some(MaybeMeasured::Known(reads))) => {
+            (reads.keys, reads.diverged, "at the end".to_owned())
+        }
+        (_, Some(MaybeMeasured::Missing(reason))) => {
+            return Some(unknown(Topic::Convergence, &reason));
+        }
+        (MaybeMeasured::Missing(reason), None) => {
+            return Some(unknown(Topic::Convergence, reason));
+        }
+    };
+    if keys == 0 {
+        return None;
+    }
+    let keys = counted(keys, "keys");
+    if diverged == 0 {
+        let detail = format!("all replicas of {keys} were equal {when}");
+        return Some(MainFigure::new(Topic::Convergence, "yes", detail));
+    }
+    let diverged = count(diverged);
+    let detail = format!("the replicas of {diverged} of {keys} still differed at the end");
+    Some(MainFigure {
+        is_alarming: true,
+        ..MainFigure::new(Topic::Convergence, "no", detail)
+    })
+}
+
+/// `None` if no node kept a hint.
+pub(super) fn hints(figures: &Figures) -> Option<MainFigure> {
+    let hints = figures.repairs.known()?.hints;
+    if hints == HintCounts::default() {
+        return None;
+    }
+    let detail = "writes were kept by another node for a replica that was out of reach";
+    let mut row = MainFigure::new(Topic::Hints, count(hints.kept), detail);
+
+    // Delivered hints are not counted here: one hint can hold several writes, so their number would seem not to add up.
+    for (number, fate) in [
+        (hints.dropped, "dropped"),
+        (hints.expired, "expired"),
+        (figures.other_hint_ends.lost, "lost with a node's storage"),
+        (hints.outstanding, "not yet delivered at the end"),
+    ] {
+        if number > 0 {
+            row.details
+                .push(format!("{} {fate}", counted(number, "hints")));
+        }
+    }
+    Some(row)
+}
+
+/// `None` if the members never changed.
+pub(super) fn membership_changes(figures: &Figures) -> Option<MainFigure> {
+    let changes = &figures.member_changes;
+    if changes.is_empty() {
+        return None;
+    }
+
+    // Incomplete changes come first, so that they are never among those left out.
+    let mut listed: Vec<_> = changes.iter().collect();
+    listed.sort_by_key(|change| change.is_complete);
+    let listed = listed.into_iter().take(MAX_CHANGES);
+    let mut details: Vec<_> = listed.map(describe_change).collect();
+    if changes.len() > MAX_CHANGES {
+        let others = changes.len() - MAX_CHANGES;
+        details.push(format!("and {others} more, which the report lists"));
+    }
+    if let Some(missed) = figures.rate("false_not_found") {
+        details.push(format!(
+            "{} of {} found no value although the key had one",
+            count(missed.count),
+            counted(missed.of, "reads")
+        ));
+    }
+    Some(MainFigure {
+        topic: Topic::MembershipChanges,
+        value: counted(changes.len() as u64, "changes"),
+        details,
+        is_alarming: changes.iter().any(|change| !change.is_complete),
+    })
+}
+
+fn describe_change(change: &MemberChange) -> String {
+    let name = &change.name;
+    if !change.is_complete {
+        return format!("“{name}” did not complete");
+    }
+    let took = seconds(change.took_s());
+    match change.moved.known().and_then(|moved| moved.share) {
+        Some(moved) => {
+            let (moved, ideal) = (percent(moved), percent(change.ideal));
+            format!("“{name}” took {took}, and moved {moved} of all copies (ideal: {ideal})")
+        }
+        None => format!("“{name}” took {took}"),
+    }
+}
+
+/// `None` if no node crashed, or if nodes do not watch each other.
+pub(super) fn crash_detection(figures: &Figures) -> Option<MainFigure> {
+    let detection = figures.detection.known()?;
+    if detection.crashes == 0 {
+        return None;
+    }
+    let Some(each) = &detection.each_ms else {
+        let detail = "no node noticed that another had crashed";
+        return Some(MainFigure::new(Topic::CrashDetection, "never", detail));
+    };
+    let mut detail = "median time until a node noticed that another had crashed".to_owned();
+    if detection.all_ms.is_none() {
+        detail += "; some never did";
+    }
+    Some(MainFigure::new(
+        Topic::CrashDetection,
+        milliseconds(each.p50),
+        detail,
+    ))
+}
+
+/// `None` unless a node took a running node for dead.
+pub(super) fn false_alarms(figures: &Figures) -> Option<MainFigure> {
+    let detection = figures.detection.known()?;
+    let per_minute = detection.false_positives_per_minute?;
+    let detail = "times a minute, a node believed that a running node was down";
+    (per_minute > 0.0).then(|| MainFigure::new(Topic::FalseAlarms, number(per_minute), detail))
+}
+
+/// The row of a figure that could not be measured.
+fn unknown(topic: Topic, reason: &str) -> MainFigure {
+    MainFigure::new(topic, "unknown", reason)
+}
+
+/// How many membership changes get a line of their own.
+const MAX_CHANGES: usize = 3;

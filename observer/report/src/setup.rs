@@ -1,0 +1,122 @@
+//! What was run: the store, the load, the network and the faults, as labelled lines for the terminal and for a page.
+
+use crate::style::{ColourMode, DIM, hanging};
+use maud::{Markup, Render, html};
+use tidemark_metrics::figures::Figures;
+use tidemark_stats::words::seconds;
+
+/// The set-up of one run in words. An empty text stands for a part that is not known or does not apply, and is not shown.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Setup {
+    /// The nodes and how they replicate, with N, R and W.
+    pub store: String,
+    /// What the letters N, R and W in `store` mean.
+    pub quorum_legend: String,
+    /// The mechanisms that repair replicas.
+    pub repair: String,
+    /// How many operations the clients send, and when.
+    pub load: String,
+    /// What those operations are: their keys and their share of reads.
+    pub workload: String,
+    /// The network conditions outside faults, one rule each.
+    pub network: Vec<String>,
+    /// The faults with their times, one each.
+    pub faults: Vec<String>,
+}
+
+/// One part of a set-up, such as the store, with the lines that describe it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct SetupRow {
+    pub(crate) label: &'static str,
+    pub(crate) lines: Vec<String>,
+}
+
+impl Setup {
+    /// The set-up of a run whose plan is not at hand. The figures know only its faults.
+    #[must_use]
+    pub fn of_figures(figures: &Figures) -> Self {
+        let faults = figures.faults.iter().map(|fault| {
+            let from = seconds(fault.from_s);
+            // A fault that was never ended by hand lasts until the load ends.
+            let until = seconds(fault.until_s.min(figures.run.until_s).max(fault.from_s));
+            format!("from {from} to {until}: {}", fault.name)
+        });
+        Self {
+            faults: faults.collect(),
+            ..Self::default()
+        }
+    }
+
+    /// The parts that have something to show, in the order in which they are shown.
+    pub(crate) fn rows(&self) -> Vec<SetupRow> {
+        let mut store = vec![self.store.clone()];
+        if !self.quorum_legend.is_empty() {
+            store.push(format!("({})", self.quorum_legend));
+        }
+        let mut faults = shortened(&self.faults);
+        if faults.is_empty() && !self.store.is_empty() {
+            faults.push("none".to_owned());
+        }
+        let row = |label, mut lines: Vec<String>| {
+            lines.retain(|line| !line.is_empty());
+            SetupRow { label, lines }
+        };
+        let mut rows = vec![
+            row("store", store),
+            row("repair", vec![self.repair.clone()]),
+            row("load", vec![self.load.clone(), self.workload.clone()]),
+            row("network", shortened(&self.network)),
+            row("faults", faults),
+        ];
+        rows.retain(|row| !row.lines.is_empty());
+        rows
+    }
+
+    /// The set-up for the terminal.
+    pub(crate) fn lines(&self, style: ColourMode) -> Vec<String> {
+        let rows = self.rows();
+        rows.iter()
+            .flat_map(|row| row.terminal_lines(style))
+            .collect()
+    }
+}
+
+impl SetupRow {
+    /// The row for the terminal: its label, and its lines one below the other.
+    pub(crate) fn terminal_lines(&self, style: ColourMode) -> Vec<String> {
+        let wrapped = self.lines.iter().flat_map(|line| hanging(line, INDENT));
+        let lines = wrapped.enumerate().map(|(index, line)| {
+            let label = if index == 0 { self.label } else { "" };
+            style.paint(DIM, &format!("{:INDENT$}", format!("  {label}"))) + &line
+        });
+        lines.collect()
+    }
+}
+
+impl Render for Setup {
+    fn render(&self) -> Markup {
+        html! {
+            dl.setup {
+                @for row in self.rows() {
+                    dt { (row.label) }
+                    dd { @for line in &row.lines { div { (line) } } }
+                }
+            }
+        }
+    }
+}
+
+/// The first few of these lines, and one that counts the others.
+fn shortened(lines: &[String]) -> Vec<String> {
+    if lines.len() <= MAX_LINES {
+        return lines.to_vec();
+    }
+    let (shown, others) = lines.split_at(MAX_LINES - 1);
+    let rest = format!("and {} more, which the report's plan lists", others.len());
+    shown.iter().cloned().chain([rest]).collect()
+}
+
+/// The column of the terminal at which the text beside a label begins.
+const INDENT: usize = 11;
+/// How many lines the faults, or the rules of the network, may take.
+const MAX_LINES: usize = 5;

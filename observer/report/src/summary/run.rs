@@ -1,0 +1,246 @@
+//! The summary of a single run for the terminal.
+
+use super::{block, heading, incidents, joined, open_claims, warnings, wrapped};
+use crate::findings;
+use crate::main_figures::{MainFigure, main_figures};
+use crate::overview::RunOverview;
+use crate::pages::{nodes, sites};
+use crate::style::{BOLD, COLUMNS, ColourMode, DIM, YELLOW, hanging};
+use crate::table::{Table, table};
+use tidemark_core::event::{OperationKind, Outcome};
+use tidemark_metrics::figures::{Figures, PhaseFigures};
+use tidemark_stats::words::{milliseconds, none, seconds, share};
+
+/// Whether a run is over. A cluster that is still running has figures, but no report yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RunState {
+    Ended,
+    Running,
+}
+
+/// Returns the summary, with a line break after each line. `appendix` is formatted text that follows the tables, such as the goals that
+/// were met.
+#[must_use]
+pub fn text(run: RunOverview<'_>, appendix: &str, state: RunState, style: ColourMode) -> String {
+    let figures = run.figures;
+    let title = format!(
+        "{} · {} · seed {}",
+        figures.run.plan,
+        findings::backend(figures),
+        figures.run.seed
+    );
+    let mut head = vec![heading(&title, style)];
+    if !run.question.is_empty() {
+        head.extend(wrapped(run.question, MAX_QUESTION_LINES));
+    }
+
+    let mut problems = incidents(run.verdict, style);
+    problems.extend(warnings(&findings::warnings(figures), style));
+    let notes = findings::notes(figures);
+    let notes = notes.iter().chain(run.notes);
+    joined([
+        head,
+        run.setup.lines(style),
+        problems,
+        block(&open_claims(run.verdict, style)),
+        figure_lines(&main_figures(figures), style),
+        of_phases(figures, style),
+        of_sites(figures, style),
+        of_nodes(figures, style),
+        notes.flat_map(|note| wrapped(note, usize::MAX)).collect(),
+        block(appendix),
+        next_steps(run, state),
+    ])
+}
+
+/// The main figures in three columns: the name, the value and what it counts.
+fn figure_lines(rows: &[MainFigure], style: ColourMode) -> Vec<String> {
+    let widest = |text: fn(&MainFigure) -> &str| {
+        let widths = rows.iter().map(|row| text(row).chars().count());
+        widths.max().unwrap_or_default()
+    };
+    let label_width = widest(|row| row.topic.label());
+    let value_width = widest(|row| &row.value);
+    let indent = 2 + label_width + 2 + value_width + 2;
+
+    let mut lines = Vec::new();
+    for row in rows {
+        let colour = if row.is_alarming { YELLOW } else { BOLD };
+        let value = style.paint(colour, &format!("{:>value_width$}", row.value));
+        let mut details = row.details.iter().flat_map(|line| hanging(line, indent));
+        let first = details.next().unwrap_or_default();
+        lines.push(format!(
+            "  {:label_width$}  {value}  {first}",
+            row.topic.label()
+        ));
+        lines.extend(details.map(|line| format!("{:indent$}{line}", "")));
+    }
+    lines
+}
+
+/// The table of phases, and of the spans that the plan has named. Empty if the whole run is one phase.
+fn of_phases(figures: &Figures, style: ColourMode) -> Vec<String> {
+    let all: Vec<_> = figures.phases.iter().chain(&figures.windows).collect();
+    if all.len() <= 1 {
+        return Vec::new();
+    }
+    let (shown, rest) = all.split_at(all.len().min(MAX_PHASES));
+    let heads = [
+        "phase",
+        "from",
+        "to",
+        "availability",
+        "stale reads",
+        "read latency p99",
+    ];
+    let rows = shown.iter().map(|phase| phase_cells(figures, phase));
+    let mut lines = indented(&table(heads, rows), style);
+    if !rest.is_empty() {
+        lines.push(style.paint(DIM, &format!("  … and {} more in the report", rest.len())));
+    }
+    lines
+}
+
+fn phase_cells(figures: &Figures, phase: &PhaseFigures) -> [String; 6] {
+    let reads = figures.latency.iter().find(|row| {
+        row.phase == phase.name && row.kind == OperationKind::Get && row.outcome == Outcome::Ok
+    });
+    [
+        phase.name.clone(),
+        seconds(phase.from_s),
+        seconds(phase.until_s),
+        share(&phase.availability),
+        share(&phase.stale),
+        reads.map_or_else(none, |reads| milliseconds(reads.ms.p99)),
+    ]
+}
+
+/// The table of sites. Empty unless the run has several sites.
+fn of_sites(figures: &Figures, style: ColourMode) -> Vec<String> {
+    let all = sites::names(figures);
+    if all.is_empty() {
+        return Vec::new();
+    }
+    let (shown, rest) = all.split_at(all.len().min(MAX_SITES));
+    let mut lines = indented(&sites::of_phase(figures, shown, None), style);
+    if !rest.is_empty() {
+        lines.push(style.paint(DIM, &format!("  … and {} more in the report", rest.len())));
+    }
+    lines.extend(
+        sites::remote(figures)
+            .iter()
+            .flat_map(|text| hanging(text, 2))
+            .map(|line| format!("  {line}")),
+    );
+    lines
+}
+
+/// The table of an external store's nodes. If there are many, it shows those with the most failed requests.
+fn of_nodes(figures: &Figures, style: ColourMode) -> Vec<String> {
+    let mut all = figures.nodes_of_other_store();
+    if all.is_empty() {
+        return Vec::new();
+    }
+    if all.len() > MAX_NODES {
+        all.sort_by_key(|node| std::cmp::Reverse(node.failed()));
+    }
+    let (shown, rest) = all.split_at(all.len().min(MAX_NODES));
+    let mut lines = indented(&nodes::requests(shown), style);
+    if !rest.is_empty() {
+        lines.push(style.paint(DIM, &format!("  … and {} more in the report", rest.len())));
+    }
+    lines
+}
+
+/// The lines of a table, indented like the main figures.
+fn indented(table: &Table, style: ColourMode) -> Vec<String> {
+    let lines = table.lines(COLUMNS - 2, style).into_iter();
+    lines.map(|line| format!("  {line}")).collect()
+}
+
+/// Where the report is, the command that repeats the run, and one that explains a stale read of the most frequent cause. These lines are
+/// never wrapped, so that they can be copied.
+fn next_steps(run: RunOverview<'_>, state: RunState) -> Vec<String> {
+    let manifest = run.manifest;
+    let mut lines = Vec::new();
+    if state == RunState::Ended {
+        lines.push(format!("report  {}/report.html", manifest.folder));
+    }
+    lines.push(format!("replay  {}", manifest.replay));
+    let causes = run.figures.causes.known();
+    let most_frequent = causes.and_then(|causes| causes.rows.iter().max_by_key(|row| row.reads));
+    if let Some(read) = most_frequent.and_then(|row| row.witnesses.first()) {
+        lines.push(format!("explain {}", manifest.why(*read)));
+    }
+    lines
+}
+
+const MAX_QUESTION_LINES: usize = 3;
+const MAX_PHASES: usize = 8;
+const MAX_SITES: usize = 8;
+const MAX_NODES: usize = 12;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::text;
+    use tidemark_metrics::figures::MaybeMeasured;
+    use tidemark_testing::figures as sample;
+
+    /// The summary of these figures, after a check of its size.
+    fn check(figures: &Figures) -> String {
+        let manifest = sample::manifest();
+        let text = text(figures, "How stale?", &manifest, ColourMode::Plain);
+        assert!(text.lines().count() <= 50, "{text}");
+        for line in text.lines() {
+            assert!(line.chars().count() <= COLUMNS, "{line:?}");
+        }
+        text
+    }
+
+    /// If this fails, a reader meets figures before the doubts about them, or trusts latencies that the machine caused.
+    #[test]
+    fn the_setup_comes_first_then_the_problems_then_the_figures() {
+        let mut figures = sample::figures();
+        figures.values.push(sample::late(1.05, 322.0));
+        let text = check(&figures).replace('\n', " ");
+        let parts = [
+            "How stale?",
+            "  faults ",
+            "This machine did not keep up: 10% of the messages were at least 1.1 ms late. Run again on an idle machine",
+            "  availability ",
+            "  stale reads ",
+            "  phase ",
+            "  after n3 is cut off ",
+            "results/quickstart/20260301T120000Z-7/report.html",
+        ];
+        let places = parts.map(|part| text.find(part).unwrap_or_else(|| panic!("{part}: {text}")));
+        assert!(places.is_sorted(), "{places:?} in {text}");
+    }
+
+    #[test]
+    fn it_keeps_its_size_whatever_the_run() {
+        let mut figures = sample::figures();
+        let mut long = figures.phases[1].clone();
+        long.name = "a fault with a name that goes on and on and on and on".to_owned();
+        figures.phases.extend(std::iter::repeat_n(long, 30));
+        let fault = figures.faults[0].clone();
+        figures.faults.extend(std::iter::repeat_n(fault, 30));
+        for fault in &mut figures.faults {
+            fault.vacuous = MaybeMeasured::Known(true);
+        }
+        assert!(check(&figures).contains("… and 25 more in the report"));
+        figures.phases.clear();
+        figures.latency.clear();
+        figures.freshness.t_visibility.clear();
+        check(&figures);
+    }
+
+    #[test]
+    fn colour_comes_only_when_asked_for() {
+        let figures = sample::figures();
+        let manifest = sample::manifest();
+        assert!(text(&figures, "", &manifest, ColourMode::Colour).contains('\u{1b}'));
+        assert!(!text(&figures, "", &manifest, ColourMode::Plain).contains('\u{1b}'));
+    }
+}
