@@ -24,6 +24,7 @@ use tidemark_plan::machine::{FaultEffect, Injection, injections};
 use tidemark_replica::random;
 use tidemark_results::record::{ClusterRecord, RunFolder};
 use tidemark_testing::missing::skipped;
+use tidemark_testing::slow_down_until;
 
 #[test]
 fn whoever_is_killed_nothing_is_left_behind_but_what_was_seen() {
@@ -243,17 +244,29 @@ fn killed_again_and_again() -> anyhow::Result<()> {
 /// If this fails, events that the observer gave receipts for are lost or written twice, or a node's next life is taken for a repetition.
 #[test]
 fn whatever_becomes_of_the_observer_all_is_written_down_once() {
-    observed_in_many_lives().expect("nothing is lost, and nothing is there twice");
+    slow_down_until(|slowdown| {
+        let sent_by_life = observed_in_many_lives(slowdown);
+        let sent_by_life = sent_by_life.expect("nothing is lost, and nothing is there twice");
+
+        // A killed node takes along the events that have no receipt yet. On a busy machine, that can be all of its first life.
+        if sent_by_life.contains(&0) {
+            return Err(format!("n2's two lives reported {sent_by_life:?} messages"));
+        }
+        Ok(())
+    });
 }
 
-fn observed_in_many_lives() -> anyhow::Result<()> {
-    let crash = "fault=[{ at = '1500ms', crash = 'n2', restart_after = '300ms' }]";
+/// Kills the observer again and again during a run in which n2 crashes once. Returns how many messages of each life of n2 are recorded.
+fn observed_in_many_lives(slowdown: u32) -> anyhow::Result<[u64; 2]> {
+    let sets = [
+        "duration=8s",
+        "client.rate=300",
+        "events=all",
+        "fault=[{ at = '3s', crash = 'n2', restart_after = '300ms' }]",
+        &format!("time_scale={}", slowdown.min(MAX_SLOWDOWN)),
+    ];
     let out = Arc::new(tempfile::tempdir()?);
-    let mut run = Run::start_in(
-        &out,
-        &["run", "quickstart"],
-        &["client.rate=1000", "events=all", crash],
-    )?;
+    let mut run = Run::start_in(&out, &["run", "quickstart"], &sets)?;
     let mut written = 0;
     for _ in 0..KILLS {
         run.wait_for("more operations", |run| {
@@ -317,11 +330,7 @@ fn observed_in_many_lives() -> anyhow::Result<()> {
     }
     let returned: usize = operations.values().map(Vec::len).sum();
     ensure!(returned as u64 > BETWEEN_KILLS * KILLS as u64, "{returned}");
-    ensure!(
-        lives.iter().all(|sent| *sent > 0),
-        "of n2's lives are there {lives:?}"
-    );
-    Ok(())
+    Ok(lives)
 }
 
 #[test]
@@ -775,6 +784,8 @@ const AT_ONCE: usize = 4;
 /// How often the observer is killed in one run, and how many operations are written between two kills.
 const KILLS: usize = 4;
 const BETWEEN_KILLS: u64 = 200;
+/// A run that is slowed down more than this would outlast `PATIENCE`.
+const MAX_SLOWDOWN: u32 = 5;
 const MARK: &str = "TIDEMARK_TEST_RUN";
 const STDERR: &str = "stderr";
 const MOUNTS: [&str; 3] = ["--user", "--map-root-user", "--mount"];

@@ -7,6 +7,7 @@ use std::fs::{self, File};
 use std::process::{Command, Stdio};
 use tempfile::TempDir;
 use tidemark_testing::missing::{has_namespaces, is_installed, skipped};
+use tidemark_testing::slow_down_until;
 
 pub(super) const JOURNAL: &str = "tests/real/stores/journal.toml";
 
@@ -28,7 +29,17 @@ fn a_power_loss_takes_exactly_what_was_not_synced() {
         ("msync", "real", 0),
         ("rename", "real", 0),
     ] {
-        let (code, said, out) = journal(&[&syncs(how), &format!("backend={backend}")]);
+        let (code, said, out) = slow_down_until(|slowdown| {
+            let backend = format!("backend={backend}");
+            let (code, said, out) =
+                journal(&[&syncs(how), &backend, &format!("time_scale={slowdown}")]);
+            // On a busy machine, the server can restart too late for any read to check its writes. The goal is then not judged.
+            if code == 10 {
+                Err(said)
+            } else {
+                Ok((code, said, out))
+            }
+        });
         assert_eq!(code, expected, "{how}, {backend}: {said}");
         if expected == 9 {
             let lost = read(&out, "lost.csv");
