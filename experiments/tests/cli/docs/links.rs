@@ -28,15 +28,16 @@ fn every_link_resolves() {
     assert!(checked > 300, "only {checked} links found");
 }
 
-/// If this fails, the README's table lacks a page of the manual.
+/// If this fails, a page of the manual is missing from its table of contents, so that readers cannot find it.
 #[test]
-fn the_readme_links_to_every_page() {
+fn the_table_of_contents_links_to_every_page() {
     let pages = pages();
-    let readme = pages.iter().find(|page| page.path == "README.md").unwrap();
-    let links = links(readme);
-    let linked = links.iter().filter_map(|link| target(readme, link));
+    let contents = pages.iter().find(|page| page.path == CONTENTS).unwrap();
+    let links = links(contents);
+    let linked = links.iter().filter_map(|link| target(contents, link));
     let linked: Vec<_> = linked.collect();
-    for page in pages.iter().filter(|page| page.path.starts_with("docs/")) {
+    let manual = pages.iter().filter(|page| page.path.starts_with("docs/"));
+    for page in manual.filter(|page| page.path != CONTENTS) {
         assert!(linked.contains(&file(page)), "no link to {}", page.path);
     }
 }
@@ -85,3 +86,5 @@ pub(super) fn anchor(heading: &str) -> String {
 fn file(page: &Page) -> PathBuf {
     top().join(&page.path).canonicalize().unwrap()
 }
+
+const CONTENTS: &str = "docs/SUMMARY.md";
