@@ -133,7 +133,7 @@ fn a_write_that_was_overwritten_after_its_loss_still_counts() {
     let said = run(&bench, &hasty, 9);
     assert_eq!(bench.figure("whole", "lost_writes"), 0.0);
     assert!(said.contains("reads show that writes such as"), "{said}");
-    assert!(!said.contains("acknowledged writes was lost"), "{said}");
+    assert!(said.contains("none seen"), "{said}");
 
     // Without reads, nothing proves the loss. The remedy lets the figure itself see it.
     let doubtful = format!("{hasty} --set workload.reads=0.0");

@@ -87,12 +87,12 @@ fn what_is_not_synced_survives_a_crash_but_not_the_next_power_loss() {
     let crash = "{ at = '1500ms', crash = 'n1', restart_after = '100ms' }";
     for how in ["never", "mmap"] {
         // The slow sync, of which there is none, only puts the server on a disk that can fail.
-        let (_, said, _) = journal(&[
+        let (_, said, out) = journal(&[
             &syncs(how),
             &format!("fault=[{crash}, {{ at = '1s', slow_sync = {{ node = 'n1', by = '1ms' }} }}]"),
         ]);
         assert!(
-            said.contains("acknowledged writes was lost") && said.contains("n1 synced nothing"),
+            has_lost_no_write(&out) && said.contains("n1 synced nothing"),
             "{said}"
         );
     }
@@ -456,9 +456,16 @@ pub(super) fn run_with(mut program: Command, plan: &str, sets: &[&str]) -> (i32,
 
 /// Whether no write was lost, and only their small number keeps the goal from being judged. That number depends on the machine.
 fn lacks_only_writes(said: &str, out: &TempDir) -> bool {
-    said.contains("acknowledged writes was lost")
+    has_lost_no_write(out)
         && said.contains("1 of 1 goals could not be judged: there are only")
         && incidents(out).iter().all(|it| it == "overload")
+}
+
+/// Whether writes were acknowledged, and the check at the end found them all.
+fn has_lost_no_write(out: &TempDir) -> bool {
+    let figures: serde_json::Value = serde_json::from_str(&read(out, "metrics.json")).unwrap();
+    let lost = &figures["lost_writes"]["known"]["lost"];
+    lost["count"] == 0 && lost["of"].as_u64() > Some(0)
 }
 
 pub(super) fn is_overloaded(out: &TempDir) -> bool {

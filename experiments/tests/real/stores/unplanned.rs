@@ -5,6 +5,7 @@ use super::namespaces::TOY;
 use super::tidemark;
 use std::fs;
 use tempfile::TempDir;
+use tidemark_metrics::figures::{Figures, MaybeMeasured};
 
 /// If this fails, a death goes unrecorded, or its last lines are those of the next process.
 #[test]
@@ -31,11 +32,10 @@ fn a_death_is_recorded_with_the_lines_before_it() {
             "{deaths:?}: {said}"
         );
         assert_eq!(read("n2.died.log"), "listening\nout of memory\n");
-        assert_eq!(
-            said.contains("Convergence is unknown"),
-            when == "peek",
-            "{said}"
-        );
+        let figures: Figures = serde_json::from_str(&read("metrics.json")).unwrap();
+        let is_convergence_unknown =
+            matches!(figures.last_reads(), Some(MaybeMeasured::Missing(_)));
+        assert_eq!(is_convergence_unknown, when == "peek", "{said}");
     }
 }
 
@@ -54,7 +54,7 @@ fn the_last_reads_alone_show_that_replicas_differ() {
         assert!(said.contains(part) && page.contains(part), "{part}: {said}");
     }
     assert!(page.contains("The time to converge is not known"));
-    for node in ["\nn1 ", "\nn2 ", "\nn3 "] {
+    for node in ["\n  n1 ", "\n  n2 ", "\n  n3 "] {
         assert!(said.contains(node), "{said}");
     }
 }
