@@ -1,6 +1,6 @@
 //! The live view: its page, its stream of updates, and its buttons.
 
-use super::{HttpError, ServerState, document, run_blocking, view};
+use super::{HttpError, ServerState, document, picture, run_blocking};
 use crate::control;
 use anyhow::{Context as _, anyhow};
 use axum::extract::{Form, Query, State};
@@ -10,9 +10,10 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use std::convert::Infallible;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use tidemark_core::id::NodeId;
 use tidemark_core::wire::ClusterFaultRequest;
+use tidemark_plan::describe;
 use tidemark_results::record::{ClusterRecord, RunFolder, results};
 use tidemark_support::name::{read, shortened};
 use tokio_stream::StreamExt as _;
@@ -62,21 +63,26 @@ pub(super) async fn page(
         let body = html! {
             header #live data-run=(run) {
                 h1 { (record.name) }
-                p.muted { (plan.question) " " span #clock {} }
+                @if !plan.question.is_empty() { p { (plan.question) } }
+                p.muted {
+                    "Started with: " (describe::store(plan))
+                    @if let Some(legend) = describe::quorum_legend(plan) { " (" (legend) ")" }
+                    ". " span #clock {}
+                }
                 p #notice role="status" data-report=(report) { noscript { "The live view needs JavaScript." } }
             }
             div.columns {
                 section {
                     h2 { "Cluster" }
-                    (view::ring(plan))
-                    p.legend { "Links: " @for (_, word) in view::STATES { span class=(word) { (word) } " " } @if view::has_shares(plan) { br; "Arcs: each node's share of the keys" } }
+                    div #cluster {}
+                    (picture::link_legend())
                 }
                 section {
                     h2 { "Break it" }
                     (controls(&plan.members(), &run, is_controlled(&state, folder.path())))
                 }
                 section {
-                    h2 { "What nodes believe" }
+                    h2 { "Which nodes are up" }
                     div #beliefs {}
                     h2 { "Active faults" }
                     ul #faults {}
@@ -84,12 +90,18 @@ pub(super) async fn page(
             }
             h2 { "What clients see" }
             div.timeline role="group" aria-label="Plots over time; use the arrow keys to move through them" {}
+            p.note.key {
+                "A read is " b { "stale" } " if it misses a write that was complete when the read started. "
+                b { "Availability" } " is the share of operations that succeed. "
+                b { "Siblings" } " are conflicting versions of a key that a read returns together. "
+                "A plot is shaded while a fault or a change of members lasts."
+            }
             div #calls {}
             h2 { "Why reads are stale" }
             div.stories {
                 div {
                     ul #reads {}
-                    p.note { "The list shows at most one stale read per second. Click a read to pin its story; click it again to follow the newest." }
+                    p.note { "A name like c3.17 means operation 17 of client c3. The list shows at most one stale read per second. Click a read to keep its explanation on the page; click it again to see the newest read." }
                 }
                 pre #story tabindex="0" { "No read has been stale yet." }
             }
@@ -100,7 +112,7 @@ pub(super) async fn page(
 }
 
 /// The buttons that add and heal faults. They are disabled unless `is_controlled`.
-fn controls(members: &[NodeId], run: &str, is_controlled: bool) -> Markup {
+fn controls(nodes: &[NodeId], run: &str, is_controlled: bool) -> Markup {
     let action = format!("/live/fault?run={run}");
     let faults = |id: &NodeId| {
         [
@@ -120,9 +132,9 @@ fn controls(members: &[NodeId], run: &str, is_controlled: bool) -> Markup {
         ]
     };
     html! {
-        @if !is_controlled { p.note { "This run is view-only. To inject faults, start it with " code { "--live" } "." } }
+        @if !is_controlled { p.note { "This run is view-only. To add faults from this page, start it with " code { "--live" } "." } }
         fieldset disabled[!is_controlled] {
-            @for id in members {
+            div.nodes { @for id in nodes {
                 div.controls {
                     b { (id) }
                     @for (label, effect, rule) in faults(id) {
@@ -133,12 +145,17 @@ fn controls(members: &[NodeId], run: &str, is_controlled: bool) -> Markup {
                         }
                     }
                 }
-            }
+            } }
             form.controls method="post" action=(action) {
-                input name="rule" required aria-label="Any other fault, as in a plan" placeholder=r#"loss = 0.3, links = "peers""#;
+                input name="rule" required aria-label="Any other fault, as in a plan" placeholder=r#"e.g. loss = 0.3, links = "peers""#;
                 button { "Add fault" }
             }
             form.controls method="post" action={ "/live/heal?run=" (run) } { button.heal { "Heal" } }
+        }
+        p.note.key {
+            b { "Cut off" } " separates a node from the other nodes. "
+            b { "Slow down" } " adds 200 ms to its links with them. "
+            b { "Heal" } " ends the faults that you started."
         }
         p.note #answer role="status" {}
     }
@@ -193,6 +210,7 @@ pub(super) async fn fault(
 ) -> Response {
     run_blocking(move || {
         ensure_controlled(&state, &query)?;
+        let _only_adder = (state.adding_fault.lock()).unwrap_or_else(PoisonError::into_inner);
         let active = control::status(&state.out)?.faults;
         if active.iter().any(|fault| fault.name == form.name) {
             return Err(anyhow!("“{}” is already active.", form.name).into());
@@ -218,7 +236,7 @@ pub(super) async fn heal(
     run_blocking(move || {
         ensure_controlled(&state, &query)?;
         let message = match &control::heal(&state.out)?.faults[..] {
-            [] => "There are no manual faults to heal.".to_owned(),
+            [] => "No fault that you started is active.".to_owned(),
             faults => format!("Ended: {}.", faults.join(", ")),
         };
         Ok(message.into_response())

@@ -4,9 +4,14 @@
 //! browser cannot delay a run.
 
 mod guard;
+mod layout;
 mod links;
 mod live;
+mod membership;
+mod picture;
 mod results;
+mod shares;
+mod state;
 mod view;
 mod watcher;
 
@@ -24,7 +29,7 @@ use std::io::IsTerminal as _;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Component, Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tidemark_real::child::runtime;
 use tidemark_report::pages::document_with;
@@ -49,6 +54,8 @@ struct ServerState {
     out: PathBuf,
     protection: Option<AccessControl>,
     watchers: RunWatchers,
+    /// Held while a fault is checked and added, so that two quick clicks on its button cannot both find that it is not active yet.
+    adding_fault: Mutex<()>,
 }
 
 impl Server {
@@ -72,6 +79,7 @@ impl Server {
             out: out.to_owned(),
             protection,
             watchers: RunWatchers::default(),
+            adding_fault: Mutex::default(),
         };
         Ok(Self {
             listener,

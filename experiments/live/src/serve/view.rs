@@ -1,20 +1,15 @@
-//! Renders the parts of the live view that change during a run.
+//! Renders the words and tables of the live view that change during a run.
 
-use super::links::LinkState;
-use super::watcher::RunState;
+use super::picture;
+use super::state::RunState;
 use maud::{Markup, html};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
-use std::f64::consts::TAU;
 use std::time::Duration;
-use tidemark_core::event::{FaultSpan, MachineChange};
+use tidemark_core::event::FaultSpan;
 use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_history::{Key, Values, VariantName};
-use tidemark_plan::Plan;
-use tidemark_replica::config::partitioner;
-use tidemark_stats::words::{milliseconds, percent};
-use tidemark_store::system::OWN;
+use tidemark_stats::words::{counted, milliseconds};
 use tidemark_support::name::short;
 
 /// One update for the browsers: the HTML of each part by its element id, and the data of the plots.
@@ -26,12 +21,11 @@ pub(super) fn update(run: &RunState) -> Value {
         .faults()
         .filter(|fault| fault.until.as_secs() >= from);
     let faults = faults.map(|fault| json!({ "name": fault.name, "from": fault.from.as_secs_f64(), "until": fault.until.as_secs_f64() }));
-    let clock = |time: Duration| format!("{}:{:02}", time.as_secs() / 60, time.as_secs() % 60);
     let end = run.plan.duration.0 + run.plan.settle.0;
     json!({
         "parts": {
-            "clock": format!("{} of {}", clock(run.now.min(end)), clock(end)),
-            "links": links(run).into_string(),
+            "clock": format!("Running for {}; ends by itself after {}.", length(run.now.min(end)), length(end)),
+            "cluster": picture::cluster(run).into_string(),
             "beliefs": beliefs(run).into_string(),
             "faults": in_force(run).into_string(),
             "calls": calls(run).into_string(),
@@ -44,105 +38,65 @@ pub(super) fn update(run: &RunState) -> Value {
     })
 }
 
-/// Draws the ring of nodes, without the links between them. Each node's arc shows its share of the keys, if that is known from the plan.
-pub(super) fn ring(plan: &Plan) -> Markup {
-    let point = |turn: f64| point_on_circle(turn, ARC_RADIUS);
-    html! {
-        svg.ring viewBox="-150 -150 300 300" role="img" aria-label="The nodes and their links; the tables say the same in words" {
-            @for (id, (from, until)) in arcs(plan) {
-                @let ((x, y), (to_x, to_y)) = (point(from + ARC_GAP), point((until - ARC_GAP).max(from + ARC_GAP)));
-                path.arc d={ (format!("M{x} {y}A{ARC_RADIUS} {ARC_RADIUS} 0 {} 1 {to_x} {to_y}", u8::from(until - from - 2.0 * ARC_GAP > 0.5))) } {
-                    title { (id) @if has_shares(plan) { " began as the first replica of " (percent(until - from)) " of the keys" } }
-                }
-            }
-            g #links {}
-        }
-    }
-}
-
-/// Draws the nodes of the ring, and the links between them in the colours of their states.
-fn links(run: &RunState) -> Markup {
-    let arcs = arcs(&run.plan).into_iter();
-    let positions: BTreeMap<_, _> = arcs
-        .map(|(id, (from, until))| (id, point_on_circle(from.midpoint(until), NODE_RADIUS)))
-        .collect();
-    let at = |id| positions.get(id).copied().unwrap_or_default();
-    let is_crowded = positions.len() > MAX_DETAILED_MEMBERS;
-    let is_shown = |ends: [&NodeId; 2], state| {
-        state != LinkState::Healthy
-            || !is_crowded && ends.iter().all(|id| positions.contains_key(id))
-    };
-    let shown = || {
-        run.links
-            .states
-            .iter()
-            .filter(|((from, to), state)| is_shown([from, to], **state))
-    };
-    html! {
-        @for (wanted, word) in STATES {
-            @for ((from, to), _) in shown().filter(|(_, state)| **state == wanted) {
-                @let (x1, y1) = at(from);
-                @let (x2, y2) = at(to);
-                line class=(word) x1=(x1) y1=(y1) x2=(x2) y2=(y2) {}
-            }
-        }
-        @if shown().any(|((from, to), _)| [from, to].contains(&&NodeId::client(1))) {
-            g.node { rect x="-27" y="-11" width="54" height="22" rx="6" {} text { "clients" } }
-        }
-        @for (id, (x, y)) in &positions {
-            g class={ "node " (state(run, *id)) } transform={ "translate(" (x) " " (y) ") scale(" ((MAX_DETAILED_MEMBERS as f64 / positions.len() as f64).min(1.0)) ")" } {
-                circle r="19" {}
-                text { (id) }
-            }
-        }
-    }
-}
-
-/// A table of each node's state, and of what it believes about each other node.
+/// A table of each node's true state, and of what it believes about the other nodes.
 fn beliefs(run: &RunState) -> Markup {
-    let members = run.plan.members();
+    let nodes = run.plan.members();
     let has_beliefs = !run.beliefs.is_empty();
-    let others = if has_beliefs && members.len() <= MAX_DETAILED_MEMBERS {
-        &members[..]
-    } else {
-        &[]
-    };
+    // Nodes stop checking on a node that has left, so their last beliefs about it mean nothing.
+    let is_watched = |id: &NodeId| has_beliefs && run.membership.standing(*id).is_watched();
+    let mut columns: Vec<_> = nodes.iter().copied().filter(is_watched).collect();
+    let is_summarised = columns.len() > MAX_BELIEF_COLUMNS;
+    if is_summarised {
+        columns.clear();
+    }
     html! {
         div.scroll { table {
-            thead { tr { th { "node" } th { "is" } @for other in others { th { "sees " (other) } } } }
-            tbody { @for id in &members { tr {
+            thead {
+                tr {
+                    th rowspan="2" { "node" }
+                    th rowspan="2" { "true state" }
+                    @if is_summarised { th rowspan="2" { "believed down by" } }
+                    @if !columns.is_empty() { th.group colspan=(columns.len()) { "what the node believes about" } }
+                }
+                tr { @for other in &columns { th { (other) } } }
+            }
+            tbody { @for id in &nodes { tr {
+                @let condition = run.condition(*id).word();
                 th { (id) }
-                td class=(state(run, *id)) { (state(run, *id)) }
-                @for other in others {
+                td class=(condition) { (condition) }
+                @if is_summarised { td { @if is_watched(id) { (counted(believed_down_by(run, *id), "nodes")) } } }
+                @for other in &columns {
                     @match run.beliefs.get(&(*id, *other)) {
                         Some(MaintenanceKind::BelievesUp) => td.muted { "up" },
-                        Some(MaintenanceKind::Suspects) => td.paused { "suspect" },
+                        Some(MaintenanceKind::Suspects) => td.paused { "maybe down" },
                         Some(_) => td.down { "down" },
-                        None => td.muted { "–" },
+                        None => td {},
                     }
                 }
             } } }
         } }
-        @if !has_beliefs { p.note { "These nodes do not report their beliefs about each other." } }
+        @if !has_beliefs { p.note { "These nodes do not report whether they believe each other to be up." } }
     }
 }
 
-/// The word for a node's state, which is also its CSS class.
-fn state(run: &RunState, id: NodeId) -> &'static str {
-    match run.stopped.get(&id) {
-        Some(MachineChange::Paused) => "paused",
-        Some(_) => "down",
-        None if run.leaders.values().any(|leader| *leader == id) => "leader",
-        None => "up",
-    }
+/// The number of nodes that believe this node to be down.
+fn believed_down_by(run: &RunState, id: NodeId) -> u64 {
+    let believers = run.beliefs.iter().filter(|((_, subject), belief)| {
+        *subject == id && **belief == MaintenanceKind::BelievesDown
+    });
+    believers.count() as u64
 }
 
-/// The list of the faults that are in force.
+/// The list of the faults that are in force. Membership changes are recorded like faults, but the picture of the cluster shows those.
 fn in_force(run: &RunState) -> Markup {
-    let is_in_force = |fault: &&FaultSpan| run.until < fault.until;
+    let is_in_force = |fault: &&FaultSpan| run.until < fault.until && !fault.is_membership_change();
     let faults: Vec<_> = run.narrator.faults().filter(is_in_force).collect();
     html! {
-        @for fault in &faults { li title={ (fault.kind) " " (fault.about) } { b { (fault.name) } " (began at " (fault.from.as_secs()) " s)" } }
+        @for fault in &faults { li title={ (fault.kind) " " (fault.about) } {
+            b { (fault.name) } " (began at " (fault.from.as_secs()) " s)"
+            // A network fault may have a name like "partition-1", which does not say what it affects.
+            @if fault.targets.nodes.is_empty() { span.muted { ": " (fault.about) } }
+        } }
         @if faults.is_empty() { li.muted { "No fault is active." } }
     }
 }
@@ -151,9 +105,9 @@ fn in_force(run: &RunState) -> Markup {
 fn calls(run: &RunState) -> Markup {
     html! {
         @if !run.calls.is_empty() {
-            h2 { "Your last calls" }
+            h2 { "Your latest reads and writes" }
             div.scroll { table {
-                thead { tr { @for head in ["operation", "node", "call", "value", "context of", "latency", "result"] { th { (head) } } } }
+                thead { tr { @for head in ["operation", "sent to", "request", "value", "based on operation", "latency", "result"] { th { (head) } } } }
                 tbody { @for (call, is_stale) in &run.calls { tr {
                     @let values = Values(call.values()).quoted();
                     th { (short(call.id)) }
@@ -163,7 +117,7 @@ fn calls(run: &RunState) -> Markup {
                     td { @if let Some(read) = call.context_from.filter(|source| *source != call.id) { (short(read)) } }
                     td {
                         (milliseconds(call.returned.saturating_sub(call.invoked).as_secs_f64() * 1e3))
-                        @if call.is_timed_by_node() { " at the node" }
+                        @if call.is_timed_by_node() { ", measured at the node" }
                     }
                     td.down[!call.is_served()].slow[*is_stale] { @if *is_stale { "stale" } @else { (call.status) } }
                 } } }
@@ -177,70 +131,45 @@ fn reads(run: &RunState) -> Markup {
     html! {
         @for read in run.narrator.stale_reads().take(MAX_LISTED_READS) {
             li { button value=(short(read.operation)) {
-                b { (short(read.operation)) } " read " (read.key) " at " (read.asked) ", " (milliseconds(read.behind.as_secs_f64() * 1e3)) " behind"
-                span.muted { (read.at.as_secs()) " s · " (read.blame.cause.words()) }
+                b { (short(read.operation)) } " read " (read.key) " through " (read.asked) ", and missed a write that was " (milliseconds(read.behind.as_secs_f64() * 1e3)) " old"
+                span.muted { "at " (read.at.as_secs()) " s; cause: " (read.blame.cause.words()) }
             } }
         }
     }
 }
 
-/// Where each member's arc begins and ends, in fractions of a full turn. Arcs are proportional to the share of keys if that is known, and
-/// equal otherwise.
-fn arcs(plan: &Plan) -> Vec<(NodeId, (f64, f64))> {
-    let mut keys: BTreeMap<_, _> = plan.members().into_iter().map(|id| (id, 1.0)).collect();
-    if let Ok(partitioner) = partitioner(&plan.config())
-        && has_shares(plan)
-    {
-        for key in 0..SAMPLED_KEYS {
-            for first in partitioner.preference(format!("key{key}").as_bytes(), 1) {
-                *keys.entry(first).or_default() += 1.0;
-            }
-        }
+/// A length of time in whole seconds, such as "1 h 5 s". Units of which there are none are left out.
+fn length(time: Duration) -> String {
+    let seconds = time.as_secs();
+    let units = [
+        (seconds / 3600, "h"),
+        (seconds / 60 % 60, "min"),
+        (seconds % 60, "s"),
+    ];
+    let parts = units.into_iter().filter(|(amount, _)| *amount > 0);
+    let parts: Vec<_> = parts
+        .map(|(amount, unit)| format!("{amount} {unit}"))
+        .collect();
+    if parts.is_empty() {
+        return "0 s".to_owned();
     }
-    let total: f64 = keys.values().sum();
-    // The first node is at the top.
-    let start = -keys.values().next().unwrap_or(&0.0) / total / 2.0;
-    let mut from = start;
-    let mut arcs = Vec::new();
-    for (id, key_count) in keys {
-        let until = from + key_count / total;
-        arcs.push((id, (from, until)));
-        from = until;
-    }
-    arcs
-}
-
-/// True if each node's share of the keys can be computed from the plan. That needs Tidemark's own nodes with quorums, no replica counts
-/// per site, and neither gateways nor spare nodes.
-pub(super) fn has_shares(plan: &Plan) -> bool {
-    plan.system.kind == OWN
-        && plan.quorums().is_some()
-        && !plan.replication.options["n"].is_object()
-        && plan.members() == plan.nodes()
-        && plan.spares().is_empty()
-}
-
-/// The SVG coordinates of the point that lies `turn` of a full turn clockwise from the top.
-fn point_on_circle(turn: f64, radius: f64) -> (f64, f64) {
-    let round = |value: f64| (value * radius * 10.0).round() / 10.0;
-    (round((turn * TAU).sin()), round(-(turn * TAU).cos()))
+    parts.join(" ")
 }
 
 /// How far back in time the plots reach.
 pub(super) const SHOWN: Duration = Duration::from_secs(60);
-/// Each link state with its word in the legend, which is also its CSS class.
-pub(super) const STATES: [(LinkState, &str); 4] = [
-    (LinkState::Healthy, "healthy"),
-    (LinkState::Slow, "slow"),
-    (LinkState::Lossy, "lossy"),
-    (LinkState::Cut, "cut"),
-];
-const ARC_RADIUS: f64 = 142.0;
-const NODE_RADIUS: f64 = 112.0;
-/// The space at each end of an arc, as a fraction of a full turn.
-const ARC_GAP: f64 = 0.004;
-/// With more members than this, healthy links and beliefs are left out.
-const MAX_DETAILED_MEMBERS: usize = 12;
-/// The number of keys that are placed to estimate each node's share.
-const SAMPLED_KEYS: u32 = 2_000;
+/// With more nodes than this, the table of beliefs has one column of counts instead of a column for each node.
+const MAX_BELIEF_COLUMNS: usize = 12;
 const MAX_LISTED_READS: usize = 5;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, the page misstates how long the cluster has run.
+    #[test]
+    fn lengths_of_time_have_their_units() {
+        let lengths = [0, 12, 120, 3603].map(Duration::from_secs).map(length);
+        assert_eq!(lengths, ["0 s", "12 s", "2 min", "1 h 3 s"]);
+    }
+}

@@ -5,24 +5,17 @@
     reason = "a shell: it waits for files to grow"
 )]
 
-use super::links::LinkStates;
+use super::state::{RunState, TIMELINE_BIN};
 use super::view;
 use anyhow::ensure;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tidemark_core::event::{Event, MachineChange, Operation};
-use tidemark_core::id::NodeId;
-use tidemark_core::maintenance::MaintenanceKind;
-use tidemark_harness::run_dir::RunManifest;
 use tidemark_history::{FILES, HistoryTail};
-use tidemark_metrics::judge::{Lookahead, Verdict};
-use tidemark_plan::Plan;
-use tidemark_report::explain::StaleReadSampler;
-use tidemark_report::timeline::Timeline;
+use tidemark_metrics::judge::Lookahead;
 use tidemark_results::record::RunFolder;
 use tokio::sync::watch;
 
@@ -37,28 +30,6 @@ pub(super) struct RunWatcher {
     state: Mutex<RunState>,
     /// The latest update for browsers, as JSON. The channel closes when the run is over.
     pub(super) updates: watch::Receiver<Arc<str>>,
-}
-
-/// What the live view knows about a run so far.
-pub(super) struct RunState {
-    /// The run's plan, with its `time_scale` applied.
-    pub(super) plan: Plan,
-    /// The run's current time.
-    pub(super) now: Duration,
-    /// The time up to which events have been processed. It trails `now` by [`LAG`].
-    pub(super) until: Duration,
-    /// Judges the reads, and keeps a sample of the stale ones with their explanations.
-    pub(super) narrator: StaleReadSampler,
-    pub(super) timeline: Timeline,
-    /// The last calls that were made by hand, newest first, and whether each was a stale read.
-    pub(super) calls: VecDeque<(Operation, bool)>,
-    pub(super) links: LinkStates,
-    /// The nodes that are down or paused.
-    pub(super) stopped: BTreeMap<NodeId, MachineChange>,
-    /// For each pair of nodes, whether the first believes the second to be up, suspect or down.
-    pub(super) beliefs: BTreeMap<(NodeId, NodeId), MaintenanceKind>,
-    /// The latest leader of each partition of a log.
-    pub(super) leaders: BTreeMap<bytes::Bytes, NodeId>,
 }
 
 impl RunWatchers {
@@ -116,78 +87,13 @@ impl RunWatcher {
             let before = state.until.saturating_sub(view::SHOWN + TIMELINE_BIN);
             state.timeline.forget(before);
             if behind.is_none() {
-                let RunState {
-                    links, plan, now, ..
-                } = &mut *state;
-                links.update(plan, folder.by_hand(), *now);
+                let run = &mut *state;
+                run.links.update(&run.plan, folder.by_hand(), run.now);
+                run.shares.update(&run.plan, run.membership.members());
                 send.send_replace(view::update(&state).to_string().into());
                 drop(state);
                 std::thread::sleep(UPDATE_INTERVAL);
             }
-        }
-    }
-}
-
-impl RunState {
-    fn new(record: &RunManifest) -> Self {
-        Self {
-            plan: record.plan.clone().scaled(),
-            now: Duration::ZERO,
-            until: Duration::ZERO,
-            narrator: StaleReadSampler::new(record.plan.view(), record.plan.time_scale),
-            timeline: Timeline::new(TIMELINE_BIN),
-            calls: VecDeque::new(),
-            links: LinkStates::default(),
-            stopped: BTreeMap::new(),
-            beliefs: BTreeMap::new(),
-            leaders: BTreeMap::new(),
-        }
-    }
-
-    /// Applies one event of the history.
-    fn observe(&mut self, event: &Event) {
-        let verdict = self.narrator.observe(event);
-        match event {
-            Event::Returned(operation) if operation.purpose.is_measured() => {
-                let is_stale = matches!(verdict, Some(Verdict::Judged(judgement)) if judgement.staleness.is_some());
-                // Count by the time of return. Counted by their start, the newest bins would lack the requests that are about to time out.
-                self.timeline.count(operation.returned, operation, is_stale);
-                if operation.manual.is_some() {
-                    self.calls.push_front(((**operation).clone(), is_stale));
-                    self.calls.truncate(MAX_CALLS);
-                }
-            }
-            Event::Machine { node, change, .. } => match change {
-                MachineChange::Restarted
-                | MachineChange::RestartedEmpty
-                | MachineChange::Resumed => {
-                    self.stopped.remove(node);
-                }
-                change if change.is_death() => {
-                    self.stopped.insert(*node, *change);
-                    self.beliefs.retain(|(believer, _), _| believer != node);
-                    self.leaders.retain(|_, leader| leader != node);
-                }
-                MachineChange::Paused => {
-                    self.stopped.insert(*node, *change);
-                }
-                _ => {}
-            },
-            Event::Upkeep(upkeep) => match (upkeep.kind, upkeep.peer) {
-                (
-                    MaintenanceKind::BelievesUp
-                    | MaintenanceKind::Suspects
-                    | MaintenanceKind::BelievesDown,
-                    Some(peer),
-                ) => {
-                    self.beliefs.insert((upkeep.node, peer), upkeep.kind);
-                }
-                (MaintenanceKind::Elected, _) => {
-                    self.leaders.insert(upkeep.key.clone(), upkeep.node);
-                }
-                _ => {}
-            },
-            _ => {}
         }
     }
 }
@@ -262,9 +168,7 @@ const LAG: Duration = Duration::from_millis(700);
 /// The longest time that the view stands still while the verdict on a read depends on a write in flight.
 const MAX_LOOKAHEAD: Duration = Duration::from_secs(10);
 const UPDATE_INTERVAL: Duration = Duration::from_millis(250);
-const TIMELINE_BIN: Duration = Duration::from_secs(1);
 const CHUNK_BYTES: usize = 1 << 18;
-const MAX_CALLS: usize = 8;
 const MAX_RUNS: usize = 8;
 
 #[cfg(test)]
@@ -272,8 +176,9 @@ mod tests {
     use super::*;
     use std::time::SystemTime;
     use tempfile::TempDir;
-    use tidemark_core::id::OperationId;
-    use tidemark_core::maintenance::MaintenanceEvent;
+    use tidemark_core::event::Event;
+    use tidemark_core::id::{NodeId, OperationId};
+    use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
     use tidemark_history::TableWriter;
 
     /// If this fails, a live view that is opened late judges events out of order, and misses stale reads.

@@ -58,6 +58,8 @@ def live():
     run = start("run", "classroom", "--live", "--set", "client.rate=60")
     open_live()
     expect(stale()).to_have_text(re.compile(r"^\d(\.\d+)?% of \d+ successful reads"))
+    expect(page.locator(".standings dd.member b")).to_have_text("n1, n2, n3, n4, n5")
+    expect(page.locator(".ring .arc")).to_have_count(5)
     press("Cut off n3")
     expect(page.locator(".ring line.cut")).to_have_count(4)
     expect(stale()).to_have_text(re.compile(r"^[3-9]\d(\.\d)?%"))

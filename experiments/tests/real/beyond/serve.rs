@@ -79,6 +79,64 @@ fn faults_by_hand_reach_every_kind_of_system() {
     }
 }
 
+/// If this fails, the view shows the wrong members, gives an arc to a node that is no member, or trips over a double click.
+#[test]
+fn the_view_follows_the_members() {
+    let Some(()) = installed("curl") else { return };
+    // With `remove_after`, the view learns the members from other events.
+    for healing in ["", "--set membership.remove_after=2s"] {
+        let folder = TempDir::new().unwrap();
+        let command = |words: &str| tidemark(folder.path(), words);
+        let (_server, url) = Running::server(&mut command("serve --listen 127.0.0.1:0"));
+        let sizes = "--set cluster.nodes=4 --set cluster.spares=1 --set cluster.gateways=1";
+        let up = format!("cluster up systems/dynamo-course {sizes} {healing}");
+        let mut cluster = Running(command(up.trim()).stdout(Stdio::null()).spawn().unwrap());
+        until("the cluster takes orders", || {
+            command("cluster status").output().unwrap().status.success()
+        });
+        let page = curl(&["--write-out", "%{redirect_url}", &url]);
+        let at = |path: &str| page.replace("/live?", &format!("/live/{path}?"));
+        let expect = |members: &str, others: &[(&str, &str)]| {
+            until(&format!("the members are {members}"), || {
+                let updates = curl(&["--max-time", "1", &at("events")]).replace("\\\"", "'");
+                updates.lines().any(|update| {
+                    let lists = |(standing, nodes): &(&str, &str)| {
+                        update.contains(&format!("<dd class='{standing}'><b>{nodes}</b>"))
+                    };
+                    let has_arc = |node: &&str| update.contains(&format!("data-node='{node}'"));
+                    let nodes = ["n1", "n2", "n3", "n4", "n5", "g1"];
+                    let owners: Vec<_> = nodes.into_iter().filter(has_arc).collect();
+                    owners.join(", ") == members
+                        && lists(&("member", members))
+                        && others.iter().all(lists)
+                })
+            });
+        };
+        expect("n1, n2, n3, n4", &[("spare", "n5"), ("gateway", "g1")]);
+        ends(&mut command("cluster join n5"), 0);
+        expect("n1, n2, n3, n4, n5", &[]);
+        ends(&mut command("cluster leave n2"), 0);
+        expect("n1, n3, n4, n5", &[("left", "n2")]);
+
+        let origin = format!("Origin: {}", url.trim_end_matches('/'));
+        let form = "name=n4+is+down&rule=crash=n4";
+        let click = || curl(&["--header", &origin, "--data", form, &at("fault")]);
+        let mut answers = std::thread::scope(|scope| {
+            [scope.spawn(click), scope.spawn(click)].map(|thread| thread.join().unwrap())
+        });
+        answers.sort();
+        assert_eq!(
+            answers,
+            ["Started: n4 is down.", "“n4 is down” is already active.\n"]
+        );
+        if !healing.is_empty() {
+            expect("n1, n3, n5", &[("left", "n2"), ("removed", "n4")]);
+        }
+        ends(&mut command("cluster down"), 0);
+        cluster.0.wait().unwrap();
+    }
+}
+
 /// If this fails, another web page can break a run or read results, or a request can read any file.
 #[test]
 fn other_sites_and_other_files_are_refused() {

@@ -1,0 +1,248 @@
+//! Draws the cluster: the members inside their ring, the other nodes below it, the links between them, and a legend.
+
+use super::layout::{
+    Disc, HALF_WIDTH, Layout, MemberPlace, NODE_RADIUS, Point, RING_RADIUS, ROWS_TOP, font_size,
+};
+use super::links::LinkState;
+use super::membership::{Doubt, Standing};
+use super::shares::KeyShare;
+use super::state::{Condition, RunState};
+use maud::{Markup, html};
+use std::collections::BTreeMap;
+use tidemark_core::id::NodeId;
+use tidemark_stats::words::percent;
+
+/// The picture of the cluster as it is now, with the legend of its nodes.
+pub(super) fn cluster(run: &RunState) -> Markup {
+    let doubt = run.membership.doubt(run.until);
+    // Shares that rest on doubtful members would look more exact than they are.
+    let shares = run.shares.known.as_deref().filter(|_| doubt.is_none());
+    let nodes = run.plan.members();
+    let has_node = |condition| nodes.iter().any(|id| run.condition(*id) == condition);
+    html! {
+        (drawing(run, shares))
+        @if let Some(doubt) = doubt {
+            p.note.down { (explain_doubt(doubt)) " To see the members, run " code { "tidemark cluster status" } "." }
+        }
+        (node_legend(run))
+        p.legend {
+            @if shares.is_some() { "A member's arc is the share of keys for which it is the first replica." }
+            @else { "The members' shares of the keys are not known, so the ring has no arcs." }
+            @if has_node(Condition::Down) { " A crossed-out node is down." }
+            @if has_node(Condition::Paused) { " A node with a yellow outline is paused." }
+            @if has_node(Condition::Leader) { " A node with a thick outline is a leader: it decides the order of writes." }
+        }
+    }
+}
+
+/// The legend of the lines between nodes.
+pub(super) fn link_legend() -> Markup {
+    html! {
+        p.legend { "Links:" @for state in LINK_STATES {
+            @let look = look_of_link(state);
+            " " span class=(look.class) { (look.word) }
+        } }
+    }
+}
+
+/// How something is shown: its CSS class, and its word on the page.
+struct Look {
+    class: &'static str,
+    word: &'static str,
+}
+
+fn drawing(run: &RunState, shares: Option<&[KeyShare]>) -> Markup {
+    // Without shares, the members are evenly spaced.
+    let mut by_name = run.membership.members().nodes().to_vec();
+    by_name.sort();
+    let share = 1.0 / by_name.len() as f64;
+    let even: Vec<_> = (by_name.iter())
+        .map(|&node| KeyShare { node, share })
+        .collect();
+    let members = shares.unwrap_or(&even);
+    let mut outsiders = run.plan.members();
+    outsiders.retain(|node| !by_name.contains(node));
+
+    let sizes: Vec<_> = members.iter().map(|member| member.share).collect();
+    let layout = Layout::new(&sizes, outsiders.len());
+    let member_places = || members.iter().zip(&layout.members);
+    let discs: BTreeMap<_, _> = member_places()
+        .map(|(member, place)| (member.node, place.disc))
+        .chain(outsiders.into_iter().zip(layout.outsiders.iter().copied()))
+        .collect();
+    let needs_room = discs.values().any(|disc| disc.scale < MIN_LEGIBLE_SCALE);
+    let view_box = format!(
+        "-{HALF_WIDTH} -{HALF_WIDTH} {} {}",
+        2.0 * HALF_WIDTH,
+        rounded(HALF_WIDTH + layout.bottom)
+    );
+    html! {
+        svg.ring.large[needs_room] viewBox=(view_box) role="img" aria-label="The nodes and their links; the legend and the tables say the same in words" {
+            @if shares.is_some() {
+                @for (member, place) in member_places() { (arc(member, place)) }
+            } @else {
+                circle.outline r=(RING_RADIUS) {}
+            }
+            (links(run, &discs))
+            @if !layout.outsiders.is_empty() {
+                text.caption y=(ROWS_TOP - CAPTION_RISE) { "Not members" }
+            }
+            @for (id, disc) in &discs { (node(run, *id, *disc)) }
+        }
+    }
+}
+
+/// Draws a member's arc, and the pointer that leads to it from the node.
+fn arc(member: &KeyShare, place: &MemberPlace) -> Markup {
+    // The space between arcs must not swallow a short arc.
+    let gap = ARC_GAP.min(member.share / 4.0);
+    let from = place.arc.start + gap;
+    let until = place.arc.end - gap;
+    let on_ring = |angle| coordinates(Point::on_circle(angle, RING_RADIUS));
+    // In two halves, neither is more than half a turn, which SVG would need to be told.
+    let curve_to = |angle| format!("A{RING_RADIUS} {RING_RADIUS} 0 0 1 {}", on_ring(angle));
+    let pointer: Vec<_> = place.pointer().into_iter().map(coordinates).collect();
+    html! {
+        g {
+            title { (member.node) " is the first replica of about " (percent(member.share)) " of the keys" }
+            path.arc data-node=(member.node) d={ "M" (on_ring(from)) (curve_to(from.midpoint(until))) (curve_to(until)) } {}
+            polyline.pointer points=(pointer.join(" ")) {}
+        }
+    }
+}
+
+/// Draws the links in the colours of their states, the worst on top. The clients appear in the centre if one of their links is faulty.
+fn links(run: &RunState, discs: &BTreeMap<NodeId, Disc>) -> Markup {
+    let is_crowded = run.membership.members().nodes().len() > MAX_MEMBERS_WITH_HEALTHY_LINKS;
+    let is_member = |id: &NodeId| run.membership.members().nodes().contains(id);
+    let mut shown: Vec<_> = run.links.states.iter().collect();
+    shown.retain(|((from, to), state)| {
+        **state != LinkState::Healthy || !is_crowded && is_member(from) && is_member(to)
+    });
+    shown.sort_by_key(|(_, state)| **state);
+    let has_clients =
+        (shown.iter()).any(|((from, to), _)| [from, to].contains(&&NodeId::client(1)));
+    let centre = |id: &NodeId| discs.get(id).map(|disc| disc.centre).unwrap_or_default();
+    html! {
+        @for ((from, to), state) in shown {
+            @let start = centre(from);
+            @let end = centre(to);
+            line class=(look_of_link(*state).class) x1=(rounded(start.x)) y1=(rounded(start.y)) x2=(rounded(end.x)) y2=(rounded(end.y)) {}
+        }
+        @if has_clients {
+            g.node { rect x="-30" y="-11" width="60" height="22" rx="6" {} text font-size="13" { "clients" } }
+        }
+    }
+}
+
+/// Draws a node with its name. A node that is not a member has a word below it, which says what it is instead.
+fn node(run: &RunState, id: NodeId, disc: Disc) -> Markup {
+    let standing = run.membership.standing(id);
+    let look = look_of_standing(standing);
+    let name = id.to_string();
+    html! {
+        g transform=(format!("translate({}) scale({:.3})", coordinates(disc.centre), disc.scale)) {
+            g class={ "node " (run.condition(id).word()) " " (look.class) } {
+                circle r=(NODE_RADIUS) {}
+                text font-size=(rounded(font_size(&name))) { (name) }
+            }
+            @if !standing.is_member() { text.caption y=(NODE_RADIUS + WORD_DROP) { (look.word) } }
+        }
+    }
+}
+
+/// Lists the nodes by their standing, each group with its symbol and its meaning.
+fn node_legend(run: &RunState) -> Markup {
+    let mut groups: BTreeMap<Standing, Vec<NodeId>> = BTreeMap::new();
+    for id in run.plan.members() {
+        let standing = run.membership.standing(id);
+        groups.entry(standing).or_default().push(id);
+    }
+    html! {
+        dl.standings {
+            @for (standing, nodes) in &groups {
+                @let look = look_of_standing(*standing);
+                @let names: Vec<_> = nodes.iter().map(NodeId::to_string).collect();
+                dt { span class={ "symbol " (look.class) } {} (look.word) }
+                dd class=(look.class) { b { (names.join(", ")) } " " span.muted { "(" (explain_standing(*standing)) ")" } }
+            }
+        }
+    }
+}
+
+fn look_of_standing(standing: Standing) -> Look {
+    let (class, word) = match standing {
+        Standing::Member => ("member", "member"),
+        Standing::Leaving => ("leaving", "leaving"),
+        Standing::BeingRemoved => ("being-removed", "being removed"),
+        Standing::Joining => ("joining", "joining"),
+        Standing::Spare => ("spare", "spare"),
+        Standing::Left => ("left", "has left"),
+        Standing::Removed => ("removed", "removed"),
+        Standing::Gateway => ("gateway", "gateway"),
+    };
+    Look { class, word }
+}
+
+fn explain_standing(standing: Standing) -> &'static str {
+    match standing {
+        Standing::Member => "storing the keys",
+        Standing::Leaving => "still a member, until its keys have moved",
+        Standing::BeingRemoved => "believed dead; its keys are moving away",
+        Standing::Joining => "not a member until it has its keys",
+        Standing::Spare => "no keys; can join later",
+        Standing::Left => "others have taken over the keys",
+        Standing::Removed => "believed dead; will join again on return",
+        Standing::Gateway => "no keys; passing requests on",
+    }
+}
+
+fn explain_doubt(doubt: Doubt) -> &'static str {
+    match doubt {
+        Doubt::RemovalsNotRecorded => {
+            "The members shown may be wrong: this run records too few events to show the removal of dead members."
+        }
+        Doubt::UnrecordedChange => {
+            "The members shown may be wrong: the nodes have made a change that the run did not record."
+        }
+        Doubt::Forgotten => {
+            "The members shown may be wrong: every node that knew of a change of members has lost its data."
+        }
+    }
+}
+
+fn look_of_link(state: LinkState) -> Look {
+    let (class, word) = match state {
+        LinkState::Healthy => ("healthy", "healthy"),
+        LinkState::Slow => ("slow", "slow"),
+        LinkState::Lossy => ("lossy", "loses messages"),
+        LinkState::Cut => ("cut", "cut"),
+    };
+    Look { class, word }
+}
+
+fn coordinates(point: Point) -> String {
+    format!("{},{}", rounded(point.x), rounded(point.y))
+}
+
+/// Rounds a length to what a screen can show, which keeps the updates short.
+fn rounded(length: f64) -> f64 {
+    (length * 10.0).round() / 10.0
+}
+
+const LINK_STATES: [LinkState; 4] = [
+    LinkState::Healthy,
+    LinkState::Slow,
+    LinkState::Lossy,
+    LinkState::Cut,
+];
+/// The space at each end of an arc, in turns.
+const ARC_GAP: f64 = 0.004;
+/// With more members than this, the healthy links would hide the faulty ones.
+const MAX_MEMBERS_WITH_HEALTHY_LINKS: usize = 12;
+/// If nodes are drawn smaller than this, the page gives the picture more room.
+const MIN_LEGIBLE_SCALE: f64 = 0.7;
+/// How far the baseline of the caption is above the rows of nodes that are not members.
+const CAPTION_RISE: f64 = 6.0;
+/// How far the baseline of a node's word is below its circle.
+const WORD_DROP: f64 = 14.0;
