@@ -124,10 +124,10 @@ fn only_lost_storage_excuses_a_lost_sibling() {
         include_str!("../../papers/benches/mutants/delta.py"),
     )
     .unwrap();
-    for (bug, fault, [relay, writer], mark) in [
-        ("none", "wipe", ["n1", "n2"], '?'),
-        ("none", "crash", ["n1", "n2"], '✓'),
-        ("no-relay", "crash", ["n2", "n3"], '✗'),
+    for (bug, fault, [relay, writer], status) in [
+        ("none", "wipe", ["n1", "n2"], "not-judged"),
+        ("none", "crash", ["n1", "n2"], "held"),
+        ("no-relay", "crash", ["n2", "n3"], "broken"),
     ] {
         let plan = format!(
             "question = 'Is a sibling lost?'
@@ -154,10 +154,14 @@ fn only_lost_storage_excuses_a_lost_sibling() {
         );
         fs::write(folder.path().join("plan.toml"), plan).unwrap();
         let (_, said) = tidemark_testing::output::tidemark(folder.path(), &["run", "plan.toml"]);
-        assert!(
-            said.contains(&format!("{mark} no concurrent write is ever lost")),
-            "{bug}, {fault}:\n{said}"
-        );
+        let verdict = fs::read(folder.path().join("results/latest/verdict.json")).unwrap();
+        let verdict: serde_json::Value = serde_json::from_slice(&verdict).unwrap();
+        let is_expected = |claim: &serde_json::Value| {
+            let statement = claim["statement"].as_str().unwrap();
+            statement.starts_with("no concurrent write is ever lost") && claim["status"] == status
+        };
+        let claims = verdict["claims"].as_array().unwrap();
+        assert!(claims.iter().any(is_expected), "{bug}, {fault}:\n{said}");
     }
 }
 

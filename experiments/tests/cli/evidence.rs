@@ -202,7 +202,7 @@ fn what_a_figure_leaves_out_is_no_evidence() {
     let far = "--set 'network=[{ links = \"clients\", latency.constant = \"700ms\" }]' --set client.timeout=10s";
     let fault = |text: &str| format!("--set \"fault=[{text}]\"");
     for (sets, goal, code, words) in [
-        (cut.to_owned(), "stale <= 90%", 0, "under 1 fault"),
+        (cut.to_owned(), "stale <= 90%", 0, "with 1 fault injected"),
         (far.to_owned(), "read latency max <= 9s", 10, "still open"),
         (
             cut.to_owned(),

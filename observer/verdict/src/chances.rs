@@ -103,16 +103,16 @@ impl Chances {
         })
     }
 
-    /// Describes the chances in a few words, like `412 reads at 3 nodes, under 2 faults`.
+    /// Describes the chances in a few words, like `412 reads at 3 nodes, with 2 faults injected`.
     #[must_use]
     pub fn words(&self) -> String {
-        let part = |prefix, counts: &BTreeMap<_, _>, nouns| match counts.len() {
+        let part = |prefix, counts: &BTreeMap<_, _>, nouns, suffix| match counts.len() {
             0 => String::new(),
-            number => format!("{prefix} {}", counted(number as u64, nouns)),
+            number => format!("{prefix} {}{suffix}", counted(number as u64, nouns)),
         };
         counted(self.count, &self.unit)
-            + &part(" at", &self.nodes, "nodes")
-            + &part(", under", &self.faults, "faults")
+            + &part(" at", &self.nodes, "nodes", "")
+            + &part(", with", &self.faults, "faults", " injected")
     }
 }
 
@@ -138,6 +138,6 @@ mod tests {
             total.add(&seed);
         }
         assert_eq!(total.gap(), None);
-        assert_eq!(total.words(), "18 reads at 2 nodes, under 1 fault");
+        assert_eq!(total.words(), "18 reads at 2 nodes, with 1 fault injected");
     }
 }

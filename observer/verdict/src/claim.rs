@@ -15,6 +15,9 @@ pub struct Claim {
     /// Whether the claim held, was broken, or was not judged.
     #[serde(flatten)]
     pub status: Status,
+    /// The statement for people, if `statement` is in a notation that they may misread.
+    #[serde(skip)]
+    paraphrase: Option<String>,
 }
 
 impl Claim {
@@ -24,7 +27,22 @@ impl Claim {
             statement: statement.into(),
             property,
             status,
+            paraphrase: None,
         }
+    }
+
+    /// Returns this claim with other words for people. Files and JSON keep the statement.
+    #[must_use]
+    pub fn paraphrased(self, words: String) -> Self {
+        Self {
+            paraphrase: Some(words),
+            ..self
+        }
+    }
+
+    /// What is claimed, as people are told.
+    pub(crate) fn words(&self) -> &str {
+        self.paraphrase.as_deref().unwrap_or(&self.statement)
     }
 }
 
@@ -68,7 +86,7 @@ impl Status {
     pub fn held(measured: impl Into<String>, mut chances: Chances) -> Self {
         let measured = measured.into();
         if let Some(mut gap) = chances.gap() {
-            gap.cause = seemed("held", &measured, &gap.cause);
+            gap.cause = seemed(Appearance::Pass, &measured, &gap.cause);
             return Self::NotJudged(gap);
         }
         chances.obstacles.clear();
@@ -96,16 +114,27 @@ impl Status {
     }
 }
 
-/// Says why a claim is not judged although it seemed to have this `result`, as in "it held (0%), but …". The evidence is left out
-/// unless it is one short line.
-pub(crate) fn seemed(result: &str, evidence: &str, cause: &str) -> String {
-    const MAX_EVIDENCE_CHARS: usize = 60;
-    if evidence.is_empty()
-        || evidence.chars().count() > MAX_EVIDENCE_CHARS
-        || evidence.contains('\n')
-    {
-        format!("it {result}, but {cause}")
-    } else {
-        format!("it {result} ({evidence}), but {cause}")
+/// The result that a claim seemed to have before it was set aside.
+#[derive(Clone, Copy)]
+pub(crate) enum Appearance {
+    Pass,
+    Failure,
+}
+
+/// Says why a claim is not judged although it seemed to have a result. The evidence is left out unless it is one line of moderate length.
+pub(crate) fn seemed(appearance: Appearance, evidence: &str, cause: &str) -> String {
+    const MAX_EVIDENCE_CHARS: usize = 140;
+    let evidence = evidence.trim_end_matches('.');
+    let is_quoted =
+        (1..=MAX_EVIDENCE_CHARS).contains(&evidence.chars().count()) && !evidence.contains('\n');
+    match appearance {
+        Appearance::Pass if is_quoted => {
+            format!("{evidence}. That would count as a pass, but {cause}")
+        }
+        Appearance::Failure if is_quoted => {
+            format!("{evidence}. That would count as a failure, but {cause}")
+        }
+        Appearance::Pass => format!("no violation was seen, but {cause}"),
+        Appearance::Failure => format!("a violation was seen, but {cause}"),
     }
 }

@@ -11,6 +11,7 @@ mod incident;
 mod missing;
 mod reason;
 mod render;
+mod terminal;
 mod verdict;
 
 pub use chances::Chances;
@@ -19,4 +20,5 @@ pub use coverage::{Chance, Coverage};
 pub use incident::{Incident, Overload};
 pub use missing::{AVOID_OVERWRITES, MissingObservations, MissingValue, ObservationKind};
 pub use reason::{NotJudgedReason, ReasonKind};
+pub use terminal::{ClaimLine, LineRole};
 pub use verdict::{ClaimEntry, ClaimSource, Outcome, Verdict};

@@ -1,4 +1,4 @@
-//! A verdict in words: for the terminal, for a page, and as the message that goes with an exit code.
+//! A verdict in words: each incident and claim, for a page, and as the message that goes with an exit code.
 
 use crate::claim::Status;
 use crate::incident::Incident;
@@ -46,32 +46,6 @@ impl Verdict {
             }
         }
         distinct
-    }
-
-    /// Formats the claims that `is_shown` accepts for the terminal. Each topic begins with an empty line and a heading.
-    pub fn lines(&self, is_shown: impl Fn(&ClaimEntry) -> bool) -> Vec<String> {
-        let mut lines = Vec::new();
-        for topic in self.topics() {
-            let mut shown = self
-                .claims
-                .iter()
-                .filter(|entry| entry.topic == topic && is_shown(entry))
-                .peekable();
-            if shown.peek().is_some() {
-                lines.extend([String::new(), topic.words().plural.to_owned()]);
-            }
-            lines.extend(shown.flat_map(ClaimEntry::lines));
-        }
-        lines
-    }
-
-    /// Formats all claims for the terminal, as one text that ends with a line break.
-    #[must_use]
-    pub fn text(&self) -> String {
-        self.lines(|_| true)
-            .into_iter()
-            .map(|line| line + "\n")
-            .collect()
     }
 
     /// The message that explains a nonzero exit code; `None` if the exit code is 0.
@@ -197,7 +171,7 @@ impl Verdict {
         }
     }
 
-    fn topics(&self) -> BTreeSet<ClaimSource> {
+    pub(crate) fn topics(&self) -> BTreeSet<ClaimSource> {
         self.claims.iter().map(|entry| entry.topic).collect()
     }
 
@@ -245,7 +219,8 @@ impl ClaimEntry {
         let colon = if self.scope.is_empty() { "" } else { ": " };
         format!(
             "{mark} {}{colon}{}: {result}",
-            self.scope, self.claim.statement
+            self.scope,
+            self.claim.words()
         )
     }
 
@@ -253,10 +228,22 @@ impl ClaimEntry {
     #[must_use]
     pub fn detail(&self) -> String {
         match &self.claim.status {
-            Status::Held { evidence, chances } if *evidence != chances.words() => {
-                format!("{evidence}; {}", chances.words())
+            Status::Held { evidence, chances } if *evidence == chances.words() => {
+                format!("Based on {evidence}.")
             }
-            Status::Held { evidence, .. } | Status::Broken { evidence } => evidence.clone(),
+            Status::Held { evidence, chances } => {
+                format!("{}\nBased on {}.", sentence(evidence), chances.words())
+            }
+            // The first line of the evidence about a figure is a clause. Any further lines, and all counterexamples, are finished text.
+            Status::Broken { evidence }
+                if matches!(self.topic, ClaimSource::Goal | ClaimSource::Limit) =>
+            {
+                match evidence.split_once('\n') {
+                    Some((clause, rest)) => format!("{}\n{rest}", sentence(clause)),
+                    None => sentence(evidence),
+                }
+            }
+            Status::Broken { evidence } => evidence.clone(),
             Status::NotJudged(obstacle) if obstacle.remedy.is_empty() => sentence(&obstacle.cause),
             Status::NotJudged(obstacle) => {
                 format!(
@@ -268,18 +255,23 @@ impl ClaimEntry {
         }
     }
 
-    /// Formats the claim for the terminal: one line if the detail fits beside the heading, and otherwise the detail indented below it.
-    fn lines(&self) -> Vec<String> {
-        let heading = self.heading();
-        let detail = self.detail();
-        let is_short = heading.chars().count() + detail.chars().count() + 3 <= MAX_COLUMNS
-            && !detail.contains('\n')
-            && !detail.ends_with('.');
-        if is_short && !detail.is_empty() {
-            return vec![format!("{heading} ({detail})")];
+    /// The evidence in a few words that can stand in parentheses after the heading. `None` if it takes more.
+    pub(crate) fn brief(&self) -> Option<String> {
+        let is_brief = |evidence: &str| {
+            (1..=MAX_BRIEF_CHARS).contains(&evidence.chars().count())
+                && !evidence.contains('\n')
+                && !evidence.ends_with('.')
+        };
+        match &self.claim.status {
+            Status::Held { evidence, chances } if *evidence == chances.words() => {
+                Some(format!("based on {evidence}"))
+            }
+            Status::Held { evidence, chances } => {
+                is_brief(evidence).then(|| format!("{evidence}; based on {}", chances.words()))
+            }
+            Status::Broken { evidence } => is_brief(evidence).then(|| evidence.clone()),
+            Status::NotJudged(_) => None,
         }
-        let indented = detail.lines().flat_map(|line| wrap(&format!("  {line}")));
-        wrap(&heading).into_iter().chain(indented).collect()
     }
 }
 
@@ -325,22 +317,7 @@ fn sentence(clause: &str) -> String {
     format!("{}{rest}{stop}", head.to_uppercase())
 }
 
-/// Breaks a line at spaces into lines of at most [`MAX_COLUMNS`] characters, where possible. A line indented by four spaces is a row of
-/// evidence, and stays whole.
-fn wrap(line: &str) -> Vec<String> {
-    let mut lines = vec![line.to_owned()];
-    while !line.starts_with("    ")
-        && let Some(last) = lines.last_mut()
-        && let Some((end, _)) = last.char_indices().nth(MAX_COLUMNS)
-        && let Some(space) = last[..end].rfind(' ').filter(|space| *space > 2)
-    {
-        let rest = last.split_off(space);
-        lines.push(format!(" {rest}"));
-    }
-    lines
-}
-
-const MAX_COLUMNS: usize = 100;
+const MAX_BRIEF_CHARS: usize = 40;
 
 #[cfg(test)]
 mod tests {
@@ -377,12 +354,13 @@ mod tests {
         );
         assert_eq!(
             verdict.text(),
-            "\ngoals\n? stale ≤ 1%: not judged\n  It held (0%), but the fault “<loss>” hit no messages and no machines.\n  \
+            "\nGoals not judged (the data cannot tell whether they are met or missed)\n? stale ≤ 1%: not judged\n  \
+             0%. That would count as a pass, but the fault “<loss>” hit no messages and no machines.\n  \
              To decide it, change the fault so that it hits something, or remove it.\n"
         );
         let complaint = verdict.complaint().unwrap();
         assert!(
-            complaint.starts_with("1 of 1 goals could not be judged: it held"),
+            complaint.starts_with("1 of 1 goals could not be judged: 0%. That would"),
             "{complaint}"
         );
         for markup in [verdict.opening(), verdict.markup()] {

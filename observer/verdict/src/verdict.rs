@@ -1,6 +1,6 @@
 //! The list of incidents and claims, and the outcome that follows from it.
 
-use crate::claim::{Claim, Status, seemed};
+use crate::claim::{Appearance, Claim, Status, seemed};
 use crate::coverage::Coverage;
 use crate::incident::Incident;
 use serde::ser::{SerializeStruct as _, Serializer};
@@ -96,8 +96,16 @@ impl Verdict {
         let explains = |incident: &&Incident| incident.explains(claim.property, &claim.status);
         if let Some(mut obstacle) = self.incidents().find(explains).map(Incident::obstacle) {
             obstacle.cause = match &claim.status {
-                Status::Held { evidence, .. } => seemed("held", evidence, &obstacle.cause),
-                Status::Broken { evidence } => seemed("failed", evidence, &obstacle.cause),
+                // The number of chances is no result, and the incident has just put it in doubt.
+                Status::Held { evidence, chances } if *evidence == chances.words() => {
+                    seemed(Appearance::Pass, "", &obstacle.cause)
+                }
+                Status::Held { evidence, .. } => {
+                    seemed(Appearance::Pass, evidence, &obstacle.cause)
+                }
+                Status::Broken { evidence } => {
+                    seemed(Appearance::Failure, evidence, &obstacle.cause)
+                }
                 Status::NotJudged(_) => obstacle.cause,
             };
             claim.status = Status::NotJudged(obstacle);

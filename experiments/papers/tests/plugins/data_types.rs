@@ -26,13 +26,19 @@ fn program(path: &'static str) -> Program {
     Program::new(path).with_plan("../starters/crdt.toml")
 }
 
-/// The first character of the line of each law.
-fn marks(text: &str) -> String {
-    let mark = |law| {
-        text.lines()
-            .find(|it| it.contains(&format!(" {law}: ")) && !it.starts_with("broken"))?
-            .chars()
-            .next()
+/// The mark of each law in the newest verdict.
+fn marks(program: &Program) -> String {
+    let file = program.folder.path().join("results/latest/verdict.json");
+    let verdict = std::fs::read(file).expect("the run has a verdict");
+    let verdict: serde_json::Value = serde_json::from_slice(&verdict).expect("it is JSON");
+    let mark = |law: &str| {
+        let mut claims = verdict["claims"].as_array()?.iter();
+        let claim = claims.find(|claim| claim["statement"] == law)?;
+        Some(match claim["status"].as_str()? {
+            "held" => '✓',
+            "broken" => '✗',
+            _ => '?',
+        })
     };
     LAWS.into_iter()
         .map(|law| mark(law).unwrap_or('-'))
@@ -43,7 +49,7 @@ fn marks(text: &str) -> String {
 fn a_crdt_converges_after_a_partition_and_its_results_open_without_it() {
     let mut program = program(PAPERS);
     let text = program.ends_with(0, &format!("{SHORT} --set workload.type=or-set"));
-    assert_eq!(marks(&text), "✓✓✓✓", "{text}");
+    assert_eq!(marks(&program), "✓✓✓✓", "{text}");
     assert!(
         text.contains("✓ once all replicas are up and writes stop, they become equal"),
         "{text}"
@@ -65,8 +71,9 @@ fn each_wrong_merge_breaks_its_laws_and_no_others() {
         ("adds", 9, "✓✓✗✗"),
         ("keeps-older", 9, "✓✓✓✗"),
     ] {
-        let text = program(WRONG).ends_with(code, &format!("{SHORT} --set workload.type={name}"));
-        assert_eq!(marks(&text), expected, "{name}: {text}");
+        let program = program(WRONG);
+        let text = program.ends_with(code, &format!("{SHORT} --set workload.type={name}"));
+        assert_eq!(marks(&program), expected, "{name}: {text}");
     }
 }
 

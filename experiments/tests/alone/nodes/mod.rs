@@ -60,7 +60,8 @@ impl Place {
         assert_eq!(output.status.code(), Some(code), "{arguments}\n{said}");
         for part in parts {
             // Long lines are folded.
-            let is_there = said.contains(part) || said.replace("\n  ", " ").contains(part);
+            let unfolded = said.replace("\n    ", " ").replace("\n  ", " ");
+            let is_there = said.contains(part) || unfolded.contains(part);
             assert!(is_there, "{arguments}\nno {part:?} in:\n{said}");
         }
         said

@@ -120,7 +120,7 @@ fn convergence_is_not_judged_if_no_sweep_can_end() {
         &["--set", "repair[0].timeout=3s"],
     );
     assert!(
-        patient.says("✓ once all replicas are up"),
+        patient.has_kept("once all replicas are up"),
         "{}",
         patient.text
     );
@@ -176,7 +176,7 @@ fn a_change_is_not_judged_if_the_log_cannot_be_sent_in_time() {
 fn only_offered_keys_count_towards_the_rate_of_a_handover() {
     let run = Run::of("sim/answers/nothing-to-offer", &[]);
     assert!(
-        run.says("✓ every membership change completes"),
+        run.has_kept("every membership change completes"),
         "{}",
         run.text
     );
@@ -216,11 +216,7 @@ fn a_session_reads_its_own_deletes_and_writes() {
         ("retry-in-a-session", ",c2.2,"),
     ] {
         let run = Run::of(&format!("sim/answers/{plan}"), &[]);
-        assert!(
-            run.text.contains("✓ for each key in its token"),
-            "{}",
-            run.text
-        );
+        assert!(run.has_kept("for each key in its token"), "{}", run.text);
         let operations = run.read("ops.csv");
         let last = operations.lines().last().unwrap();
         assert!(last.contains(version), "{plan}: {last}");
@@ -260,6 +256,14 @@ impl Run {
     fn says(&self, words: &str) -> bool {
         let text: Vec<_> = self.text.split_whitespace().collect();
         text.join(" ").to_lowercase().contains(words)
+    }
+
+    /// True if the promise that begins with these words was kept.
+    fn has_kept(&self, promise: &str) -> bool {
+        let verdict: Value = serde_json::from_str(&self.read("verdict.json")).unwrap();
+        verdict["claims"].as_array().unwrap().iter().any(|claim| {
+            claim["status"] == "held" && claim["statement"].as_str().unwrap().starts_with(promise)
+        })
     }
 
     fn read(&self, file: &str) -> String {

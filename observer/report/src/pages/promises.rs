@@ -22,7 +22,7 @@ pub fn text(checks: &[PromiseCheck]) -> String {
     for check in checks {
         verdict.judge(ClaimSource::Promise, claims::promise(check));
     }
-    verdict.text()
+    verdict.full_text()
 }
 
 /// The events at the start of a run.
