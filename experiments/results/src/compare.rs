@@ -2,20 +2,22 @@
 //!
 //! Seeds that two results share make their difference more precise, because the effect of the seed cancels out. A single run contributes its own confidence intervals.
 
+mod labels;
 mod limit;
+mod text;
 mod verdict;
 
 pub use limit::{LimitResult, RegressionLimit};
 
 use crate::record::{RunFolder, SweepFolder, SweepManifest};
 use anyhow::{Context as _, bail, ensure};
+use labels::labels;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use tidemark_core::registry::current_name;
 use tidemark_plan::MetricName;
 use tidemark_plan::setting::is_setting;
-use tidemark_sweep::words::seeds;
 use tidemark_sweep::{Axis, Cell, RunSummary, RunsByCell, SweepFacts, SweepFigures};
 use tidemark_verdict::Verdict;
 use toml::{Table, Value};
@@ -33,6 +35,17 @@ pub struct Comparison {
     pub is_identical: bool,
     /// The figures, as one sweep over the results for each cell that all of them have.
     pub cells: Vec<SweepFigures>,
+}
+
+/// A comparison with the verdict on its limits.
+pub struct JudgedComparison {
+    /// The results side by side.
+    pub comparison: Comparison,
+    /// The incidents of the results, and how each limit ended.
+    pub verdict: Verdict,
+    results: Vec<StoredResult>,
+    /// The name of each cell of the comparison; empty if every result has a single cell.
+    cell_names: Vec<String>,
 }
 
 /// A run or a sweep, reduced to what is compared.
@@ -60,17 +73,17 @@ impl Comparison {
         report: &[MetricName],
         limits: &[RegressionLimit],
     ) -> anyhow::Result<Self> {
-        let (comparison, _verdict) = Self::with_verdict(folders, report, limits)?;
-        Ok(comparison)
+        JudgedComparison::of(folders, report, limits).map(|judged| judged.comparison)
     }
+}
 
-    /// Like [`Self::of`], with the verdict on the limits.
-    #[doc(hidden)]
-    pub fn with_verdict(
+impl JudgedComparison {
+    /// Compares results as [`Comparison::of`] does, and judges the limits.
+    pub fn of(
         folders: &[PathBuf],
         report: &[MetricName],
         limits: &[RegressionLimit],
-    ) -> anyhow::Result<(Self, Verdict)> {
+    ) -> anyhow::Result<Self> {
         let results = folders.iter().map(|folder| StoredResult::read(folder));
         let results = without_sweeps(results.collect::<anyhow::Result<Vec<_>>>()?);
         let mut canonical_folders = BTreeSet::new();
@@ -86,9 +99,7 @@ impl Comparison {
         let is_identical = pairs.all(|pair| pair[0] == pair[1]);
         let names: Vec<_> = common.iter().map(|(name, _)| name.clone()).collect();
         let cells = common.into_iter().map(|(cell, samples)| {
-            let title = results.iter().map(|stored| stored.name.as_str());
-            let title: BTreeSet<_> = title.collect();
-            let mut title = title.into_iter().collect::<Vec<_>>().join(" and ");
+            let mut title = title(&results);
             if !cell.is_empty() {
                 title = format!("{title} · {cell}");
             }
@@ -100,7 +111,7 @@ impl Comparison {
             }
             Ok(figures)
         });
-        let comparison = Self {
+        let comparison = Comparison {
             cells: cells.collect::<anyhow::Result<_>>()?,
             folders: results.iter().map(|stored| stored.folder.clone()).collect(),
             labels,
@@ -108,7 +119,12 @@ impl Comparison {
             is_identical,
         };
         let verdict = verdict::of(&comparison, &results, &names, limits);
-        Ok((comparison, verdict))
+        Ok(Self {
+            comparison,
+            verdict,
+            results,
+            cell_names: names,
+        })
     }
 }
 
@@ -156,6 +172,12 @@ impl StoredResult {
         let seeds = self.cells.iter().flat_map(|(_, runs)| runs.keys().copied());
         seeds.collect::<BTreeSet<_>>().into_iter().collect()
     }
+}
+
+/// The names of the results' plans, each once.
+fn title(results: &[StoredResult]) -> String {
+    let names: BTreeSet<_> = results.iter().map(|stored| stored.name.as_str()).collect();
+    Vec::from_iter(names).join(" and ")
 }
 
 /// The names of the figures to compare: those in `report`, plus every figure that has a limit. If `report` is empty, its place is
@@ -266,88 +288,6 @@ fn differing_keys(results: &[StoredResult]) -> BTreeMap<String, Vec<Option<Strin
     plans.chain([backends]).filter(differs).collect()
 }
 
-/// A label for each result, as short as possible: the settings that differ, its name, its seeds, or else its folder.
-fn labels(results: &[StoredResult], plans: &BTreeMap<String, Vec<Option<String>>>) -> Vec<String> {
-    // Versions of the program know different keys, so across versions only the keys that all plans have tell them apart.
-    let is_same_commit = results
-        .iter()
-        .all(|stored| stored.commit == results[0].commit);
-    let mut plans = plans.clone();
-    plans.retain(|_, values| is_same_commit || values.iter().all(Option::is_some));
-    let last_segment = |key: &str| key.rsplit('.').next().unwrap_or_default().to_owned();
-    // A key is shortened to its last segment, unless another key ends in the same way.
-    let short_key = |key: &String| {
-        let alike = plans
-            .keys()
-            .filter(|other| last_segment(other) == last_segment(key));
-        if alike.count() == 1 {
-            last_segment(key)
-        } else {
-            key.clone()
-        }
-    };
-    let by_plan = |index: usize| {
-        let settings = plans.iter().map(|(key, values)| {
-            let value = values[index].as_deref().unwrap_or("none");
-            format!("{} = {value}", short_key(key))
-        });
-        settings.collect::<Vec<_>>().join(", ")
-    };
-    let places = 0..results.len();
-    let by_plan: Vec<_> = places.map(by_plan).collect();
-    let by_seeds: Vec<_> = results
-        .iter()
-        .map(|stored| seeds(&stored.seeds()))
-        .collect();
-    let are_distinct_and_short = |labels: &Vec<String>| {
-        let different: BTreeSet<_> = labels.iter().collect();
-        different.len() == results.len()
-            && labels
-                .iter()
-                .all(|label| label.chars().count() <= MAX_LABEL_CHARS)
-    };
-    let by_name = results.iter().map(|stored| stored.name.clone()).collect();
-    // If the plans differ, seeds say little.
-    let by_seeds = if plans.is_empty() {
-        by_seeds
-    } else {
-        Vec::new()
-    };
-    // For results of one plan, one setting that differs everywhere is enough: all others are listed above the figures.
-    let by_setting = plans.iter().map(|(key, values)| {
-        let values = values
-            .iter()
-            .map(|value| value.as_deref().unwrap_or("none"));
-        values
-            .map(|value| format!("{} = {value}", short_key(key)))
-            .collect()
-    });
-    let choices = [by_plan, by_name].into_iter().chain(by_setting);
-    let choices = choices.chain([by_seeds]);
-    choices
-        .into_iter()
-        .find(are_distinct_and_short)
-        .unwrap_or_else(|| labels_by_folder(results))
-}
-
-/// Labels each result with its folder, without the prefix that all folders share.
-fn labels_by_folder(results: &[StoredResult]) -> Vec<String> {
-    let parts = |stored: &StoredResult| stored.folder.iter().map(PathBuf::from).collect::<Vec<_>>();
-    let paths: Vec<_> = results.iter().map(parts).collect();
-    let is_common = |index: &usize| {
-        let mut parts = paths.iter().map(|parts| parts.get(*index));
-        let first = parts.next().flatten();
-        first.is_some() && parts.all(|part| part == first)
-    };
-    let common = (0..).take_while(is_common).count();
-    let suffixes = paths
-        .iter()
-        .map(|parts| parts[common..].iter().collect::<PathBuf>());
-    suffixes
-        .map(|folder| folder.display().to_string())
-        .collect()
-}
-
 /// The cells that all results have, each with its runs in every result. If every result has one cell, their names may differ.
 fn common_cells(results: &[StoredResult]) -> anyhow::Result<Vec<(String, RunsByCell)>> {
     if results.iter().all(|stored| stored.cells.len() == 1) {
@@ -429,8 +369,6 @@ fn facts(
     })
 }
 
-/// The longest label in characters, so that tables have room for it.
-const MAX_LABEL_CHARS: usize = 28;
 /// The figures to show beside those with a limit, if neither the user nor any plan names figures to compare.
 const HEADLINES: [&str; 3] = ["stale", "availability", "latency_get_ok_p99_ms"];
 
@@ -467,7 +405,7 @@ mod tests {
         let many = "[[fault]]\nat = '1s'\n[[fault]]\nat = '2s'\n[client]\nrate = \
             3\n[handover]\nrate = 4\n";
         let other = [stored(many, &[1]), stored("", &[2])];
-        assert_eq!(called(&other), ["client.rate = 3", "client.rate = none"]);
+        assert_eq!(called(&other), ["with client", "without client"]);
         let keys: Vec<_> = differing_keys(&other).into_keys().collect();
         assert_eq!(
             keys,
@@ -476,5 +414,29 @@ mod tests {
         let mut by_program = other;
         by_program[1].commit = "def".to_owned();
         assert_eq!(called(&by_program), ["seed 1", "seed 2"]);
+    }
+
+    /// If this fails, results are called by a default that the user has never seen.
+    #[test]
+    fn a_strategy_names_a_result_and_its_options_do_not() {
+        let called = |plans: [&str; 2]| {
+            let all = plans.map(|plan| stored(plan, &[1]));
+            labels(&all, &differing_keys(&all))
+        };
+        let clocks = [
+            "versioning = { kind = 'vector', big_vclock = 50, prune = 'off' }",
+            "versioning = { kind = 'last-write', clock = 'wall' }",
+        ];
+        assert_eq!(
+            called(clocks),
+            ["versioning = vector", "versioning = last-write"]
+        );
+        let repairs = [
+            "repair = [{ kind = 'read' }]",
+            "repair = [{ kind = 'read' }, { kind = 'hint', batch = 100 }]",
+        ];
+        assert_eq!(called(repairs), ["repair[1] = none", "repair[1] = hint"]);
+        let faults = ["fault = [{ at = '1s', for = '2s', crash = 'n1' }]", ""];
+        assert_eq!(called(faults), ["with fault[0]", "without fault[0]"]);
     }
 }

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use tidemark_plan::MetricName;
 use tidemark_report::style::ColourMode;
 use tidemark_report::summary;
-use tidemark_results::compare::{Comparison, RegressionLimit};
+use tidemark_results::compare::{JudgedComparison, RegressionLimit};
 use tidemark_results::exit;
 use tidemark_runner::run::style;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
@@ -36,27 +36,15 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     {
         eprintln!("tidemark: {}", escaped(&warning));
     }
-    let compared =
-        Comparison::with_verdict(&arguments.results, &arguments.report, &arguments.fail_on);
-    let (comparison, verdict) = compared.class(ErrorClass::File)?;
+    let judged = JudgedComparison::of(&arguments.results, &arguments.report, &arguments.fail_on);
+    let judged = judged.class(ErrorClass::File)?;
     if arguments.json {
-        print(&exit::json(&comparison, &verdict)?)?;
+        print(&exit::json(&judged.comparison, &judged.verdict)?)?;
+        // The claims go to standard error, so that standard output stays valid JSON.
+        let claims = summary::claims(&judged.verdict, |_| true, ColourMode::Plain);
+        eprint!("{}", escaped(&claims));
     } else {
-        let incidents = summary::incidents(&verdict, style()).into_iter();
-        let mut text: String = incidents.map(|line| line + "\n").collect();
-        text += &summary::plans(&comparison.plans);
-        if comparison.is_identical {
-            text += "All figures are exactly the same.\n";
-        }
-        for cell in &comparison.cells {
-            text += &summary::comparison(cell, style());
-        }
-        print(&text)?;
+        print(&judged.text(style()))?;
     }
-    // The claims go to standard error, so that standard output stays valid JSON.
-    eprint!(
-        "{}",
-        escaped(&summary::claims(&verdict, |_| true, ColourMode::Plain))
-    );
-    exit::of(&verdict).map(|()| ExitCode::SUCCESS)
+    exit::of(&judged.verdict).map(|()| ExitCode::SUCCESS)
 }

@@ -79,7 +79,9 @@ fn a_limit_counts_the_timeouts_of_the_newer_result() {
             code,
         )
     };
-    assert!(compare("fast", "slow", 9).contains("missing observations"));
+    let said = compare("fast", "slow", 9);
+    let words = Vec::from_iter(said.split_whitespace()).join(" ");
+    assert!(words.contains("missing observations"), "{said}");
     compare("slow", "fast", 0);
     compare("slow", "again", 0);
 
@@ -101,7 +103,8 @@ fn a_limit_counts_the_timeouts_of_the_newer_result() {
         0,
     );
     assert!(
-        backwards.contains("you may mean 'availability < -1pt'"),
+        backwards.contains("you may mean 'availability < -1pt'")
+            && backwards.contains("availability must fall by at least 1 percentage point: kept"),
         "{backwards}"
     );
     bench.says(
@@ -132,7 +135,8 @@ fn a_write_that_was_overwritten_after_its_loss_still_counts() {
     let hasty = options(faults[0], "--set replication.wait=false");
     let said = run(&bench, &hasty, 9);
     assert_eq!(bench.figure("whole", "lost_writes"), 0.0);
-    assert!(said.contains("reads show that writes such as"), "{said}");
+    let words = Vec::from_iter(said.split_whitespace()).join(" ");
+    assert!(words.contains("reads show that writes such as"), "{said}");
     assert!(said.contains("none seen"), "{said}");
 
     // Without reads, nothing proves the loss. The remedy lets the figure itself see it.
@@ -188,8 +192,8 @@ fn a_flawless_run_meets_a_limit_on_the_flaw() {
             "no read broke the guarantee",
         ),
         ("outage_max_ms <= 1s", "no operation failed"),
-        ("stale <= 0%", "no exception was seen in "),
-        ("availability >= 100%", "no exception was seen in "),
+        ("stale <= 0%", "the measured value is exactly 0%"),
+        ("availability >= 100%", "the measured value is exactly 100%"),
     ] {
         for seeds in ["", "--seeds 2"] {
             // This is the control of a sweep over the loss: it asks for no fault, so it needs no evidence of one.

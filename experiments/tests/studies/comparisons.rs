@@ -146,9 +146,9 @@ fn a_limit_decides_the_exit_code_and_json_has_every_figure() {
     let compare = |more: &[&str]| tidemark(folder.path(), &[&["compare"], more].concat());
     let found = compare(&[&one, &two]);
     let text = said(&found);
-    assert!(text.contains("  replication.r  1 → 2"), "{text}");
-    assert!(text.contains("“r = 2” lowers stale reads from "), "{text}");
-    assert!(text.replace('\n', " ").contains("stale reads −"), "{text}");
+    assert!(text.contains("  changed  replication.r: 1 → 2"), "{text}");
+    let is_fall = |line: &str| line.starts_with("  stale reads  ") && line.contains('▼');
+    assert!(text.lines().any(is_fall), "{text}");
     for (results, limit, code) in [
         ([&one, &two], "stale > +1pt", 0),
         ([&two, &one], "stale > +1pt", 9),

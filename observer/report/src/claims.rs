@@ -187,7 +187,7 @@ fn few_failures_claim(figures: &Figures, servers: &MeasuredServers) -> Claim {
         Status::not_judged(
             ReasonKind::FailedOperations,
             cause,
-            "mend what fails, or lower --rate",
+            "fix the cause of the failures, or lower --rate",
         )
     };
     let mut shards = servers.primaries.iter().skip(1);

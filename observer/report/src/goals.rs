@@ -16,15 +16,16 @@ pub use missing::MissingEvidence;
 pub(crate) use remedy::longer_measurement;
 pub use remedy::{DataSource, more_seeds};
 
+use crate::uncertainty::{bare_measurement, indecision, measurement};
 use std::collections::BTreeMap;
 use tidemark_core::event::DetailLevel;
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::{FigureDefinition, Unit};
 use tidemark_metrics::oracle::{Oracle, OracleResult, Verdict};
-use tidemark_stats::words::{count, counted, seconds};
+use tidemark_stats::words::{counted, seconds};
 use tidemark_sweep::RunSummary;
 use tidemark_sweep::goal::{PassWithoutInterval, pass_without_interval};
-use tidemark_sweep::words::{estimate, value};
+use tidemark_sweep::words::value;
 use tidemark_verdict::{Chance, Chances, Coverage, NotJudgedReason, ReasonKind, Status};
 
 /// The runs that a goal is judged by: a single one, or those of a cell.
@@ -59,24 +60,25 @@ pub fn status(checked: &mut OracleResult, coverage: &Coverage, data: GoalRuns) -
         goal.judge(measured)
     };
     if by_interval == Verdict::Fails {
-        return Status::broken(estimate(measured));
+        return Status::broken(measurement(measured));
     }
     let missing = MissingEvidence::of(figure, measured, coverage, data.runs);
     if let Some(evidence) = missing.breach(goal) {
         return Status::broken(evidence);
     }
 
+    let mut chances = chances_of(&goal.metric, measured.count, coverage);
     let evidence = match pass_without_interval(goal, measured, data.runs) {
-        _ if by_interval == Verdict::Holds => describe_pass(goal, &figure, measured),
+        _ if by_interval == Verdict::Holds => describe_pass(goal, &figure, measured, &chances),
         Some(PassWithoutInterval::Flawless(absence)) => absence.to_owned(),
         Some(PassWithoutInterval::AllWithinLimit) => format!(
             "{}, and none of {} exceeded the limit",
-            value(measured),
+            bare_measurement(measured),
             counted(measured.count, "observations")
         ),
         Some(_) => format!(
-            "{}, and under half the limit with every seed",
-            value(measured)
+            "{}, and every run stayed below half the limit",
+            bare_measurement(measured)
         ),
         None if measured.value.is_none() => {
             let reason = missing.main_reason();
@@ -90,7 +92,6 @@ pub fn status(checked: &mut OracleResult, coverage: &Coverage, data: GoalRuns) -
         }
     };
 
-    let mut chances = chances_of(&goal.metric, measured.count, coverage);
     if let Some(reason) = missing.doubt(goal, data.source) {
         chances.withdraw(None, reason);
     }
@@ -178,15 +179,22 @@ fn cannot_be_missed(
 }
 
 /// Words the evidence for a goal that is met, whether by the interval of its figure or by the value.
-fn describe_pass(goal: &Oracle, figure: &FigureDefinition<'_>, measured: &Estimate) -> String {
+fn describe_pass(
+    goal: &Oracle,
+    figure: &FigureDefinition<'_>,
+    measured: &Estimate,
+    chances: &Chances,
+) -> String {
     // No run can prove "never" or "always", so such a goal claims no more than was seen.
+    let exact = || format!("the measured value is exactly {}", value(measured));
     match figure.unit {
-        Unit::Share if goal.forbids_exceptions() => format!(
-            "no exception was seen in {}",
-            counted(measured.count, "observations")
-        ),
-        Unit::Count if goal.at_most == Some(0.0) => "no exception was seen".to_owned(),
-        _ => estimate(measured),
+        // The number of chances is shown too, and need not be said twice.
+        Unit::Share if goal.forbids_exceptions() && measured.count == chances.count => exact(),
+        Unit::Share if goal.forbids_exceptions() => {
+            format!("{} in {}", exact(), counted(measured.count, "observations"))
+        }
+        Unit::Count if goal.at_most == Some(0.0) => exact(),
+        _ => measurement(measured),
     }
 }
 
@@ -198,7 +206,7 @@ fn other_phases(figure: &FigureDefinition<'_>, coverage: &Coverage) -> String {
         .and_then(|fault| coverage.other_phases.get(fault));
     let phases = phases.into_iter().flatten().take(MAX_NAMED_PHASES);
     phases
-        .map(|phase| format!("; without the phase “{phase}”"))
+        .map(|phase| format!("; that leaves out the phase “{phase}”"))
         .collect()
 }
 
@@ -219,9 +227,10 @@ fn too_uncertain(
     data: GoalRuns,
 ) -> NotJudgedReason {
     let cause = if goal.is_thin(measured) {
-        format!("there are only {} observations", count(measured.count))
+        let observations = counted(measured.count, "observations");
+        format!("there are only {observations}, which are too few for this figure")
     } else {
-        format!("the interval includes the goal: {}", estimate(measured))
+        indecision(measured)
     };
     let remedy = data.source.remedy(goal, measured, None, data.runs);
     let mut reason = NotJudgedReason::new(ReasonKind::TooUncertain, cause, remedy);

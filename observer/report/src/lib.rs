@@ -27,3 +27,4 @@ pub mod table;
 #[cfg(test)]
 mod testing;
 pub mod timeline;
+pub mod uncertainty;

@@ -290,11 +290,11 @@ impl MeasuredServers {
         };
         let heads = [
             "replica",
-            "lag p50",
-            "p99",
-            "max",
+            "median lag",
+            "lag p99",
+            "longest lag",
             "failed reads",
-            "own figure",
+            "store's own figure",
         ];
         marked(heads, self.replicas.iter().map(row))
     }
@@ -335,7 +335,8 @@ impl MeasuredServers {
         {
             let writes = count(writes);
             let ms = time(poll_ms);
-            remarks.push(format!("It followed the application's writes through {writes} positions, each of which counts once. A lag may be {ms} too short; the wait includes that."));
+            remarks.push(format!("The lag was sampled at {writes} positions, each of which may stand for several writes."));
+            remarks.push(format!("Polling may make a lag seem up to {ms} too short. The recommended wait allows for that."));
             remarks.push(POSITION_CAVEAT.to_owned());
         }
         for replica in self.replicas.iter().filter(|replica| replica.unjudged > 0) {
@@ -370,40 +371,38 @@ impl MeasuredServers {
         remarks
     }
 
-    /// The load that the measurement has put on the store, and the servers' versions.
+    /// The load that the measurement has put on the busiest server.
     pub fn load(&self) -> String {
         let rate = |server: &Server| server.per_second;
-        let writes = self.primaries.iter().map(rate).fold(0.0, f64::max);
-        let reads = self.addresses().map(rate).fold(0.0, f64::max);
-        let all_servers = || {
-            self.primaries
-                .iter()
-                .chain(self.replicas.iter().map(|replica| &replica.server))
-        };
-        let connections = all_servers()
-            .map(|server| server.connections)
-            .max()
-            .unwrap_or(0);
-        let mut versions: Vec<_> = all_servers()
-            .map(|server| &*server.version)
-            .filter(|version| !version.is_empty())
-            .collect();
+        let of_primaries = self.primaries.iter().map(rate).fold(0.0, f64::max);
+        let of_replicas = self.addresses().map(rate).fold(0.0, f64::max);
+        let connections = self.all_servers().map(|server| server.connections).max();
+        let connections = counted(connections.unwrap_or(0) as u64, "connections");
+        if self.poll_ms.is_some() {
+            let polls = number(of_primaries.max(of_replicas).round());
+            return format!(
+                "no writes; per server at most {polls} queries a second, on {connections}"
+            );
+        }
+        format!(
+            "per server at most {} writes and {} reads a second, on {connections}",
+            number(of_primaries.round()),
+            number(of_replicas.round())
+        )
+    }
+
+    /// The products and versions of the servers, such as "Redis 7.0.15". Empty if no server has told its version.
+    pub fn versions(&self) -> String {
+        let versions = self.all_servers().map(|server| &*server.version);
+        let mut versions: Vec<_> = versions.filter(|version| !version.is_empty()).collect();
         versions.sort_unstable();
         versions.dedup();
-        let of = if versions.is_empty() { "" } else { " of " };
-        let (start, reads) = match self.poll_ms {
-            None => (
-                format!("at most {} writes/s,", number(writes.round())),
-                reads,
-            ),
-            Some(_) => ("no writes; at most".to_owned(), reads.max(writes)),
-        };
-        format!(
-            "{start} {} reads/s and {} for a server{of}{}",
-            number(reads.round()),
-            counted(connections as u64, "connections"),
-            versions.join(" and ")
-        )
+        versions.join(" and ")
+    }
+
+    fn all_servers(&self) -> impl Iterator<Item = &Server> {
+        let replicas = self.replicas.iter().map(|replica| &replica.server);
+        self.primaries.iter().chain(replicas)
     }
 
     /// One server for each address that was read.

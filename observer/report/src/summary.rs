@@ -3,17 +3,17 @@
 
 mod choices;
 mod comparison;
+mod grouped;
 mod matrix;
 mod measured;
 mod oracles;
 mod run;
 mod showdown;
 
-pub use comparison::{comparison, plans};
+pub use comparison::{ComparedResult, ComparisonOverview, compared, comparison, plans};
 pub use matrix::matrix;
 pub use matrix::{Verbosity, sweep};
-pub use measured::lag_alone;
-pub use measured::measured;
+pub use measured::{MeasurementOverview, measured};
 pub use oracles::oracles;
 pub use oracles::{claims, held_claims, open_claims, theory};
 pub use run::{RunState, text};

@@ -69,18 +69,3 @@ pub(crate) fn text(
     };
     summary::text(overview, "", summary::RunState::Ended, style)
 }
-
-pub(crate) fn measured(
-    figures: &Figures,
-    question: &str,
-    manifest: &Manifest,
-    style: ColourMode,
-) -> String {
-    summary::measured(
-        figures,
-        (&claims::of_figures(figures), None),
-        question,
-        manifest,
-        style,
-    )
-}

@@ -236,8 +236,18 @@ pub fn measured(
     style: ColourMode,
 ) -> String {
     let figures = figures.to_open();
-    let verdict = claims::of_figures(&figures);
-    summary::measured(&figures, (&verdict, None), question, manifest, style)
+    // Programs print goals by themselves, so the verdict gets only the incidents.
+    let incidents = Vec::from_iter(claims::of_figures(&figures).incidents().cloned());
+    let overview = summary::MeasurementOverview {
+        question,
+        servers: None,
+        probes: Some(&figures),
+        verdict: &tidemark_verdict::Verdict::new(incidents),
+        appendix: "",
+        folder: &manifest.folder,
+        replay: &manifest.replay,
+    };
+    summary::measured(overview, style)
 }
 
 fn opened<E>(

@@ -5,7 +5,8 @@ use super::words::{SEVERAL, shown_ratio};
 
 impl Difference {
     /// Whether the 95% interval that tables show excludes “no change”.
-    pub(super) fn is_detected(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_detected(&self) -> bool {
         self.margins() > 1.0
     }
 

@@ -11,8 +11,7 @@ use std::io::Read as _;
 use std::path::Path;
 use std::sync::Arc;
 use tidemark_report::style::ColourMode;
-use tidemark_report::summary;
-use tidemark_results::compare::Comparison;
+use tidemark_results::compare::JudgedComparison;
 use tidemark_results::record::{RunFolder, SweepFolder, results};
 use tidemark_stats::words::{counted, percent};
 use tokio_stream::wrappers::ReceiverStream;
@@ -164,10 +163,7 @@ pub(super) async fn compare(
         }
         // The list has the newest first, but the older one is the baseline.
         paths.reverse();
-        let text = Comparison::of(&paths, &[], &[]).map(|comparison| {
-            let cells = comparison.cells.iter().map(|cell| summary::comparison(cell, ColourMode::Plain));
-            summary::plans(&comparison.plans) + &cells.collect::<String>()
-        });
+        let text = JudgedComparison::of(&paths, &[], &[]).map(|judged| judged.text(ColourMode::Plain));
         let body = html! {
             h1 { "Side by side" }
             pre.table tabindex="0" { (text.unwrap_or_else(|error| format!("Their figures cannot be compared: {error:#}"))) }

@@ -12,6 +12,8 @@ use tidemark_metrics::oracle::{Oracle, Verdict};
 use tidemark_plan::{MetricName, change};
 use tidemark_report::claims::property;
 use tidemark_report::goals::{self, DataSource, GoalRuns, MissingEvidence, more_seeds};
+use tidemark_report::uncertainty::Change;
+use tidemark_stats::words::{SPACE, number};
 use tidemark_sweep::goal::{PassWithoutInterval, pass_without_interval, seeds_to_narrow};
 use tidemark_sweep::precision::Tolerance;
 use tidemark_sweep::{Difference, RunSummary, words};
@@ -94,7 +96,7 @@ impl RegressionLimit {
             ("rises", "> +")
         };
         Some(format!(
-            "--fail-on '{}' names the change that fails, so it passes however far the figure {worse}; you may mean '{} {sign}{size}'",
+            "--fail-on '{}' passes however far the figure {worse}.\n  A limit names the change that fails, so you may mean '{} {sign}{size}'",
             self.text,
             name.trim()
         ))
@@ -119,7 +121,7 @@ impl RegressionLimit {
         if let Some(status) = self.status_as_goal(change, first, other) {
             return self.claim_with(status);
         }
-        let described = self.describe(change);
+        let described = self.change(change).clause(first.measured, other.measured);
         self.claim_with(match self.judge(change) {
             Verdict::Fails => Status::broken(described),
             Verdict::Holds => {
@@ -137,7 +139,12 @@ impl RegressionLimit {
                 Status::NotJudged(other.missing.main_reason().unwrap_or_else(no_value))
             }
             Verdict::Unknown => {
-                let cause = format!("the change may be on either side of the limit: {described}");
+                let doubt = if self.change(change).interval().is_some() {
+                    "The true change may be on either side of the limit"
+                } else {
+                    "These runs are too few to tell that from chance"
+                };
+                let cause = format!("{described}. {doubt}");
                 let (estimate, bound) = self.compared(change);
                 let remedy = more_seeds("both", seeds_to_narrow(estimate, bound));
                 Status::not_judged(ReasonKind::TooUncertain, cause, remedy)
@@ -198,7 +205,47 @@ impl RegressionLimit {
     }
 
     fn claim_with(&self, status: Status) -> Claim {
-        Claim::new(&self.text, property(&self.figure, false), status)
+        Claim::new(&self.text, property(&self.figure, false), status).paraphrased(self.demand())
+    }
+
+    /// What the limit demands, in words. Its own text names the change that fails, which people tend to read backwards.
+    fn demand(&self) -> String {
+        let figure = figure::FigureDefinition::named(&self.figure);
+        let name = figure.map_or_else(|| self.figure.clone(), |figure| figure.about());
+        let unit = figure.map_or(Unit::Count, |figure| figure.unit);
+        let (change, unit) = match (self.bound, unit) {
+            (LimitKind::Ratio(ratio), _) => (100.0 * (ratio - 1.0), "%".to_owned()),
+            (LimitKind::Difference(size), Unit::Share | Unit::Points) => {
+                let is_one = number(100.0 * size.abs()) == "1";
+                let plural = if is_one { "" } else { "s" };
+                (100.0 * size, format!(" percentage point{plural}"))
+            }
+            (LimitKind::Difference(size), Unit::Milliseconds) => (size, format!("{SPACE}ms")),
+            (LimitKind::Difference(size), Unit::Seconds) => (size, format!("{SPACE}s")),
+            (LimitKind::Difference(size), Unit::PerMinute) => (size, " a minute".to_owned()),
+            (LimitKind::Difference(size), Unit::PerSecond) => (size, " a second".to_owned()),
+            (LimitKind::Difference(size), Unit::Count) => (size, String::new()),
+        };
+        // The user's number stays as it was typed, without the errors of floating-point arithmetic.
+        let size = format!("{}{unit}", (change.abs() * 1e9).round() / 1e9);
+        match (self.is_upper, change) {
+            (true, 0.0) => format!("{name} must not rise"),
+            (true, 0.0..) => format!("{name} must not rise by more than {size}"),
+            (true, _) => format!("{name} must fall by at least {size}"),
+            (false, 0.0) => format!("{name} must not fall"),
+            (false, 0.0..) => format!("{name} must rise by at least {size}"),
+            (false, _) => format!("{name} must not fall by more than {size}"),
+        }
+    }
+
+    /// The change in the form in which the limit is written, if it has that form.
+    fn change<'a>(&self, change: &'a Difference) -> Change<'a> {
+        match (self.bound, &change.ratio) {
+            (LimitKind::Ratio(_), Some(ratio)) => Change::Relative(ratio),
+            (LimitKind::Ratio(_), None) | (LimitKind::Difference(_), _) => {
+                Change::Absolute(&change.difference)
+            }
+        }
     }
 
     /// True if the bound lies at or beyond the largest change that the figure can have.
@@ -430,6 +477,34 @@ mod tests {
             limit.judge(&change(unsure.clone(), unsure)),
             Verdict::Unknown
         );
+    }
+
+    /// If this fails, a limit that was written backwards reads like the one that the user meant.
+    #[test]
+    fn a_limit_says_in_words_what_it_demands() {
+        for (text, words) in [
+            (
+                "availability < -1pt",
+                "availability must not fall by more than 1 percentage point",
+            ),
+            (
+                "availability > -1pt",
+                "availability must fall by at least 1 percentage point",
+            ),
+            (
+                "availability < +0.5pt",
+                "availability must rise by at least 0.5 percentage points",
+            ),
+            ("stale > +10%", "stale reads must not rise by more than 10%"),
+            ("stale > -50%", "stale reads must fall by at least 50%"),
+            (
+                "read latency p99 > +5ms",
+                "read latency p99 must not rise by more than 5 ms",
+            ),
+        ] {
+            let limit: RegressionLimit = text.parse().unwrap();
+            assert_eq!(limit.demand().replace(SPACE, " "), words);
+        }
     }
 
     /// If this fails, a limit that lets every regression pass gets no warning, or a sound one gets one.

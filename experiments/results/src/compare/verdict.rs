@@ -113,7 +113,7 @@ impl StoredResult {
     }
 
     /// The index of the cell with this name, or else 0: the only cell of a result stands for any name.
-    fn index_of(&self, cell: &str) -> usize {
+    pub(super) fn index_of(&self, cell: &str) -> usize {
         let index = self.cells.iter().position(|(name, _)| name == cell);
         index.unwrap_or_default()
     }

@@ -209,8 +209,16 @@ impl<'a> RepeatedMeasurement<'a> {
         print(&match how {
             OutputFormat::Json => exit::json(&json!({ "servers": servers }), &verdict)?,
             OutputFormat::Text => {
-                summary::lag_alone(question, (&verdict, servers), (&path, &replay), style())
-                    + &summary::claims(&verdict, |_| true, style())
+                let overview = summary::MeasurementOverview {
+                    question,
+                    servers: Some(servers),
+                    probes: None,
+                    verdict: &verdict,
+                    appendix: "",
+                    folder: &path,
+                    replay: &replay,
+                };
+                summary::measured(overview, style())
             }
         })?;
         match ended {

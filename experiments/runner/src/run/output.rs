@@ -4,7 +4,7 @@ use super::{OutputFormat, style};
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::oracle::RUNNING;
 use tidemark_report::overview::RunOverview;
-use tidemark_report::summary::{self, RunState};
+use tidemark_report::summary::{self, MeasurementOverview, RunState};
 use tidemark_results::exit;
 use tidemark_results::record::analysis::Analysis;
 use tidemark_results::record::{RunFolder, setup_of_run};
@@ -35,15 +35,16 @@ pub(super) fn say(
             let notes = folder.all_notes(record)?;
             let theory = summary::theory(&figures.oracles, style) + &prediction;
             let text = if record.backend == RUNNING {
-                let measured = summary::measured(
-                    figures,
-                    (verdict, servers.as_ref()),
-                    &record.plan.question,
-                    &record.manifest,
-                    style,
-                );
-                let claims = summary::claims(verdict, |_| true, style);
-                measured + &summary::notes(&notes) + &theory + &claims
+                let overview = MeasurementOverview {
+                    question: &record.plan.question,
+                    servers: servers.as_ref(),
+                    probes: Some(figures),
+                    verdict,
+                    appendix: &(summary::notes(&notes) + &theory),
+                    folder: &record.manifest.folder,
+                    replay: &record.manifest.replay,
+                };
+                summary::measured(overview, style)
             } else {
                 let overview = RunOverview {
                     question: &record.plan.question,

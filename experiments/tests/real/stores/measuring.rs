@@ -91,8 +91,9 @@ impl Measure {
     pub(super) fn measures(self, parts: &[&str]) -> Ended {
         let ended = self.end();
         let is_late = |line: &str| line.contains("in time") || line.contains("answered on none");
-        let mut failures = ended
-            .said
+        // A long message continues on an indented line.
+        let unwrapped = ended.said.replace("\n  ", " ");
+        let mut failures = unwrapped
             .lines()
             .filter(|line| line.contains(" failed at "));
         let is_only_late = ended.said.contains("is incomplete") && failures.all(is_late);
@@ -135,8 +136,15 @@ impl Ended {
 
     #[track_caller]
     fn with(self, parts: &[&str]) -> Self {
+        // Lines are wrapped, so only the words count.
+        let words = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
+        let said = words(&self.said);
         for part in parts {
-            assert!(self.said.contains(part), "no {part:?} in:\n{}", self.said);
+            assert!(
+                said.contains(&words(part)),
+                "no {part:?} in:\n{}",
+                self.said
+            );
         }
         self
     }

@@ -14,7 +14,7 @@ pub(super) fn of_figures(figures: &Figures) -> Vec<MissingObservations> {
     if contradicts_arrivals(figures) {
         all.push(MissingObservations::uncounted(
             ObservationKind::Arrival,
-            "the figure goes by when writes arrived, and far more reads were stale than that explains",
+            "the figure assumes that a replica returns a write once it has arrived, but far too many reads were stale for that",
             "set the goal on `stale` or `fresh after`",
         ));
     }
@@ -38,7 +38,7 @@ fn unconverged_writes(figures: &Figures) -> Vec<MissingObservations> {
         return Vec::new();
     }
     let cause = "the replicas of a run still differed at its end";
-    let remedy = "raise `settle`, or add the repair `anti-entropy`";
+    let remedy = LET_REPLICAS_CONVERGE;
     let keys = convergence.diverged_at_end;
     let mut all = vec![
         MissingObservations::uncounted(ObservationKind::ConvergenceAfterLoad, cause, remedy),
@@ -73,8 +73,12 @@ fn open_divergences(figures: &Figures) -> Vec<MissingObservations> {
     ] {
         if open > 0 {
             let cause = "the figure leaves out replicas that still differed at the end";
-            let remedy = "raise `settle`, or add the repair `anti-entropy`";
-            all.push(MissingObservations::new(kind, open, cause, remedy));
+            all.push(MissingObservations::new(
+                kind,
+                open,
+                cause,
+                LET_REPLICAS_CONVERGE,
+            ));
         }
     }
     all
@@ -150,7 +154,7 @@ fn fault_within_warmup(figures: &Figures) -> Option<MissingObservations> {
         "the fault “{}” ended within the warm-up, which the figure leaves out",
         fault.name
     );
-    let remedy = "begin the fault after `warmup`";
+    let remedy = "begin the fault after the plan's `warmup`";
     let missing = MissingObservations::uncounted(ObservationKind::Request, cause, remedy);
     Some(missing.in_phases(Vec::new()))
 }
@@ -171,3 +175,6 @@ fn contradicts_arrivals(figures: &Figures) -> bool {
     }
     stale as f64 > 3.0 * expected + 20.0
 }
+
+const LET_REPLICAS_CONVERGE: &str =
+    "raise `settle`, the quiet time after the load, or add the background repair `anti-entropy`";

@@ -5,6 +5,7 @@
 //! - The missing values of a distribution are taken to be its largest. They push a percentile up, and leave a mean and a maximum unbounded.
 
 use super::remedy::DataSource;
+use crate::uncertainty::measurement;
 use std::collections::BTreeMap;
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::{FigureDefinition, Unit};
@@ -13,7 +14,6 @@ use tidemark_stats::interval::wilson;
 use tidemark_stats::words::counted;
 use tidemark_sweep::RunSummary;
 use tidemark_sweep::goal::{WorstCase, pass_without_interval, worst_case};
-use tidemark_sweep::words::estimate;
 use tidemark_verdict::{Coverage, MissingObservations, MissingValue, NotJudgedReason, ReasonKind};
 
 /// A figure, and the observations that it lacks.
@@ -93,7 +93,7 @@ impl<'a> MissingEvidence<'a> {
             .max_by_key(|missing| missing.count)?;
         let mut reason = largest.reason.clone();
         let count = counted(self.count()?, "missing observations");
-        reason.cause = format!("{count} could break it: {}", reason.cause);
+        reason.cause = format!("{count} could change the result: {}", reason.cause);
         // Waiting for longer ends only some timeouts, and any that is left leaves a mean without a bound.
         let is_mean = self.is_of_distribution() && self.figure.percentile().is_none();
         if is_mean && self.figure.name.starts_with("latency_") {
@@ -129,7 +129,7 @@ impl<'a> MissingEvidence<'a> {
             counted(count, "missing observations")
         );
         is_broken.then(|| match self.measured.value {
-            Some(_) => format!("{}, but {breach}", estimate(self.measured)),
+            Some(_) => format!("{}, but {breach}", measurement(self.measured)),
             None => breach,
         })
     }

@@ -50,7 +50,7 @@ impl DataSource {
         runs: &BTreeMap<u64, RunSummary>,
     ) -> String {
         match self {
-            Self::Seeds if runs.is_empty() => "run it with more seeds".to_owned(),
+            Self::Seeds if runs.is_empty() => "run it more often, with a higher --seeds".to_owned(),
             Self::Seeds => more_seeds("it", seeds_to_decide(goal, measured, percentile, runs)),
             Self::Measurement { length_s } => match growth(goal, measured) {
                 Some(factor) => longer_measurement(factor * length_s),
@@ -70,7 +70,7 @@ impl DataSource {
 pub fn more_seeds(what: &str, seeds: Option<u64>) -> String {
     match seeds {
         Some(seeds) => format!(
-            "run {what} with about {} seeds: --seeds {seeds}",
+            "run {what} about {} times, each with another random seed: --seeds {seeds}",
             count(seeds)
         ),
         None => MORE_ROOM.to_owned(),

@@ -187,6 +187,7 @@ fn replicas(servers: &MeasuredServers) -> Markup {
         p.note {
             "Lag is the " (servers.meaning()) ". "
             @if let Some(name) = &servers.own_figure { "The store's own figure is " (name) ". " }
+            @if !servers.versions().is_empty() { "Store: " (servers.versions()) ". " }
             "Load: " (servers.load()) "."
             @if servers.poll_ms.is_none() {
                 " All other figures are of probes, which read their writes at ages of up to " (words::milliseconds(servers.ages_ms)) "."

@@ -67,7 +67,7 @@ impl LagGoal {
         };
         if let Some((_, lag)) = lags().find(|(_, lag)| lag.writes < fewest_writes) {
             let cause = format!(
-                "only {} could be followed, and it takes {fewest_writes}",
+                "only {} could be followed, but this goal needs {fewest_writes}",
                 counted(lag.writes, "writes")
             );
             let remedy = servers.longer_measurement(3 * fewest_writes / 2);
@@ -76,8 +76,12 @@ impl LagGoal {
         match servers.poll_ms {
             Some(poll_ms) if slowest.ms + poll_ms > self.at_most_ms => Status::not_judged(
                 ReasonKind::TooUncertain,
-                format!("it is {}, but may be {} more", slowest.words, time(poll_ms)),
-                "leave more room in the goal",
+                format!(
+                    "{}, but the pauses between polls may hide another {}",
+                    slowest.words,
+                    time(poll_ms)
+                ),
+                "raise the goal's limit",
             ),
             Some(_) | None => Status::held(slowest.words, servers.chances()),
         }
@@ -89,7 +93,11 @@ impl LagGoal {
         let (replica, time) = times.max_by(|(_, one), (_, other)| one.ms.total_cmp(&other.ms))?;
         Some(SlowestLag {
             ms: time.ms,
-            words: format!("{} at {}", bounded(time), replica.server.name),
+            words: format!(
+                "it is {} at the slowest replica, {}",
+                bounded(time),
+                replica.server.name
+            ),
         })
     }
 
@@ -114,7 +122,7 @@ impl LagGoal {
 /// The lag of the slowest replica.
 struct SlowestLag {
     ms: f64,
-    /// The lag and the replica's name.
+    /// A clause with the lag and the replica's name.
     words: String,
 }
 

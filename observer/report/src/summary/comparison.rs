@@ -1,73 +1,234 @@
-//! Results side by side, for the terminal.
+//! Results side by side, for the terminal: what they share, in what they differ, and how their figures have changed.
 
-use super::matrix::{cells, legend, sentences, shown, tables};
-use super::{ended, heading};
-use crate::style::{COLUMNS, ColourMode, clipped};
+mod changes;
+mod compat;
+
+pub use compat::{comparison, plans};
+
+use super::{block, heading, held_claims, incidents, joined, open_claims, warnings};
+use crate::setup::{Setup, SetupRow};
+use crate::style::ColourMode;
+use changes::ComparedCell;
 use std::collections::BTreeMap;
-use tidemark_sweep::words::phrase;
-use tidemark_sweep::{SweepFigures, verdict};
+use tidemark_stats::words::counted;
+use tidemark_sweep::SweepFigures;
+use tidemark_verdict::Verdict;
 
-/// Returns the differences between plans: a line for each key, with its value in every plan.
+/// Everything that the summary of a comparison shows.
+#[derive(Clone, Copy)]
+pub struct ComparisonOverview<'a> {
+    /// The names of the plans.
+    pub title: &'a str,
+    /// The results. Each is compared with the first.
+    pub results: &'a [ComparedResult],
+    /// The plan keys that differ, with each result's value.
+    pub differences: &'a BTreeMap<String, Vec<Option<String>>>,
+    /// How many more keys differ, only because the plans use different strategies.
+    pub strategy_options: usize,
+    /// True if all runs have exactly the same figures.
+    pub is_identical: bool,
+    /// The names of the cells that all results have. A single run counts as one cell with an empty name.
+    pub cell_names: &'a [String],
+    /// The figures of each of those cells, as a sweep over the results.
+    pub cells: &'a [SweepFigures],
+    /// The incidents of the results, and how the limits ended.
+    pub verdict: &'a Verdict,
+}
+
+/// One of the compared results.
+#[derive(Clone, Debug, Default)]
+pub struct ComparedResult {
+    /// The short name by which the tables call it.
+    pub label: String,
+    /// Its back-end and its seeds, in words.
+    pub runs: String,
+    /// Where its files are.
+    pub folder: String,
+    /// The set-up of the first cell that all results have.
+    pub setup: Setup,
+}
+
+/// Returns the summary of a comparison, with a line break after each line.
 #[must_use]
-pub fn plans(differences: &BTreeMap<String, Vec<Option<String>>>) -> String {
-    if differences.is_empty() {
-        return "The plans are the same.\n".to_owned();
+pub fn compared(overview: ComparisonOverview<'_>, style: ColourMode) -> String {
+    let first = overview.results.first();
+    let baseline = first.map_or("", |result| &result.label);
+    let title = format!("{} · compared with “{baseline}”", overview.title);
+
+    let mut rows = setup_rows(overview.results);
+    rows.extend(cells_row(overview.cell_names));
+    rows.push(runs_row(overview.results));
+    rows.push(differences_row(
+        overview.differences,
+        overview.strategy_options,
+    ));
+
+    let cells = overview.cell_names.iter().zip(overview.cells);
+    let cells: Vec<_> = cells
+        .map(|(name, figures)| ComparedCell { name, figures })
+        .collect();
+    let mut problems = incidents(overview.verdict, style);
+    let mut sameness = Vec::new();
+    if overview.is_identical {
+        sameness.push("  All figures are exactly the same.".to_owned());
+    } else {
+        problems.extend(warnings(changes::doubt(&cells).as_slice(), style));
     }
-    let widest = differences.keys().map(|key| key.chars().count()).max();
-    let widest = widest.unwrap_or_default();
-    let lines = differences.iter().map(|(key, values)| {
-        let values = values.iter().map(|value| value.as_deref().unwrap_or("–"));
-        let values: Vec<_> = values.collect();
-        clipped(&format!("  {key:widest$}  {}", values.join(" → ")), COLUMNS)
+
+    // These lines are never wrapped, so that the folders can be copied.
+    let folders = overview.results.iter().map(|result| {
+        if result.folder.ends_with(&result.label) {
+            format!("result  {}", result.folder)
+        } else {
+            format!("result  {}  ({})", result.folder, result.label)
+        }
     });
-    let head = std::iter::once("The plans differ in".to_owned());
-    ended(&head.chain(lines).collect::<Vec<_>>())
+    joined([
+        vec![heading(&title, style)],
+        Vec::from_iter(rows.iter().flat_map(|row| row.terminal_lines(style))),
+        problems,
+        block(&open_claims(overview.verdict, style)),
+        sameness,
+        changes::table(&cells, style),
+        changes::legend(&cells, style),
+        block(&held_claims(overview.verdict, style)),
+        folders.collect(),
+    ])
 }
 
-/// Formats a table with a row for each result. Every result but the first also gets a sentence and the size of each change.
-#[must_use]
-pub fn comparison(figures: &SweepFigures, style: ColourMode) -> String {
-    let mut lines = vec![String::new(), heading(&figures.facts.plan, style)];
-    let shown = shown(figures);
-    lines.extend(tables(&cells(figures, &shown), style).concat());
-    lines.push(String::new());
-    let cases = figures
-        .facts
-        .axes
-        .iter()
-        .flat_map(|axis| axis.cases.iter().skip(1));
-    let sizes = cases.filter_map(|case| {
-        let changes = shown.iter().filter_map(|figure| {
-            let mut all = figures.differences.iter();
-            let found =
-                all.find(|effect| effect.case == *case && effect.difference.metric == figure.name);
-            found
-                .filter(|effect| effect.difference.value.is_some())
-                .map(phrase)
-        });
-        let changes: Vec<_> = changes.collect();
-        (!changes.is_empty()).then(|| format!("“{case}”: {}.", changes.join("; ")))
-    });
-    lines.extend(sentences(&verdict(figures)));
-    lines.extend(sentences(&sizes.collect::<Vec<_>>()));
-    lines.push(String::new());
-    lines.extend(legend(figures, &shown, style));
-    ended(&lines)
+/// The set-up of all results together. A line that they share appears once, and any other with the label of its result.
+fn setup_rows(results: &[ComparedResult]) -> Vec<SetupRow> {
+    let setups: Vec<_> = results.iter().map(|result| result.setup.rows()).collect();
+    // If one set-up is unknown, nothing is known to be shared.
+    if setups.iter().any(Vec::is_empty) {
+        return Vec::new();
+    }
+
+    // The fullest set-up has the labels in their proper order.
+    let mut labels = Vec::new();
+    let fullest = setups.iter().max_by_key(|rows| rows.len());
+    for row in fullest.into_iter().chain(&setups).flatten() {
+        if !labels.contains(&row.label) {
+            labels.push(row.label);
+        }
+    }
+    let merged = |label| {
+        let lines_of = |rows: &Vec<SetupRow>| match rows.iter().find(|row| row.label == label) {
+            Some(row) => row.lines.clone(),
+            None => vec!["none".to_owned()],
+        };
+        let all: Vec<_> = setups.iter().map(lines_of).collect();
+        let lines = merged_lines(results, &all);
+        SetupRow { label, lines }
+    };
+    labels.into_iter().map(merged).collect()
 }
+
+/// Merges one row of the set-up. `all` has its lines in each result.
+fn merged_lines(results: &[ComparedResult], all: &[Vec<String>]) -> Vec<String> {
+    let is_shared = |line: &&String| all.iter().all(|lines| lines.contains(line));
+    let mut merged = Vec::new();
+    for (result, lines) in results.iter().zip(all) {
+        let own = lines.iter().filter(|line| !is_shared(line));
+        merged.extend(own.map(|line| format!("“{}”: {line}", result.label)));
+    }
+    if merged.len() > MAX_OWN_LINES {
+        merged.truncate(1);
+        merged.push("the other results differ from that, as listed below".to_owned());
+    }
+    merged.extend(all.iter().take(1).flatten().filter(is_shared).cloned());
+    merged
+}
+
+/// Says which cell the set-up describes. `None` unless sweeps are compared.
+fn cells_row(names: &[String]) -> Option<SetupRow> {
+    let first = names.first().filter(|name| !name.is_empty())?;
+    let configurations = counted(names.len() as u64, "configurations");
+    Some(SetupRow {
+        label: "sweep",
+        lines: vec![format!(
+            "{configurations} in common; the lines above describe “{first}”"
+        )],
+    })
+}
+
+fn runs_row(results: &[ComparedResult]) -> SetupRow {
+    let runs = results.iter().map(|result| vec![result.runs.clone()]);
+    let runs: Vec<_> = runs.collect();
+    let lines = if runs.windows(2).all(|pair| pair[0] == pair[1]) {
+        runs.into_iter().next().unwrap_or_default()
+    } else {
+        let own = |result: &ComparedResult| format!("“{}”: {}", result.label, result.runs);
+        results.iter().map(own).collect()
+    };
+    SetupRow {
+        label: "runs",
+        lines,
+    }
+}
+
+/// A line for each key in which the plans differ, with its value in every plan.
+fn differences_row(
+    differences: &BTreeMap<String, Vec<Option<String>>>,
+    strategy_options: usize,
+) -> SetupRow {
+    let line = |(key, values): (&String, &Vec<Option<String>>)| {
+        let values = values.iter();
+        let values = values.map(|value| value.clone().unwrap_or_else(|| "not set".to_owned()));
+        format!("{key}: {}", Vec::from_iter(values).join(" → "))
+    };
+    let mut lines: Vec<_> = differences.iter().map(line).collect();
+    if strategy_options > 0 {
+        let options = counted(strategy_options as u64, "options");
+        lines.push(format!(
+            "and {options} that only one `kind` has; --json lists them"
+        ));
+    }
+    if lines.is_empty() {
+        lines.push("nothing: the plans are the same".to_owned());
+    }
+    SetupRow {
+        label: "changed",
+        lines,
+    }
+}
+
+/// How many lines of single results a row of the set-up may have.
+const MAX_OWN_LINES: usize = 6;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn result(label: &str, store: &str, repair: &str) -> ComparedResult {
+        ComparedResult {
+            label: label.to_owned(),
+            setup: Setup {
+                store: store.to_owned(),
+                repair: repair.to_owned(),
+                load: "500 operations a second".to_owned(),
+                ..Setup::default()
+            },
+            ..ComparedResult::default()
+        }
+    }
+
+    /// If this fails, the set-up of one result passes for that of both.
     #[test]
-    fn it_says_in_what_plans_differ() {
-        let value = |text: &str| Some(text.to_owned());
-        let differences = BTreeMap::from([
-            ("replication.r".to_owned(), vec![value("1"), value("2")]),
-            ("seed".to_owned(), vec![value("7"), None]),
-        ]);
-        let expected = "The plans differ in\n  replication.r  1 → 2\n  seed           7 → –\n";
-        assert_eq!(plans(&differences), expected);
-        assert_eq!(plans(&BTreeMap::new()), "The plans are the same.\n");
+    fn only_what_the_results_share_stands_without_a_label() {
+        let mut results = [result("a", "R = 1", ""), result("b", "R = 2", "hints")];
+        let rows = setup_rows(&results);
+        let rows: Vec<_> = (rows.iter())
+            .map(|row| format!("{} {}", row.label, row.lines.join(" | ")))
+            .collect();
+        let expected = [
+            "store “a”: R = 1 | “b”: R = 2",
+            "repair “a”: none | “b”: hints",
+            "load 500 operations a second",
+            "faults none",
+        ];
+        assert_eq!(rows, expected);
+        results[1].setup = Setup::default();
+        assert_eq!(setup_rows(&results), []);
     }
 }

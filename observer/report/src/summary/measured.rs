@@ -1,139 +1,128 @@
 //! What `tidemark measure` found, for the terminal.
 
-use super::{ended, heading, incidents};
+use super::{block, heading, held_claims, incidents, joined, open_claims, warnings, wrapped};
 use crate::replicas::MeasuredServers;
-use crate::style::{BOLD, COLUMNS, ColourMode, DIM, YELLOW};
+use crate::setup::SetupRow;
+use crate::style::{BOLD, COLUMNS, ColourMode, DIM, YELLOW, hanging};
 use crate::table::{Table, table};
+use crate::uncertainty::INTERVAL;
 use tidemark_core::event::Outcome;
-use tidemark_history::manifest::Manifest;
 use tidemark_metrics::figures::{Figures, LatencyRow, MaybeMeasured, WHOLE};
-use tidemark_stats::rate::AgeBin;
-use tidemark_stats::words::{count, kind, level, milliseconds, percent, rate, share};
+use tidemark_stats::rate::{AgeBin, FEW};
+use tidemark_stats::words::{count, counted, kind, level, milliseconds, percent, seconds, share};
 use tidemark_verdict::Verdict;
 
-/// Returns how fresh reads were by the age of the write, in a sentence and in tables.
+/// Everything that the summary of a measurement shows.
+#[derive(Clone, Copy)]
+pub struct MeasurementOverview<'a> {
+    /// What the measurement asks.
+    pub question: &'a str,
+    /// The servers and their lag; `None` in the results of earlier releases.
+    pub servers: Option<&'a MeasuredServers>,
+    /// The figures of the probes; `None` if the measurement was read-only.
+    pub probes: Option<&'a Figures>,
+    /// The incidents, and how the goals and the checks ended.
+    pub verdict: &'a Verdict,
+    /// Formatted text that follows the tables, such as notes on how the measurement was carried out.
+    pub appendix: &'a str,
+    /// Where the measurement's files are.
+    pub folder: &'a str,
+    /// The command that repeats the measurement.
+    pub replay: &'a str,
+}
+
+/// Returns the summary of a measurement, with a line break after each line.
 #[must_use]
-pub fn measured(
-    figures: &Figures,
-    (verdict, servers): (&Verdict, Option<&MeasuredServers>),
-    question: &str,
-    manifest: &Manifest,
-    style: ColourMode,
-) -> String {
-    let mut lines = vec![heading(question, style), String::new()];
-    lines.extend(incidents(verdict, style));
-    if let Some(servers) = servers {
-        let ages = milliseconds(servers.ages_ms);
-        lines.extend(lag(servers, style));
-        lines.push(format!(
-            "Probes read their writes at ages of up to {ages} (--ages)."
-        ));
-    }
-    let stale = &figures.whole.stale;
-    let failed = failed(figures);
-    let reads = if failed.is_empty() {
-        "reads"
-    } else {
-        "answered reads"
+pub fn measured(overview: MeasurementOverview<'_>, style: ColourMode) -> String {
+    let MeasurementOverview {
+        servers, probes, ..
+    } = overview;
+    let title = match probes {
+        Some(_) => "measure · with writes of its own",
+        None => "measure · read-only",
     };
-    lines.extend(failed.iter().map(|line| style.paint(YELLOW, line)));
-    if stale.of == 0 {
-        lines.push("No read could be judged.".to_owned());
-    } else if stale.count == 0 && failed.is_empty() {
-        lines.push(format!(
-            "All {} reads were fresh, at each of these ages.",
-            count(stale.of)
-        ));
-    } else if stale.count == 0 {
-        lines.push(format!(
-            "None of the {} {reads} was stale.",
-            count(stale.of)
-        ));
+    let mut head = vec![heading(title, style)];
+    head.extend(wrapped(overview.question, usize::MAX));
+
+    let mut problems = incidents(overview.verdict, style);
+    let failures = servers.map(MeasuredServers::failures).unwrap_or_default();
+    problems.extend(painted(&failures, 0, YELLOW, style));
+    problems.extend(warnings(&probes.map(failed).unwrap_or_default(), style));
+
+    let setup = servers.map(setup_rows).unwrap_or_default();
+    let mut blocks = vec![
+        head,
+        Vec::from_iter(setup.iter().flat_map(|row| row.terminal_lines(style))),
+        problems,
+        block(&open_claims(overview.verdict, style)),
+    ];
+    if let Some(servers) = servers {
+        blocks.extend([
+            painted(&servers.verdict(), 2, BOLD, style),
+            indented(&servers.table(), style),
+            painted(&lag_legend(servers), 2, DIM, style),
+        ]);
+    }
+    if let Some(figures) = probes {
+        blocks.extend([
+            painted(&freshness(figures), 2, BOLD, style),
+            by_age(figures, style),
+            indented(&latency(figures), style),
+        ]);
+    }
+    let remarks = servers.map(MeasuredServers::remarks).unwrap_or_default();
+    blocks.extend([
+        painted(&remarks, 0, PLAIN, style),
+        block(overview.appendix),
+        block(&held_claims(overview.verdict, style)),
+        vec![
+            format!("report  {}/report.html", overview.folder),
+            format!("repeat  {}", overview.replay),
+        ],
+    ]);
+    joined(blocks)
+}
+
+/// The store, its servers, and the load that the measurement has put on them.
+fn setup_rows(servers: &MeasuredServers) -> Vec<SetupRow> {
+    let primaries = servers.primaries.iter().map(|server| &*server.name);
+    let replicas = servers.replicas.iter().map(|replica| &*replica.server.name);
+    let replicas = if servers.has_replica() {
+        Vec::from_iter(replicas).join(", ")
     } else {
-        lines.push(sentence(figures));
-        let part = match stale.is_thin() {
-            true => count(stale.count),
-            false => share(stale),
-        };
-        lines.push(format!(
-            "In all, {part} of {} {reads} were stale.",
-            count(stale.of)
+        "none, so the primary itself was read".to_owned()
+    };
+    let mut load = vec![servers.load()];
+    if servers.poll_ms.is_none() {
+        load.push(format!(
+            "each probe writes a key, waits for up to {} (--ages), and reads it",
+            milliseconds(servers.ages_ms)
         ));
     }
-    lines.push(String::new());
-    let bins = figures.freshness.curve.iter();
-    let rows: Vec<_> = bins.filter(|bin| !bin.fresh.is_thin()).map(row).collect();
-    if !rows.is_empty() {
-        let ages = table(["age of the write", "fresh", "reads"], rows);
-        lines.extend(ages.lines(COLUMNS, style));
-        lines.push(String::new());
+    let length = (servers.length_s > 0.0).then(|| seconds(servers.length_s));
+    let row = |label, lines: Vec<String>| {
+        let known = lines.iter().filter(|line| !line.is_empty());
+        let lines = known.map(|line| tamed(line)).collect();
+        SetupRow { label, lines }
+    };
+    vec![
+        row("store", vec![servers.versions()]),
+        row("primary", vec![Vec::from_iter(primaries).join(", ")]),
+        row("replicas", vec![replicas]),
+        row("load", load),
+        row("duration", Vec::from_iter(length)),
+    ]
+}
+
+/// What the columns of the table of replicas mean.
+fn lag_legend(servers: &MeasuredServers) -> Vec<String> {
+    let mut legend = vec![format!("lag: {}", servers.meaning())];
+    if servers.poll_ms.is_some() {
+        legend.push("position: how far a server has come in the stream of writes".to_owned());
     }
-    lines.extend(latency(figures).lines(COLUMNS, style));
-    lines.push(String::new());
-    let meanings = servers
-        .into_iter()
-        .flat_map(meanings)
-        .chain(MEANINGS.map(str::to_owned));
-    lines.extend(meanings.map(|line| style.paint(DIM, &line)));
-    lines.push(String::new());
-    lines.extend(servers.map(|servers| format!("load    {}", servers.load())));
-    lines.extend([
-        format!("report  {}/report.html", manifest.folder),
-        format!("repeat  {}", manifest.replay),
-    ]);
-    ended(&lines)
-}
-
-/// Returns the summary of a read-only measurement of replication lag. `replay` is the command that repeats the measurement.
-#[must_use]
-pub fn lag_alone(
-    question: &str,
-    (verdict, servers): (&Verdict, &MeasuredServers),
-    (folder, replay): (&str, &str),
-    style: ColourMode,
-) -> String {
-    let mut lines = vec![heading(question, style), String::new()];
-    lines.extend(incidents(verdict, style));
-    lines.extend(lag(servers, style));
-    lines.extend(meanings(servers).map(|line| style.paint(DIM, &line)));
-    lines.extend([
-        String::new(),
-        format!("load    {}", servers.load()),
-        format!("report  {folder}/report.html"),
-        format!("repeat  {replay}"),
-    ]);
-    ended(&lines)
-}
-
-fn meanings(servers: &MeasuredServers) -> impl Iterator<Item = String> {
-    let own = servers
-        .own_figure
-        .iter()
-        .map(|name| format!("own    {name}"));
-    [format!("lag    {}", servers.meaning())]
-        .into_iter()
-        .chain(own)
-}
-
-/// The lines about replication lag: how long to wait after a write, the table of replicas, and what went wrong.
-fn lag(servers: &MeasuredServers, style: ColourMode) -> Vec<String> {
-    // Servers choose these words.
-    let tame = |line: String| line.replace(char::is_control, " ");
-    let verdict = servers.verdict().into_iter().map(tame);
-    let mut lines: Vec<_> = verdict.map(|line| style.paint(BOLD, &line)).collect();
-    lines.push(String::new());
-    lines.extend(servers.table().lines(usize::MAX, style));
-    let failures = servers
-        .failures()
-        .into_iter()
-        .map(|line| style.paint(YELLOW, &tame(line)));
-    let notes: Vec<_> = failures
-        .chain(servers.remarks().into_iter().map(tame))
-        .collect();
-    lines.extend((!notes.is_empty()).then(String::new));
-    lines.extend(notes);
-    lines.push(String::new());
-    lines
+    let own = servers.own_figure.iter();
+    legend.extend(own.map(|name| format!("store's own figure: {name}")));
+    legend
 }
 
 /// Says how many reads and writes failed, if any did.
@@ -155,9 +144,32 @@ fn failed(figures: &Figures) -> Vec<String> {
     lines.collect()
 }
 
+/// Says how many of the probes' reads were stale and, if any were, how soon after a write reads were fresh.
+fn freshness(figures: &Figures) -> Vec<String> {
+    let stale = &figures.whole.stale;
+    let reads = counted(stale.of, "answered reads");
+    match stale.count {
+        _ if stale.of == 0 => vec!["No read could be judged as fresh or stale.".to_owned()],
+        0 => vec![format!(
+            "No read was stale: none of {reads} missed the write before it."
+        )],
+        stale_reads => {
+            let part = if stale.is_thin() {
+                count(stale_reads)
+            } else {
+                share(stale)
+            };
+            vec![
+                format!("Stale reads: {part} of {reads} missed the write before them."),
+                visibility(figures),
+            ]
+        }
+    }
+}
+
 /// A sentence on t-visibility at the highest probability for which it is known, such as “A read 25 ms after a write was fresh in
 /// 99% of cases.”
-fn sentence(figures: &Figures) -> String {
+fn visibility(figures: &Figures) -> String {
     let levels = figures.freshness.t_visibility.iter().rev();
     let mut known = levels.filter_map(|level| Some((level.p, *level.from_reads_ms.known()?)));
     match known.next() {
@@ -183,6 +195,38 @@ fn sentence(figures: &Figures) -> String {
     }
 }
 
+/// The table of fresh reads by the age of the write, with its legend. Empty if no age has enough reads.
+fn by_age(figures: &Figures, style: ColourMode) -> Vec<String> {
+    let bins = &figures.freshness.curve;
+    let shown = bins.iter().filter(|bin| !bin.fresh.is_thin());
+    let rows: Vec<_> = shown.map(age_cells).collect();
+    if rows.is_empty() {
+        return Vec::new();
+    }
+    let heads = ["time since the write", "reads", "fresh", INTERVAL];
+    let mut lines = indented(&table(heads, rows), style);
+    let mut legend = vec!["fresh: the read returned the write, or a newer one".to_owned()];
+    if (bins.iter()).any(|bin| bin.fresh.of > 0 && bin.fresh.is_thin()) {
+        legend.push(format!(
+            "Times with fewer than {FEW} reads are only in the report."
+        ));
+    }
+    lines.push(String::new());
+    lines.extend(painted(&legend, 2, DIM, style));
+    lines
+}
+
+fn age_cells(bin: &AgeBin) -> [String; 4] {
+    let until = milliseconds(bin.until_ms);
+    let age = match bin.from_ms {
+        0.0 => format!("up to {until}"),
+        from => format!("{from} to {until}"),
+    };
+    let fresh = &bin.fresh;
+    let interval = format!("{} to {}", percent(fresh.low), percent(fresh.high));
+    [age, count(fresh.of), share(fresh), interval]
+}
+
 fn latency(figures: &Figures) -> Table {
     let whole = |row: &&LatencyRow| row.phase == WHOLE && row.outcome == Outcome::Ok;
     let rows = figures.latency.iter().filter(whole).map(|row| {
@@ -190,27 +234,37 @@ fn latency(figures: &Figures) -> Table {
             [row.ms.p50, row.ms.p99, row.ms.p999, row.ms.max].map(milliseconds);
         [kind(row.kind).to_owned(), p50, p99, p999, max]
     });
-    table(["latency", "p50", "p99", "p99.9", "max"], rows)
+    table(["latency", "median", "p99", "p99.9", "longest"], rows)
 }
 
-fn row(bin: &AgeBin) -> [String; 3] {
-    let until = milliseconds(bin.until_ms);
-    let age = match bin.from_ms {
-        0.0 => format!("up to {until}"),
-        from => format!("{from} to {until}"),
-    };
-    [age, rate(&bin.fresh), count(bin.fresh.of)]
+/// The lines of a table. Servers may have long names that differ only at the end, so a wide table is split, and no name is cut off.
+fn indented(table: &Table, style: ColourMode) -> Vec<String> {
+    let parts = table.parts(COLUMNS - 2).into_iter();
+    let lines = parts.flat_map(|part| part.lines(usize::MAX, style));
+    lines.map(|line| format!("  {line}")).collect()
 }
 
-const MEANINGS: [&str; 2] = [
-    "fresh  share of reads that returned the write, or a newer one [95% interval]",
-    "       ages with fewer than 30 reads are only in the report",
-];
+/// Wraps texts into lines that begin at the column `indent`, and colours them.
+fn painted(texts: &[String], indent: usize, colour: &str, style: ColourMode) -> Vec<String> {
+    let lines = texts.iter().flat_map(|text| hanging(&tamed(text), indent));
+    let lines = lines.map(|line| style.paint(colour, &format!("{:indent$}{line}", "")));
+    lines.collect()
+}
+
+/// Replaces the control characters in a text that a server has chosen.
+fn tamed(text: &str) -> String {
+    text.replace(char::is_control, " ")
+}
+
+/// The ANSI style of text without a colour.
+const PLAIN: &str = "0";
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::measured;
+    use crate::claims;
+    use crate::replicas::{Replica, Server};
+    use tidemark_stats::words::SPACE;
     use tidemark_testing::figures as sample;
 
     fn said(levels: &[(usize, f64)]) -> String {
@@ -218,17 +272,52 @@ mod tests {
         for level in &mut figures.freshness.t_visibility {
             level.from_reads_ms = MaybeMeasured::Missing("never".to_owned());
         }
-        for available in [
-            &mut figures.whole.reads_available,
-            &mut figures.whole.writes_available,
-        ] {
-            available.count = available.of;
-        }
         for (index, ms) in levels {
             figures.freshness.t_visibility[*index].from_reads_ms = MaybeMeasured::Known(*ms);
         }
-        let text = measured(&figures, "How?", &sample::manifest(), ColourMode::Plain);
-        text.lines().nth(2).unwrap_or_default().to_owned()
+        visibility(&figures).replace(SPACE, " ")
+    }
+
+    /// If this fails, a reader meets figures before the doubts about them, or a server's message breaks the layout.
+    #[test]
+    fn the_setup_comes_first_then_the_problems_then_the_tables() {
+        let primary = Server {
+            address: "db1:6379".to_owned(),
+            name: "db1:6379".to_owned(),
+            version: "Redis 7.0".to_owned(),
+            ..Server::default()
+        };
+        let trouble = format!("is down:\u{1b}[2J {}", "for a long reason ".repeat(9));
+        let servers = MeasuredServers {
+            primaries: vec![primary],
+            replicas: vec![Replica::unreachable("db2:6379", &trouble)],
+            ..MeasuredServers::default()
+        };
+        let figures = sample::figures();
+        let mut verdict = Verdict::default();
+        claims::of_measurement(&mut verdict, None, &servers);
+        let overview = MeasurementOverview {
+            question: "How long?",
+            servers: Some(&servers),
+            probes: Some(&figures),
+            verdict: &verdict,
+            appendix: "",
+            folder: "results/1",
+            replay: "tidemark measure",
+        };
+        let text = measured(overview, ColourMode::Plain);
+        let parts = [
+            "How long?",
+            "  store    Redis 7.0\n  primary  db1:6379\n  replicas db2:6379\n",
+            "To decide it, measure again",
+            "No wait after a write",
+            "  replica  ",
+            "  latency  ",
+            "report  results/1/report.html",
+        ];
+        let places = parts.map(|part| text.find(part).unwrap_or_else(|| panic!("{part}: {text}")));
+        assert!(places.is_sorted(), "{places:?} in {text}");
+        assert!(text.lines().all(|line| line.chars().count() <= COLUMNS));
     }
 
     #[test]

@@ -1,0 +1,251 @@
+//! The table of a comparison: each figure in each result, its change from the first result, and whether that change is significant.
+
+use crate::style::{ColourMode, DIM, hanging};
+use crate::summary::grouped::{Group, GroupedTable, Row};
+use crate::uncertainty::{Change, INTERVAL, value_of_runs};
+use tidemark_metrics::figure::FigureDefinition;
+use tidemark_stats::words::{count, none};
+use tidemark_sweep::words::cell;
+use tidemark_sweep::{Difference, SweepFigures};
+
+/// One cell that all results have.
+pub(super) struct ComparedCell<'a> {
+    /// Empty if it is the only one.
+    pub(super) name: &'a str,
+    /// Its figures, as a sweep whose cells are the results.
+    pub(super) figures: &'a SweepFigures,
+}
+
+impl<'a> ComparedCell<'a> {
+    /// The figures to show: those that the plan or the user has named, or else the usual ones.
+    fn shown(&self) -> Vec<FigureDefinition<'a>> {
+        match self.figures.facts.asked() {
+            asked if asked.is_empty() => self.figures.leading(),
+            asked => asked,
+        }
+    }
+
+    fn results(&self) -> std::ops::Range<usize> {
+        0..self.figures.facts.cells.len()
+    }
+
+    fn value(&self, result: usize, metric: &str) -> String {
+        match self.figures.figure(result, metric) {
+            // A share of lost writes means little without the number of writes.
+            Some(found) if found.value.is_some() && metric == "lost_writes" => {
+                format!("{} of {}", value_of_runs(found), count(found.count))
+            }
+            Some(found) => value_of_runs(found),
+            None => none(),
+        }
+    }
+
+    /// How a figure differs between this result and the first. `None` if either has no value.
+    fn difference(&self, result: usize, metric: &str) -> Option<&'a Difference> {
+        let label = &self.figures.facts.cells[result].label;
+        let mut all = self.figures.differences.iter();
+        let found = all.find(|found| found.case == *label && found.difference.metric == metric)?;
+        found.difference.value.map(|_| found)
+    }
+
+    /// Every change that the table shows.
+    fn changes(&self) -> Vec<&'a Difference> {
+        let mut changes = Vec::new();
+        for figure in self.shown() {
+            let results = self.results().skip(1);
+            changes.extend(results.filter_map(|result| self.difference(result, figure.name)));
+        }
+        changes
+    }
+
+    fn has_single_runs(&self) -> bool {
+        self.figures.runs.iter().any(|runs| *runs <= 1)
+    }
+
+    /// The change of a figure with its mark, and the interval of that change.
+    fn change_cells(&self, result: usize, metric: &str) -> [String; 2] {
+        let Some(found) = self.difference(result, metric) else {
+            return [format!("{}  ", none()), "a result has no value".to_owned()];
+        };
+        let mark = match found.difference.value {
+            Some(size) if found.is_detected() && size > 0.0 => '▲',
+            Some(_) if found.is_detected() => '▼',
+            Some(_) | None => ' ',
+        };
+        let change = Change::of(found);
+        [
+            format!("{} {mark}", change.size()),
+            change.interval().unwrap_or_else(|| NOT_TESTED.to_owned()),
+        ]
+    }
+}
+
+/// The lines of the table. Two results stand side by side if they fit. Otherwise each figure has a row for each result.
+pub(super) fn table(cells: &[ComparedCell<'_>], style: ColourMode) -> Vec<String> {
+    let table = side_by_side(cells).filter(GroupedTable::fits);
+    table.unwrap_or_else(|| stacked(cells)).lines(style)
+}
+
+/// A table with a row for each figure. `None` unless there are two results.
+fn side_by_side(cells: &[ComparedCell<'_>]) -> Option<GroupedTable> {
+    let [first, second] = &cells.first()?.figures.facts.cells[..] else {
+        return None;
+    };
+    let group = |compared: &ComparedCell<'_>| {
+        let row = |figure: &FigureDefinition<'_>| {
+            let values = [0, 1].map(|result| compared.value(result, figure.name));
+            Row {
+                name: figure.about(),
+                cells: [values, compared.change_cells(1, figure.name)].concat(),
+                is_marked: false,
+            }
+        };
+        Group {
+            title: compared.name.to_owned(),
+            rows: compared.shown().iter().map(row).collect(),
+        }
+    };
+    let heads = [&first.label, &second.label, CHANGE, INTERVAL];
+    Some(GroupedTable {
+        heads: heads.map(str::to_owned).into(),
+        groups: cells.iter().map(group).collect(),
+    })
+}
+
+/// A table with a group for each figure, and in it a row for each result.
+fn stacked(cells: &[ComparedCell<'_>]) -> GroupedTable {
+    let mut groups = Vec::new();
+    for compared in cells {
+        for figure in compared.shown() {
+            let row = |result| {
+                let mut cells = vec![compared.value(result, figure.name)];
+                if result > 0 {
+                    cells.extend(compared.change_cells(result, figure.name));
+                }
+                Row {
+                    name: cell(compared.figures, result),
+                    cells,
+                    is_marked: false,
+                }
+            };
+            let title = match compared.name {
+                "" => figure.about(),
+                name => format!("{name}: {}", figure.about()),
+            };
+            let rows = compared.results().map(row).collect();
+            groups.push(Group { title, rows });
+        }
+    }
+    GroupedTable {
+        heads: ["value", CHANGE, INTERVAL].map(str::to_owned).into(),
+        groups,
+    }
+}
+
+/// Says what single runs cannot show, and the remedy. `None` if every result has several runs.
+pub(super) fn doubt(cells: &[ComparedCell<'_>]) -> Option<String> {
+    let mut single = cells.iter().filter(|compared| compared.has_single_runs());
+    let first = single.next()?;
+    let mut changes = single.chain([first]).flat_map(ComparedCell::changes);
+    let problem = if changes.any(|found| Change::of(found).interval().is_some()) {
+        "With one seed, only some figures can be tested, and another seed may give other changes."
+    } else {
+        "One seed gives no test of significance here, so any of these changes may be chance."
+    };
+    Some(format!(
+        "{problem} To test every change, run each plan ten times: add --seeds 10."
+    ))
+}
+
+/// The lines that explain the marks, and what the figures mean.
+pub(super) fn legend(cells: &[ComparedCell<'_>], style: ColourMode) -> Vec<String> {
+    let mut texts = Vec::new();
+    let mut changes = cells.iter().flat_map(ComparedCell::changes);
+    if changes.any(|found| Change::of(found).interval().is_some()) {
+        texts.push(MARKS.to_owned());
+    }
+
+    let mut explained = Vec::new();
+    for figure in cells.iter().flat_map(ComparedCell::shown) {
+        if !figure.meaning.is_empty() && !explained.contains(&figure) {
+            explained.push(figure);
+        }
+    }
+    for alike in explained.chunk_by(|one, other| one.meaning == other.meaning) {
+        let names: Vec<_> = alike.iter().map(FigureDefinition::about).collect();
+        texts.push(format!("{}: {}", names.join(", "), alike[0].meaning));
+    }
+    let lines = texts.iter().flat_map(|text| hanging(text, 2));
+    Vec::from_iter(lines.map(|line| style.paint(DIM, &format!("  {line}"))))
+}
+
+/// The head of the column of changes. Its spaces stand above the marks.
+const CHANGE: &str = "change  ";
+const NOT_TESTED: &str = "not tested";
+const MARKS: &str =
+    "▲ and ▼ mark a rise or a fall that is significant at 95%: chance is unlikely to explain it.";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tidemark_sweep::{Axis, Cell, RunSummary, SweepFacts};
+    use tidemark_testing::sweeps;
+
+    /// Compares results with these shares of stale reads, each of which is the same with all its `seeds`.
+    fn figures(shares: &[f64], seeds: u64) -> SweepFigures {
+        let labels = Vec::from_iter((1..=shares.len()).map(|r| format!("r = {r}")));
+        let cells = labels.iter().enumerate().map(|(index, label)| Cell {
+            label: label.clone(),
+            slug: index.to_string(),
+            cases: vec![index],
+        });
+        let facts = SweepFacts {
+            cells: cells.collect(),
+            axes: vec![Axis {
+                name: "result".to_owned(),
+                cases: labels,
+            }],
+            independent: true,
+            report: vec!["stale".to_owned()],
+            oracles: Vec::new(),
+            ..sweeps::facts()
+        };
+        let runs = |share: &f64| {
+            let run = |seed| (seed, RunSummary::made(&[("stale", *share)], &[]));
+            (1..=seeds).map(run).collect()
+        };
+        SweepFigures::new(facts, &shares.iter().map(runs).collect())
+    }
+
+    fn text(figures: &SweepFigures) -> String {
+        let cells = [ComparedCell { name: "", figures }];
+        let lines = [
+            Vec::from_iter(doubt(&cells)),
+            table(&cells, ColourMode::Plain),
+            legend(&cells, ColourMode::Plain),
+        ];
+        let words = |line: &String| Vec::from_iter(line.split_whitespace()).join(" ");
+        Vec::from_iter(lines.concat().iter().map(words)).join("\n")
+    }
+
+    /// If this fails, a mark points the wrong way, or stands beside a figure that has not changed.
+    #[test]
+    fn only_a_significant_change_is_marked() {
+        let two = text(&figures(&[0.4, 0.2], 3));
+        assert!(two.contains("\nstale reads 40.0% 20.0% −50% ▼ "), "{two}");
+        assert!(two.contains(MARKS) && !two.contains("--seeds"), "{two}");
+        let three = text(&figures(&[0.2, 0.4, 0.2], 3));
+        for row in ["\nr = 2 40.0% +100% ▲ ", "\nr = 3 20.0% 0% 0% to 0%"] {
+            assert!(three.contains(row), "{three}");
+        }
+    }
+
+    /// If this fails, a change that could not be tested looks like one that chance explains.
+    #[test]
+    fn one_seed_is_said_to_give_no_test() {
+        let text = text(&figures(&[0.4, 0.2], 1));
+        assert!(text.starts_with("One seed gives no test"), "{text}");
+        assert!(text.contains("−50% not tested"), "{text}");
+        assert!(!text.contains('▼'), "{text}");
+    }
+}
