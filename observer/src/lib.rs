@@ -110,8 +110,9 @@ pub mod report {
 /// Summaries for a terminal.
 pub mod summary {
     pub use crate::compat::report::{measured, text};
+    pub use tidemark_report::compat::plans;
     pub use tidemark_report::style::ColourMode as Style;
-    pub use tidemark_report::summary::{comparison, matrix, oracles, plans, showdown};
+    pub use tidemark_report::summary::{comparison, matrix, oracles, showdown};
 }
 
 /// Checks whether a history is linearizable. If it is not, measures how far off it is, and finds the operation that no order explains.

@@ -1,7 +1,9 @@
 //! Released functions and methods that the crate `tidemark-observer` offers, and that need this crate's private parts.
 
+mod plans;
 mod sentences;
 
+pub use plans::plans;
 pub use sentences::verdict;
 
 use crate::timeline::Timeline;

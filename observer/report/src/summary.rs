@@ -10,7 +10,7 @@ mod oracles;
 mod run;
 mod showdown;
 
-pub use comparison::{ComparedResult, ComparisonOverview, compared, comparison, plans};
+pub use comparison::{ComparedResult, ComparisonOverview, compared, comparison};
 pub use matrix::matrix;
 pub use matrix::{Verbosity, sweep};
 pub use measured::{MeasurementOverview, measured};

@@ -1,9 +1,6 @@
 //! Results side by side, for the terminal: what they share, in what they differ, and how their figures have changed.
 
 mod changes;
-mod compat;
-
-pub use compat::{comparison, plans};
 
 use super::{block, heading, held_claims, incidents, joined, open_claims, warnings};
 use crate::setup::{Setup, SetupRow};
@@ -94,6 +91,19 @@ pub fn compared(overview: ComparisonOverview<'_>, style: ColourMode) -> String {
         block(&held_claims(overview.verdict, style)),
         folders.collect(),
     ])
+}
+
+/// Formats a table with the figures of each result, and how they have changed from the first result. It begins with an empty line.
+#[must_use]
+pub fn comparison(figures: &SweepFigures, style: ColourMode) -> String {
+    let cells = [ComparedCell { name: "", figures }];
+    let text = joined([
+        vec![heading(&figures.facts.plan, style)],
+        warnings(changes::doubt(&cells).as_slice(), style),
+        changes::table(&cells, style),
+        changes::legend(&cells, style),
+    ]);
+    format!("\n{text}")
 }
 
 /// The set-up of all results together. A line that they share appears once, and any other with the label of its result.

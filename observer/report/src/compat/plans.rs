@@ -1,10 +1,7 @@
-//! The parts of a comparison, as `tidemark-observer` offers them to programs.
+//! The differences between plans, as `tidemark-observer` offers them to programs.
 
-use super::changes::{self, ComparedCell};
-use crate::style::{COLUMNS, ColourMode, clipped};
-use crate::summary::{ended, heading, joined, warnings};
+use crate::style::{COLUMNS, clipped};
 use std::collections::BTreeMap;
-use tidemark_sweep::SweepFigures;
 
 /// Returns the differences between plans: a line for each key, with its value in every plan.
 #[must_use]
@@ -20,20 +17,10 @@ pub fn plans(differences: &BTreeMap<String, Vec<Option<String>>>) -> String {
         clipped(&format!("  {key:widest$}  {}", values.join(" → ")), COLUMNS)
     });
     let head = std::iter::once("The plans differ in".to_owned());
-    ended(&head.chain(lines).collect::<Vec<_>>())
-}
-
-/// Formats a table with the figures of each result, and how they have changed from the first result. It begins with an empty line.
-#[must_use]
-pub fn comparison(figures: &SweepFigures, style: ColourMode) -> String {
-    let cells = [ComparedCell { name: "", figures }];
-    let text = joined([
-        vec![heading(&figures.facts.plan, style)],
-        warnings(changes::doubt(&cells).as_slice(), style),
-        changes::table(&cells, style),
-        changes::legend(&cells, style),
-    ]);
-    format!("\n{text}")
+    let lines = head.chain(lines);
+    lines
+        .map(|line| line.trim_end().to_owned() + "\n")
+        .collect()
 }
 
 #[cfg(test)]
