@@ -3,11 +3,14 @@
 
 mod chain;
 mod heading;
+mod machine;
 mod order;
+mod repeats;
 mod sampler;
 mod timeline;
 mod trace;
 
+pub(crate) use repeats::EVERY_MESSAGE;
 pub use sampler::{StaleRead, StaleReadSampler};
 #[cfg(test)]
 pub(crate) use trace::made;
@@ -128,6 +131,8 @@ struct ExplainedOperation {
 struct Explanation {
     /// The timeline of the operation, one step on each line.
     lines: Vec<String>,
+    /// Sentences about the messages that the timeline leaves out.
+    remarks: Vec<String>,
     /// For each replica that had garbage-collected the missed write: the old version that came back, and the node that sent it.
     revived: BTreeMap<NodeId, (OperationId, NodeId)>,
     /// Each write that the operation returned, and the source of its context.
@@ -166,9 +171,12 @@ impl<'a> ExplanationBuilder<'a> {
         let collected = attributions.filter(|(_, blame)| blame.cause == Cause::Collected);
         let revived =
             collected.filter_map(|(node, _)| Some((*node, self.timeline.revived(*node)?)));
+        let revived = revived.collect();
+        let repeats = self.timeline.repeats();
         Explanation {
-            revived: revived.collect(),
-            lines: self.timeline.in_order().collect(),
+            revived,
+            lines: self.timeline.in_order(&repeats.lines).collect(),
+            remarks: repeats.remarks,
             siblings: self.siblings,
         }
     }
@@ -360,16 +368,28 @@ impl ExplainedOperation {
 
     /// Formats the whole story: the heading, the timeline, and the reasons.
     fn text(&self, explanation: &Explanation, finder: &OperationFinder) -> String {
-        let mut text = heading::heading(&self.subject);
-        text.push('\n');
-        for line in &explanation.lines {
-            writeln!(text, "  {line}").expect("memory takes every write");
+        let heading = heading::heading(&self.subject);
+        let reasons = self.reasons(explanation, finder);
+        let mut timeline = "\n".to_owned();
+        timeline.extend(explanation.lines.iter().map(|line| format!("  {line}\n")));
+        if !explanation.remarks.is_empty() {
+            timeline += &format!("\n{}\n", explanation.remarks.join("\n"));
         }
-        text.push_str(&if finder.is_black_box() {
+        // A timeline that fills the screen, or repeats itself, would bury the reasons.
+        if explanation.lines.len() > SCREEN_LINES || !explanation.remarks.is_empty() {
+            format!("{heading}{reasons}{timeline}")
+        } else {
+            format!("{heading}{timeline}{reasons}")
+        }
+    }
+
+    /// Explains the operation's result: why replicas lacked a write, and why a read returned siblings.
+    fn reasons(&self, explanation: &Explanation, finder: &OperationFinder) -> String {
+        let mut text = if finder.is_black_box() {
             explain_likely_causes(&self.subject)
         } else {
             explain_causes(&self.subject, &self.repairs, &explanation.revived)
-        });
+        };
         if let Some(chain) = &self.subject.chain {
             text.push_str(chain);
         }
@@ -474,5 +494,7 @@ fn ms(time: Duration) -> String {
     milliseconds(time.as_secs_f64() * 1e3)
 }
 
+/// About how many lines a terminal shows at once.
+const SCREEN_LINES: usize = 40;
 /// How long store events are remembered, so that repairs during a read of up to this length are noticed.
 const LONGEST_READ: Duration = Duration::from_secs(10);

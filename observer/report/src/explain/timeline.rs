@@ -1,6 +1,8 @@
 //! The timeline of an operation: what happened, in order of time and, within one instant, of cause and effect.
 
+use super::machine::describe_change;
 use super::order::{Envelope, Step, TimelineLine, in_causal_order};
+use super::repeats::{Delivery, Reaction, RepeatFinder, Repeats, SentMessage};
 use super::trace::{InFlightMessages, LastReceived};
 use super::{FoundOperation, describe_read_result, ms, named, staleness};
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +39,9 @@ pub(super) struct TimelineBuilder<'a> {
     down: BTreeSet<NodeId>,
     /// The latest time that the run has reached.
     until: Duration,
+    /// The operations of the story that have returned.
+    returned: BTreeSet<OperationId>,
+    repeats: RepeatFinder,
 }
 
 impl<'a> TimelineBuilder<'a> {
@@ -54,6 +59,8 @@ impl<'a> TimelineBuilder<'a> {
             faults: Vec::new(),
             down: BTreeSet::new(),
             until: Duration::ZERO,
+            returned: BTreeSet::new(),
+            repeats: RepeatFinder::default(),
         }
     }
 
@@ -74,8 +81,22 @@ impl<'a> TimelineBuilder<'a> {
         None
     }
 
-    /// Adds the faults that were in force and the nodes that never answered, and sorts all lines.
-    pub(super) fn in_order(mut self) -> impl Iterator<Item = String> {
+    /// The lines of messages that only repeat a write.
+    pub(super) fn repeats(&self) -> Repeats {
+        self.repeats.finish()
+    }
+
+    /// Drops the lines with the indices `left_out`, adds the faults that were in force and the nodes that never answered, and sorts all lines.
+    pub(super) fn in_order(
+        mut self,
+        left_out: &BTreeSet<usize>,
+    ) -> impl Iterator<Item = String> + use<> {
+        let mut indices = 0..;
+        self.lines.retain(|_| {
+            indices
+                .next()
+                .is_some_and(|index| !left_out.contains(&index))
+        });
         for span in std::mem::take(&mut self.faults) {
             if self.overlaps(&span) {
                 let name = &span.name;
@@ -144,11 +165,18 @@ impl<'a> TimelineBuilder<'a> {
             } if self.is_about(*operation) => {
                 self.messages
                     .send((*from, *to, *method, *k), self.lines.len());
-                let step = Step::Send(Envelope {
+                let envelope = Envelope {
                     from: *from,
                     to: *to,
                     method: *method,
-                });
+                };
+                let message = SentMessage {
+                    line: self.lines.len(),
+                    at: *at,
+                    is_after_operation: self.returned.contains(operation),
+                };
+                self.repeats.send(&envelope, message);
+                let step = Step::Send(envelope);
                 let is_own = *operation == self.subject.operation.id;
                 if is_own && from.role() == Role::Client {
                     self.calls.push((*from, *to, method.name(), *k));
@@ -175,6 +203,12 @@ impl<'a> TimelineBuilder<'a> {
                 if method.answers().is_some() && *operation == self.subject.operation.id {
                     self.unanswered.remove(from);
                 }
+                let reaction = Reaction {
+                    line: Some(self.lines.len()),
+                    at: *at,
+                    is_change: false,
+                };
+                self.repeats.react(Some(*from), *to, *method, reaction);
                 let what = format!("{operation}  {to} handles {method} from {from}");
                 self.add_line(*at, (Some(*operation), step), what);
             }
@@ -283,6 +317,8 @@ impl<'a> TimelineBuilder<'a> {
             ..
         } = operation;
 
+        self.returned.insert(*id);
+
         // A read has no event of its own for its beginning.
         if *kind == OperationKind::Get {
             let key = Key(key);
@@ -354,6 +390,14 @@ impl<'a> TimelineBuilder<'a> {
             Fate::Answered => "is answered by the fault proxy".to_owned(),
             Fate::Reset => "is reset".to_owned(),
         };
+        let arrives = matches!(message_record.verdict, Fate::Delivered | Fate::Duplicated);
+        if arrives && !is_down {
+            let delivery = Delivery {
+                at: message_record.at + message_record.achieved.unwrap_or(message_record.intended),
+                is_disturbed: message_record.faulty || message_record.verdict == Fate::Duplicated,
+            };
+            self.repeats.deliver(index, delivery);
+        }
         let is_fault = |rule: &&str| self.faults.iter().any(|fault| fault.name == **rule);
         let mut rules = message_record.rules.split('+');
         let rules: Vec<_> = match message_record.verdict {
@@ -406,7 +450,14 @@ impl<'a> TimelineBuilder<'a> {
             && operation.kind != OperationKind::Get
             && *versions != [OperationId::NONE];
         let is_news = (brings_missed_write || returned.is_some()) && self.is_involved(*node);
-        if !is_found && !is_news && !self.is_about(stored.operation) {
+        let has_line = is_found || is_news || self.is_about(stored.operation);
+        let reaction = Reaction {
+            line: has_line.then_some(self.lines.len()),
+            at: *at,
+            is_change: before != *versions,
+        };
+        self.repeats.react(from, *node, *method, reaction);
+        if !has_line {
             return;
         }
         let now = named(versions);
@@ -435,28 +486,6 @@ impl<'a> TimelineBuilder<'a> {
         let t = staleness(self.subject.verdict).map_or(Duration::ZERO, |stale| stale.t);
         let since = operation.invoked.saturating_sub(t + LEAD);
         span.from <= operation.returned && since <= span.until
-    }
-}
-
-/// A verb phrase for what happened to a machine, to follow the node's name.
-fn describe_change(change: MachineChange) -> &'static str {
-    match change {
-        MachineChange::Started => "starts",
-        MachineChange::Crashed => "crashes",
-        MachineChange::LostPower => "loses power",
-        MachineChange::Wiped => "is killed, and its disk is erased",
-        MachineChange::Restarted => "restarts",
-        MachineChange::RestartedEmpty => "restarts without its data",
-        MachineChange::Died => "dies",
-        MachineChange::Paused => "is paused",
-        MachineChange::Resumed => "resumes",
-        MachineChange::ClockSkewed => "gets a skewed clock",
-        MachineChange::ClockMended => "has a correct clock again",
-        MachineChange::SyncSlowed => "syncs slowly",
-        MachineChange::SyncMended => "syncs at normal speed again",
-        MachineChange::DiskFilled => "has a full disk",
-        MachineChange::DiskFreed => "has disk space again",
-        MachineChange::BitsFlipped => "has flipped bits on its disk",
     }
 }
 
