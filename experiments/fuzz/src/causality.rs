@@ -11,6 +11,7 @@
 use super::check_result::CheckResult;
 use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
+use tidemark_core::id::OperationId;
 use tidemark_verdict::{NotJudgedReason, ReasonKind};
 
 /// Which dependencies between operations the check considers.
@@ -54,8 +55,11 @@ pub(super) fn check_causality(events: &[Event], scope: DependencyScope) -> Check
             ));
             continue;
         }
-        if result.broken.is_none() {
-            result.broken = CausalGraph::new(history, &open_deletes).check().err();
+        if result.broken.is_none()
+            && let Err(violation) = CausalGraph::new(history, &open_deletes).check()
+        {
+            result.broken = Some(violation.description);
+            result.failing = violation.read;
         }
         let reads = history
             .iter()
@@ -80,6 +84,13 @@ fn keys_with_open_deletes(events: &[Event]) -> BTreeSet<&[u8]> {
         }
     }
     open_deletes.into_values().collect()
+}
+
+/// How a history breaks causality.
+struct Violation {
+    description: String,
+    /// The read whose result is wrong; `None` if only several results together are.
+    read: Option<OperationId>,
 }
 
 /// The operations of a history, with the order that causality and the reads impose on them. An operation is named by its index in `history`.
@@ -139,7 +150,7 @@ impl<'a> CausalGraph<'a> {
     }
 
     /// Checks that the history is causally convergent. The error describes the first violation.
-    fn check(mut self) -> Result<(), String> {
+    fn check(mut self) -> Result<(), Violation> {
         self.explain_empty_reads()?;
         // The deletes that were just matched with reads have added to the pasts.
         let pasts = self.pasts()?;
@@ -156,7 +167,7 @@ impl<'a> CausalGraph<'a> {
 
     /// Looks for the delete that explains each read which found nothing although a write of its key is in its causal past. If several
     /// deletes could explain the read, it is recorded as ambiguous. Fails if no delete can.
-    fn explain_empty_reads(&mut self) -> Result<(), String> {
+    fn explain_empty_reads(&mut self) -> Result<(), Violation> {
         let pasts = self.pasts()?;
         let history = self.history;
         for &index in &self.reads {
@@ -215,7 +226,7 @@ impl<'a> CausalGraph<'a> {
 
     /// Checks a read for which the write that it returned is not known. If the read found nothing and its key was never deleted, its
     /// causal past must not contain a write of that key.
-    fn check_initial_read(&self, read: usize, pasts: &CausalPasts) -> Result<(), String> {
+    fn check_initial_read(&self, read: usize, pasts: &CausalPasts) -> Result<(), Violation> {
         let Operation { key, versions, .. } = self.history[read];
         let writes = self.writes_of_key(read);
         let is_never_deleted = !self.open_deletes.contains(&key[..])
@@ -238,7 +249,7 @@ impl<'a> CausalGraph<'a> {
         source: usize,
         read: usize,
         pasts: &CausalPasts,
-    ) -> Result<(), String> {
+    ) -> Result<(), Violation> {
         let key = &self.history[read].key[..];
         let needs_ordering = |operation: usize| {
             operation != source
@@ -278,24 +289,29 @@ impl<'a> CausalGraph<'a> {
     }
 
     /// Computes the causal past of every operation. Fails if the dependencies have a cycle.
-    fn pasts(&self) -> Result<CausalPasts, String> {
+    fn pasts(&self) -> Result<CausalPasts, Violation> {
         CausalPasts::of(&self.causes).map_err(|index| self.cycle_example(index))
     }
 
     /// Describes a cycle through the operation or placeholder with this index. A placeholder is named after its read.
-    fn cycle_example(&self, index: usize) -> String {
+    fn cycle_example(&self, index: usize) -> Violation {
         let operation = self.history[index % self.history.len()];
-        format!(
-            "no order of the writes explains the reads around {}",
-            operation.id
-        )
+        Violation {
+            description: format!(
+                "no order of the writes explains the reads around {}",
+                operation.id
+            ),
+            read: None,
+        }
     }
 
-    fn missed_example(&self, read: usize, write: usize) -> String {
-        format!(
-            "{} missed {}, on which it depends",
-            self.history[read].id, self.history[write].id
-        )
+    fn missed_example(&self, read: usize, write: usize) -> Violation {
+        let read = self.history[read].id;
+        let write = self.history[write].id;
+        Violation {
+            description: format!("the read {read} missed the write {write}, on which it depends"),
+            read: Some(read),
+        }
     }
 }
 

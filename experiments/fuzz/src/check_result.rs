@@ -19,6 +19,8 @@ pub(super) struct CheckResult {
     pub(super) kind: Chance,
     /// A description of the first violation; `None` if there was no violation.
     pub(super) broken: Option<String>,
+    /// The operation whose result is that violation; `None` if the check names no single operation.
+    pub(super) failing: Option<OperationId>,
     /// The key whose replicas show the violation at the end of the run, if the violation is of that kind.
     pub(super) subject: Option<ViolatedKey>,
     /// The reason why the promise is not judged. It is ignored if the promise is broken.
@@ -65,6 +67,19 @@ impl CheckResult {
         self.chances += 1;
         if self.broken.is_none() {
             self.broken = find_violation();
+        }
+    }
+
+    /// Like [`Self::add_check`], for a check of one operation's result. If this check finds the violation, that operation is the failing one.
+    pub(super) fn add_check_of(
+        &mut self,
+        operation: OperationId,
+        find_violation: impl FnOnce() -> Option<String>,
+    ) {
+        let was_broken = self.broken.is_some();
+        self.add_check(find_violation);
+        if !was_broken && self.broken.is_some() {
+            self.failing = Some(operation);
         }
     }
 

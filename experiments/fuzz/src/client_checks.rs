@@ -32,10 +32,11 @@ pub(super) fn check_no_stale_reads(trial: &TrialRun<'_>) -> CheckResult {
     let mut result = CheckResult::default();
     run_judge(trial, |judge, read, verdict| {
         if let Verdict::Judged(judgement) = verdict {
-            result.add_check(|| {
+            result.add_check_of(read.id, || {
                 let missed = judge.missed().first().map(|(missed, _)| *missed);
                 let missed = missed.unwrap_or(judgement.newest);
-                let evidence = || format!("{} missed the completed write {missed}", read.id);
+                let evidence =
+                    || format!("the read {} missed the completed write {missed}", read.id);
                 judgement.staleness.is_some().then(evidence)
             });
         }
@@ -68,7 +69,7 @@ pub(super) fn check_no_lost_writes(
                     });
                     let key = String::from_utf8_lossy(key);
                     result.broken = Some(format!(
-                        "no node holds {write} of {key}, which was acknowledged"
+                        "the write {write} of the key {key} was acknowledged, but at the end no node holds it"
                     ));
                     return result;
                 }
@@ -81,28 +82,38 @@ pub(super) fn check_no_lost_writes(
 /// Checks that no read returned a value that was never written.
 pub(super) fn check_no_invented_values(trial: &TrialRun<'_>) -> CheckResult {
     let judge = run_judge(trial, |_, _, _| {});
-    check_reads_never_return(trial, |read, version| {
-        judge.known(&read.key, version) == WriteStatus::Nothing
-    })
+    check_reads_never_return(
+        trial,
+        "which no client wrote to that key",
+        |read, version| judge.known(&read.key, version) == WriteStatus::Nothing,
+    )
 }
 
 /// Checks that no read returned a write that began only after the read had returned.
 pub(super) fn check_no_future_values(trial: &TrialRun<'_>, ancestry: &Ancestry) -> CheckResult {
-    check_reads_never_return(trial, |read, version| {
-        ancestry
-            .begun(version)
-            .is_some_and(|begun| begun > read.returned)
-    })
+    check_reads_never_return(
+        trial,
+        "a write that began after the read had ended",
+        |read, version| {
+            ancestry
+                .begun(version)
+                .is_some_and(|begun| begun > read.returned)
+        },
+    )
 }
 
 /// Checks that no read returned a write that failed. A write is exempt if its coordinator received copies of it both before and after a
 /// restart, because the coordinator may then have refused one copy and carried out the other.
 pub(super) fn check_no_failed_values(trial: &TrialRun<'_>) -> CheckResult {
     let judge = run_judge(trial, |_, _, _| {});
-    check_reads_never_return(trial, |read, version| {
-        judge.known(&read.key, version) == WriteStatus::Failed
-            && !reaches_coordinator_across_restart(&trial.events, version)
-    })
+    check_reads_never_return(
+        trial,
+        "a write that the store had refused",
+        |read, version| {
+            judge.known(&read.key, version) == WriteStatus::Failed
+                && !reaches_coordinator_across_restart(&trial.events, version)
+        },
+    )
 }
 
 /// Checks that each operation returns, and no more than once.
@@ -114,25 +125,30 @@ pub(super) fn check_returns_once(events: &[Event]) -> CheckResult {
         match event {
             Event::Invoked(write) => {
                 let is_new = begun.insert(write.id);
-                result.add_check(|| (!is_new).then(|| format!("{} began twice", write.id)));
+                result.add_check(|| {
+                    (!is_new).then(|| format!("the operation {} began twice", write.id))
+                });
             }
             Event::Returned(operation) => {
                 let is_first = ended.insert(operation.id);
-                result
-                    .add_check(|| (!is_first).then(|| format!("{} returned twice", operation.id)));
+                result.add_check(|| {
+                    (!is_first).then(|| format!("the operation {} returned twice", operation.id))
+                });
             }
             _ => {}
         }
     }
     let unanswered = begun.difference(&ended).next();
-    let evidence = unanswered.map(|unanswered| format!("{unanswered} never returned"));
+    let evidence =
+        unanswered.map(|unanswered| format!("the operation {unanswered} never returned"));
     result.broken = result.broken.or(evidence);
     result
 }
 
-/// Checks that no successful read returned a version for which `is_wrong` is true.
+/// Checks that no successful read returned a version for which `is_wrong` is true. `flaw` is a clause that says what is wrong with such a version.
 fn check_reads_never_return(
     trial: &TrialRun<'_>,
+    flaw: &str,
     is_wrong: impl Fn(&Operation, OperationId) -> bool,
 ) -> CheckResult {
     let mut result = CheckResult::default();
@@ -140,12 +156,15 @@ fn check_reads_never_return(
         .operations()
         .filter(|operation| operation.is_replica_read())
     {
-        result.add_check(|| {
+        result.add_check_of(read.id, || {
             let version = read
                 .versions
                 .iter()
                 .find(|version| is_wrong(read, **version))?;
-            Some(format!("{} returned {version}", read.id))
+            Some(format!(
+                "the read {} returned the value of {version}, {flaw}",
+                read.id
+            ))
         });
     }
     result.explain_if_no_chances(

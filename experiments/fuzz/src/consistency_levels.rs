@@ -130,7 +130,7 @@ fn check_bounded_staleness(trial: &TrialRun<'_>) -> CheckResult {
             .iter()
             .find(|(write, completed)| *completed + bound < read.invoked && !is_tied(write))?;
         Some(format!(
-            "{} missed {write}, which had completed {} before",
+            "the read {} missed the write {write}, which had completed {} before",
             read.id,
             Span(read.invoked - *completed)
         ))
@@ -153,7 +153,9 @@ fn check_session(trial: &TrialRun<'_>) -> CheckResult {
             let broken = outcomes
                 .iter()
                 .find(|(outcome, _)| matches!(outcome, Some(GuaranteeResult::Broken(_))));
-            result.add_check(|| broken.map(|(_, name)| format!("{} broke {name}", read.id)));
+            result.add_check_of(read.id, || {
+                broken.map(|(_, name)| format!("the read {} broke the guarantee “{name}”", read.id))
+            });
         }
     });
     result.broken = result.broken.or_else(|| revived_value(trial));
@@ -198,7 +200,7 @@ fn revived_value(trial: &TrialRun<'_>) -> Option<String> {
                 && seen_at < empty_read.invoked
             {
                 return Some(format!(
-                    "{} returned {write}, which {} had found deleted",
+                    "the read {} returned the value of {write}, which the read {} had found deleted",
                     read.id, empty_read.id
                 ));
             }
@@ -217,7 +219,10 @@ fn check_freshness(
         let mut missed = judge.missed().iter().map(|(write, _)| *write);
         let write = missed
             .find(|write| must_see(read, *write) && !(by_timestamps && is_tied(trial, *write)))?;
-        Some(format!("{} missed the completed write {write}", read.id))
+        Some(format!(
+            "the read {} missed the completed write {write}",
+            read.id
+        ))
     })
 }
 
@@ -263,7 +268,7 @@ fn check_judged_reads(
     let mut result = CheckResult::default();
     run_judge(trial, |judge, read, verdict| {
         if let Verdict::Judged(_) = verdict {
-            result.add_check(|| find_violation(judge, read));
+            result.add_check_of(read.id, || find_violation(judge, read));
         }
     });
     result

@@ -94,7 +94,7 @@ fn check_replicas_are_equal(
         }
         result.add_check(|| {
             let key = String::from_utf8_lossy(key);
-            differ.then(|| format!("the replicas of {key} still differ at the end"))
+            differ.then(|| format!("the replicas of the key {key} still differ at the end"))
         });
     }
     result

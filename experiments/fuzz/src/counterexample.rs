@@ -63,6 +63,7 @@ fn explain_trial(trial: &TrialRun<'_>, remarks: &Remarks, promise: Guarantee) ->
         .unwrap_or_default();
     let mut trace = RunTrace {
         events: &trial.events,
+        failing: result.failing,
         notes: &remarks.notes,
         note_positions: &remarks.note_positions,
         contents: &remarks.contents,
@@ -95,6 +96,10 @@ fn explain_trial(trial: &TrialRun<'_>, remarks: &Remarks, promise: Guarantee) ->
     } else if is_about_reads && let Some(example) = &result.broken {
         trace.witnesses = minimal_witnesses(trial, promise, example);
         trace.is_contradiction = !trace.witnesses.is_empty();
+    }
+    // A law of a merge is broken by the states in its description. The operations and messages of the run would only distract.
+    if matches!(promise, Guarantee::OfMerge(_)) {
+        trace = RunTrace::default();
     }
     let mut counterexample = Counterexample::of(&trace);
     counterexample.promise = promise.to_string();

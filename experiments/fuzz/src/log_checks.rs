@@ -128,15 +128,18 @@ pub(super) fn check_linearizable(trial: &TrialRun<'_>) -> CheckResult {
             result.obstacle = Some(NotJudgedReason::new(ReasonKind::SearchLimit, cause, remedy));
             continue;
         }
-        result.add_check(|| {
-            let failing = key_report.failing.map(|index| &recording.operations[index]);
-            let name = failing
-                .and_then(|operation| operation.name.as_deref())
-                .unwrap_or("its reads");
+        let failing = key_report.failing.map(|index| &recording.operations[index]);
+        let name = failing.and_then(|operation| operation.name.as_deref());
+        let find_violation = || {
+            let name = name.unwrap_or("its reads");
             (key_report.linearizable == Verdict::False).then(|| {
-                format!("no order of the operations on {key} explains the result of {name}")
+                format!("no order of the operations on the key {key} explains the result of {name}")
             })
-        });
+        };
+        match name.and_then(|name| name.parse().ok()) {
+            Some(operation) => result.add_check_of(operation, find_violation),
+            None => result.add_check(find_violation),
+        }
     }
     result
 }

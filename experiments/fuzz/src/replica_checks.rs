@@ -140,7 +140,9 @@ impl<'a> ReplicaContents<'a> {
         let describe_copy = || {
             let versions = names(versions);
             let key = String::from_utf8_lossy(key);
-            format!("{node} holds {versions} of {key} at {at:?}, by {method}")
+            format!(
+                "at {at:?}, after a {method} message, {node} holds {versions} for the key {key}"
+            )
         };
         // Each violation is found by a closure, so that the search for it is skipped once its promise is broken.
         let mut check = |promise, find_violation: &dyn Fn() -> Option<String>| {
@@ -150,12 +152,12 @@ impl<'a> ReplicaContents<'a> {
             });
         };
         check(Promise::DeletesForGood, &|| {
-            revived.map(|version| format!("{version} is back"))
+            revived.map(|version| format!("the value of {version} is back"))
         });
         check(Promise::KeepsConcurrent, &|| {
             let lost = ancestry.wrongly_dropped(&copy.reached, versions)?;
             Some(format!(
-                "{lost} was dropped, although no write superseded it"
+                "the value of {lost} was dropped, although no write replaced it"
             ))
         });
         check(Promise::SupersedesWhatWasRead, &|| {
@@ -163,11 +165,14 @@ impl<'a> ReplicaContents<'a> {
                 let older = versions
                     .iter()
                     .find(|older| ancestry.had_read(*newer, **older))?;
-                Some(format!("the writer of {newer} had read {older}"))
+                Some(format!(
+                    "the write {newer} did not replace {older}, which its client had read"
+                ))
             })
         });
         check(Promise::NoSiblings, &|| {
-            (versions.len() > 1).then(|| "there are siblings".to_owned())
+            (versions.len() > 1)
+                .then(|| "a node keeps several values (siblings) of one key".to_owned())
         });
     }
 
@@ -189,7 +194,7 @@ impl<'a> ReplicaContents<'a> {
             let find_violation = || {
                 let key = String::from_utf8_lossy(&key);
                 (versions_before != versions_after).then(|| {
-                    format!("{key}: {node} held {versions_before} before its crash and {versions_after} afterwards")
+                    format!("for the key {key}, {node} held {versions_before} before its crash and {versions_after} afterwards")
                 })
             };
             result.add_check(find_violation);

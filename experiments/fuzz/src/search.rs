@@ -407,14 +407,8 @@ impl Search<'_> {
         }
         let clearest = Guarantee::clearest(broken.keys().copied())?;
         let counterexample = explain(&plan, self.request.plant, clearest);
-        broken.insert(
-            clearest,
-            format!(
-                "{}\n{}",
-                counterexample.violation,
-                counterexample.summary().trim_end()
-            ),
-        );
+        let example = format!("{}\n{}", counterexample.violation, counterexample.summary());
+        broken.insert(clearest, example.trim_end().to_owned());
         Some(broken)
     }
 

@@ -411,4 +411,4 @@ const MAX_MESSAGES_PER_CALL: usize = 4;
 /// How long after an answer a node's messages still belong to the operation. A node often answers first, and then passes a write on.
 const JUST_AFTER: Duration = Duration::from_millis(1);
 const MAX_BODY_CHARS: usize = 120;
-const MAX_LABEL_CHARS: usize = 30;
+const MAX_LABEL_CHARS: usize = 1_000;

@@ -19,7 +19,7 @@ fn a_counterexample_has_the_operations_that_contradict_each_other() {
         "{said}"
     );
     let listed = said
-        .split("contradict each other\n")
+        .split("c2.7 is operation 7 of client c2):\n")
         .nth(1)
         .expect(&said)
         .lines();
@@ -27,6 +27,10 @@ fn a_counterexample_has_the_operations_that_contradict_each_other() {
         listed.map_while(|it| it.trim().split(' ').next().filter(|it| it.contains('.'))),
     );
     assert_eq!(names, ["c1.1", "c2.7"], "{said}");
+    let mut marked = said.lines().filter(|line| line.ends_with("← wrong"));
+    assert!(marked.next().expect(&said).contains("c2.7"), "{said}");
+    assert_eq!(marked.next(), None, "{said}");
+    assert!(said.contains(" why results/"), "{said}");
     let why = says(&folder, &["why"], 0);
     for words in [
         "n1 waits for <nobody>",
@@ -45,6 +49,19 @@ fn a_counterexample_has_the_operations_that_contradict_each_other() {
     )
     .unwrap();
     assert!(says(&folder, &["why"], 0).contains("n3 (lost): copy[cart, c1.1@7]"));
+    fs::write(
+        latest.join("counterexample.json"),
+        include_str!("counterexample-2.json"),
+    )
+    .unwrap();
+    let why = says(&folder, &["why"], 0);
+    for words in [
+        "c2.1 returns the value of c1.1  ← wrong",
+        "“heartbeat” messages from",
+        "more periodic messages",
+    ] {
+        assert!(why.contains(words), "{words}:\n{why}");
+    }
 }
 
 /// If this fails, a protocol is blamed outside its assumptions, or excused at their edge.
@@ -105,10 +122,12 @@ fn a_finding_is_a_short_script() {
     );
     let replayed = says(&folder, &["run", path], 9);
     let words = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
-    for line in said.lines().filter_map(|it| it.strip_prefix("broken: ")) {
-        let example = line.rsplit(": ").next().unwrap();
+    for finding in said.split("\nbroken: ").skip(1) {
+        // The example is the first line after the promise, whose own further lines are indented more deeply.
+        let mut lines = finding.lines().skip(1);
+        let example = words(lines.find(|line| !line.starts_with("   ")).unwrap());
         assert!(
-            words(&replayed).contains(example),
+            words(&replayed).contains(&example),
             "{example} is of another plan:\n{replayed}"
         );
     }

@@ -80,7 +80,8 @@ fn a_counterexample_is_read_whole() {
     let read: Counterexample = serde_json::from_value(stored.clone()).unwrap();
     assert_has_all(&serde_json::to_value(read).unwrap(), &stored);
 
-    let story = place.said("why stored/latest");
+    // Long lines are wrapped.
+    let story = Vec::from_iter(place.said("why stored/latest").split_whitespace()).join(" ");
     let steps = stored["steps"].as_array().unwrap();
     assert!(steps.len() > 3, "{steps:?}");
     let sentences = steps.iter().map(|step| &step["words"]);

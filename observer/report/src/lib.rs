@@ -28,3 +28,4 @@ pub mod table;
 mod testing;
 pub mod timeline;
 pub mod uncertainty;
+pub mod wrapping;

@@ -4,6 +4,7 @@ use crate::findings::by_sentence;
 use crate::guarantee::Guarantee;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use tidemark_report::wrapping::prefixed;
 use tidemark_support::program::{program, quoted};
 
 /// A seed whose plan breaks a promise.
@@ -18,18 +19,21 @@ pub struct FailingSeed {
 }
 
 impl FailingSeed {
-    /// The report for the terminal: the seed, the broken promises, and the command that runs the plan again.
+    /// The report for the terminal: the seed, the broken promises, and the commands that run the plan again and explain it.
     #[must_use]
     pub fn text(&self) -> String {
-        let broken = self.broken.iter();
-        let broken = broken.map(|(promise, example)| format!("broken: {promise}: {example}\n"));
-        format!(
-            "\nseed {}\n{}replay  {} run {}\n",
-            self.seed,
-            broken.collect::<String>(),
-            program(),
-            quoted(&self.path.display().to_string())
-        )
+        let mut text = format!(
+            "\nThe random plan of seed {} breaks a promise.\n",
+            self.seed
+        );
+        for (promise, example) in &self.broken {
+            text += &prefixed("broken: ", promise, COLUMNS);
+            text += &prefixed("  ", example, COLUMNS);
+        }
+        let program = program();
+        let plan = quoted(&self.path.display().to_string());
+        text += &format!("replay  {program} run {plan}\n");
+        text + &format!("explain {program} why    # after the replay\n")
     }
 }
 
@@ -50,3 +54,6 @@ impl BrokenPlan {
         }
     }
 }
+
+/// The width of terminal output, in characters.
+const COLUMNS: usize = 100;

@@ -10,6 +10,7 @@ use tidemark_metrics::oracle::{PromiseCheck, Verdict};
 use tidemark_report::claims;
 use tidemark_report::pages::counterexample::Counterexample;
 use tidemark_report::pages::promises::Timeline;
+use tidemark_support::program::{program, quoted};
 use tidemark_verdict::{Chance, Claim, ClaimSource, Status};
 
 /// One element of `promises.json`.
@@ -73,10 +74,7 @@ impl RunFolder {
             if let Status::Broken { evidence } = &mut claim.status {
                 is_unexplained |= analysis.counterexample.promise.is_empty();
                 if analysis.counterexample.promise == claim.statement {
-                    *evidence += &format!(
-                        "\n{}`why` lists the messages, and the report draws them.",
-                        analysis.counterexample.summary()
-                    );
+                    *evidence += &self.further_evidence(&analysis.counterexample);
                 }
             }
             analysis.verdict.judge(ClaimSource::Promise, claim);
@@ -93,6 +91,18 @@ impl RunFolder {
             analysis.counterexample = start.counterexample();
         }
         self.write_verdict(&analysis.verdict)
+    }
+
+    /// The lines that follow the description of a violation: what shows it, and the command that explains it. Each begins with a line break.
+    fn further_evidence(&self, counterexample: &Counterexample) -> String {
+        let mut text = counterexample.summary();
+        if counterexample.has_steps() {
+            // The command is indented like a row of evidence, so that it is never wrapped and can be copied.
+            let folder = quoted(&self.path().to_string_lossy());
+            text += "to see what each node did, step by step, open the report or run:\n";
+            text += &format!("  {} why {folder}", program());
+        }
+        text.lines().flat_map(|line| ["\n", line]).collect()
     }
 
     /// Checks the promises against the history, and writes the results. If any promise is broken, also writes a counterexample for the

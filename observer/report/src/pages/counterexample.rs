@@ -1,34 +1,42 @@
 //! How a run broke a promise: the operations that show it, the faults, and what the nodes did. It is stored as `counterexample.json`.
 
+mod figure;
+mod folding;
 mod messages;
+mod overview;
 mod selection;
 mod trace;
 
 pub use trace::RunTrace;
 
-use super::diagram::{DiagramEntry, SequenceDiagram};
-use crate::explain::named;
-use maud::{Markup, html};
+use crate::explain::EVERY_MESSAGE;
+use crate::style::COLUMNS;
+use crate::wrapping::{hanging_row, prefixed};
+use selection::FoldedSteps;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
-use tidemark_core::event::Operation;
-use tidemark_core::id::{NodeId, Role};
-use tidemark_stats::words::counted;
-use trace::{StepKind, TraceStep, moment, request, result};
+use std::time::Duration;
+use tidemark_stats::words::{count, counted};
+use trace::{TraceStep, moment};
 
 /// The story of how a run broke a promise. The default value, which is empty, stands for a run that kept all promises.
 #[derive(Default, Serialize, Deserialize)]
 pub struct Counterexample {
-    /// The version of the JSON format.
+    /// The version of the JSON format. Version 1 lacks `appendix` and `folded`, and marks no step as failing.
     format: u32,
     /// The promise that was broken.
     pub promise: String,
-    /// How the promise was broken, in a sentence.
+    /// How the promise was broken, in a sentence. Rows of evidence may follow on further lines.
     pub violation: String,
-    /// Titled lists of lines: the operations, the faults, and what the replicas hold at the end.
+    /// Titled lists of lines: the operations, what the replicas hold at the end, the lost messages and the faults.
     parts: Vec<(String, Vec<String>)>,
     steps: Vec<TraceStep>,
-    /// How many steps in the time that is shown were left out of `steps`.
+    /// Periodic messages that were lost, late or duplicated in the same way as one in `steps`.
+    #[serde(default)]
+    appendix: Vec<TraceStep>,
+    /// The steps that changed nothing, counted by kind.
+    #[serde(default)]
+    folded: Vec<FoldedSteps>,
+    /// How many further steps in the time that is shown were left out.
     omitted: u64,
 }
 
@@ -36,223 +44,194 @@ impl Counterexample {
     /// Selects the operations, faults and steps that explain a run. The caller fills in `promise` and `violation`.
     #[must_use]
     pub fn of(run: &RunTrace<'_>) -> Self {
-        let (witnesses, others): (Vec<_>, Vec<_>) = run
-            .shown()
-            .into_iter()
-            .partition(|operation| run.witnesses.contains(&operation.id));
-        let lines = |operations: &[&Operation]| {
-            Vec::from_iter(operations.iter().map(|operation| operation_line(operation)))
-        };
-        let holdings = run
-            .final_holdings
-            .iter()
-            .map(|(node, versions)| format!("{node} holds {}", named(versions)));
-        let parts = [
-            (
-                if run.is_contradiction {
-                    "operations that contradict each other"
-                } else {
-                    "writes concerned"
-                },
-                lines(&witnesses),
-            ),
-            (
-                if witnesses.is_empty() {
-                    "operations"
-                } else {
-                    "other operations"
-                },
-                lines(&others),
-            ),
-            ("faults", run.fault_lines()),
-            ("at the end", holdings.collect()),
-        ];
-        let (steps, omitted) = selection::steps(run);
+        let selection = selection::select(run);
         Self {
-            format: 1,
+            format: 2,
             promise: String::new(),
             violation: String::new(),
-            parts: parts
-                .into_iter()
-                .filter(|(_, lines)| !lines.is_empty())
-                .map(|(title, lines)| (title.to_owned(), lines))
-                .collect(),
-            steps,
-            omitted,
+            parts: overview::parts(run, &selection.story),
+            steps: selection.story,
+            appendix: selection.appendix,
+            folded: selection.folded,
+            omitted: selection.omitted,
         }
     }
 
-    /// Lists the operations, the faults and the final state as text, without the steps.
+    /// True if [`Self::text`] has steps to tell, and so says more than [`Self::summary`].
+    #[must_use]
+    pub fn has_steps(&self) -> bool {
+        !self.steps.is_empty()
+    }
+
+    /// Lists the operations, the faults and the final state as text, without the steps. It leaves room to be indented below a claim.
     #[must_use]
     pub fn summary(&self) -> String {
-        let mut text = String::new();
+        let parts = self.parts.iter();
+        parts
+            .map(|(title, lines)| list(title, lines, MAX_SUMMARY_LINES))
+            .collect()
+    }
+
+    /// Formats the whole counterexample for a terminal: first what went wrong, and then the steps that led to it.
+    #[must_use]
+    pub fn text(&self) -> String {
+        let mut text = prefixed("broken: ", &self.promise, COLUMNS);
+        text += &prefixed("  ", &self.violation, COLUMNS);
         for (title, lines) in &self.parts {
-            text += &format!("{title}\n");
-            for line in lines.iter().take(MAX_LINES) {
-                text += &format!("  {line}\n");
+            text += &format!("\n{}", list(title, lines, MAX_LINES));
+        }
+        if self.has_steps() {
+            text += "\nwhat happened, step by step (n1 → n2 is a message from n1 to n2):\n";
+            text += &step_lines(&self.steps);
+            text.push('\n');
+            for remark in self.remarks() {
+                text += &prefixed("", &remark, COLUMNS);
             }
-            if lines.len() > MAX_LINES {
-                text += &format!("  and {} more\n", lines.len() - MAX_LINES);
-            }
+        }
+        if !self.appendix.is_empty() {
+            text += &format!("\n{}:\n", self.appendix_title());
+            text += &step_lines(&self.appendix);
         }
         text
     }
 
-    /// Formats the whole counterexample for a terminal.
-    #[must_use]
-    pub fn text(&self) -> String {
-        format!(
-            "broken: {}\n{}\n\n{}\n{}\n{}\n",
-            self.promise,
-            self.violation,
-            self.summary(),
-            self.step_lines(),
-            self.legend()
-        )
+    /// The sentences below the steps: how values are named, which steps are not shown, and where to find those.
+    fn remarks(&self) -> Vec<String> {
+        let mut remarks = vec![
+            "A value is named after the write that made it. Its clock or timestamp follows an @."
+                .to_owned(),
+        ];
+        remarks.extend(self.folded.iter().map(FoldedSteps::sentence));
+        if self.omitted > 0 {
+            remarks.push(format!(
+                "Not shown: {} of other operations, or of less importance.",
+                counted(self.omitted, "steps")
+            ));
+        }
+        if self.omitted > 0 || !self.folded.is_empty() {
+            remarks.push(EVERY_MESSAGE.to_owned());
+        }
+        remarks
     }
 
-    /// The steps as a message diagram and as text, in HTML. Empty without steps.
-    pub(super) fn markup(&self) -> Markup {
-        html! {
-            @if !self.steps.is_empty() {
-                (self.diagram().figure())
-                p.note { "Time runs downwards, not to scale. ✕: the message never arrived. " (self.legend()) }
-                details { summary { "The same steps as text" } pre { (self.step_lines()) } }
-            }
+    fn appendix_title(&self) -> String {
+        let messages = counted(self.appendix.len() as u64, "more periodic messages");
+        format!("{messages} that a fault hit, like those above")
+    }
+}
+
+/// Formats a title and its lines. Of more than `max_lines` lines, those in the middle are only counted, because the failure comes last.
+fn list(title: &str, lines: &[String], max_lines: usize) -> String {
+    let first_hidden = max_lines / 3;
+    let hidden = first_hidden..first_hidden + lines.len().saturating_sub(max_lines);
+    let mut text = format!("{title}:\n");
+    for (index, line) in lines.iter().enumerate() {
+        if !hidden.contains(&index) {
+            text += &hanging_row(line, COLUMNS - CLAIM_INDENT);
+        } else if index == hidden.start {
+            text += &format!("  … and {} more\n", count(hidden.len() as u64));
         }
     }
+    text
+}
 
-    /// The note below the steps: how values are named, and how many steps were left out.
-    fn legend(&self) -> String {
-        let omitted = (self.omitted > 0)
-            .then(|| format!(" Left out: {}.", counted(self.omitted, "other steps")));
-        format!(
-            "A value has the name of its write; its clock follows the @.{}",
-            omitted.unwrap_or_default()
-        )
-    }
+/// A line of the steps as text.
+struct StepLine {
+    at: Duration,
+    /// False for the late arrival of a message.
+    is_step: bool,
+    text: String,
+}
 
-    /// A line for each step, and one more for each message that arrives late.
-    fn step_lines(&self) -> String {
-        let mut lines = Vec::new();
-        for TraceStep {
-            at,
-            node,
-            receivers,
-            words,
-            ..
-        } in &self.steps
-        {
-            let mut names = Vec::new();
-            for delivery in receivers {
-                let mark = match delivery.arrival {
-                    None => " (lost)",
-                    Some(arrival) if delivery.is_late => {
-                        lines.push((
-                            arrival,
-                            false,
-                            format!(
-                                "{} gets what {node} sent at {}: {}",
-                                delivery.node,
-                                moment(*at),
-                                cut(words, 50)
-                            ),
-                        ));
-                        " (late)"
-                    }
-                    Some(_) => "",
-                };
-                names.push(format!("{}{mark}", delivery.node));
-            }
-            let arrow = if names.is_empty() {
-                String::new()
-            } else {
-                format!(" → {}:", names.join(", "))
-            };
-            lines.push((*at, true, format!("{node}{arrow} {}", cut(words, 240))));
-        }
-        // At equal times, a late arrival comes before the steps.
-        lines.sort_by_key(|(at, is_step, _)| (*at, *is_step));
-        lines
-            .iter()
-            .map(|(at, _, line)| format!("{:>11}  {line}\n", moment(*at)))
-            .collect()
-    }
-
-    /// Lays the steps out as a message diagram, with the clients' lanes on the left.
-    fn diagram(&self) -> SequenceDiagram {
-        let ends = self
-            .steps
-            .iter()
-            .flat_map(|step| step.receivers.iter().map(|to| to.node).chain([step.node]));
-        let lanes = BTreeSet::from_iter(ends.map(|id| (id.role() != Role::Client, id)));
-        let lane = |id: NodeId| lanes.iter().take_while(|(_, other)| *other != id).count();
-        let entries = self
-            .steps
-            .iter()
-            .zip(1..)
-            .map(|(step, order)| DiagramEntry {
-                at: (step.at, order),
-                lane: lane(step.node),
-                receivers: step
-                    .receivers
-                    .iter()
-                    .map(|to| (lane(to.node), to.arrival))
-                    .collect(),
-                class: match step.kind {
-                    _ if step.is_witness => "stale",
-                    StepKind::Fault => "lost",
-                    StepKind::Note => "write",
-                    StepKind::Request | StepKind::Message | StepKind::Answer => "read",
-                },
-                words: cut(&step.words, 64),
+/// A line for each step, and one more for each message that arrives late. Long lines are wrapped.
+fn step_lines(steps: &[TraceStep]) -> String {
+    let mut lines = Vec::new();
+    for step in steps {
+        let TraceStep {
+            at, node, words, ..
+        } = step;
+        let mut receivers = Vec::new();
+        for delivery in &step.receivers {
+            let to = delivery.node;
+            receivers.push(match delivery.arrival {
+                None => format!("{to} (lost)"),
+                Some(arrival) if delivery.is_late => {
+                    lines.push(StepLine {
+                        at: arrival,
+                        is_step: false,
+                        text: format!("{to} gets what {node} sent at {}: {words}", moment(*at)),
+                    });
+                    format!("{to} (late)")
+                }
+                Some(_) => to.to_string(),
             });
-        let mut diagram = SequenceDiagram {
-            title: "The messages that break the promise".to_owned(),
-            lanes: lanes
-                .iter()
-                .map(|(_, id)| (id.to_string(), &[][..]))
-                .collect(),
-            entries: entries.collect(),
-            end: self.steps.last().map(|step| step.at),
-            ..SequenceDiagram::default()
+        }
+        let arrow = if receivers.is_empty() {
+            String::new()
+        } else {
+            format!(" → {}:", receivers.join(", "))
         };
-        diagram.label_times(moment);
-        diagram
+        lines.push(StepLine {
+            at: *at,
+            is_step: true,
+            text: format!("{node}{arrow} {}", step.label()),
+        });
     }
-}
-
-/// Describes an operation in one line: its request, the node that was asked, its times and its result.
-fn operation_line(operation: &Operation) -> String {
-    let attempts =
-        (operation.attempts > 1).then(|| format!(", after {} attempts", operation.attempts));
-    format!(
-        "{} at {}, {} to {}: {}{}",
-        request(operation),
-        operation.asked,
-        moment(operation.invoked),
-        moment(operation.returned),
-        result(operation),
-        attempts.unwrap_or_default()
-    )
-}
-
-/// Shortens a text to `max_chars` characters, and adds "…" if anything was cut off.
-fn cut(text: &str, max_chars: usize) -> String {
-    let more = text.chars().nth(max_chars).map(|_| '…');
-    text.chars().take(max_chars).chain(more).collect()
+    // At equal times, a late arrival comes before the steps.
+    lines.sort_by_key(|line| (line.at, line.is_step));
+    lines
+        .iter()
+        .map(|line| prefixed(&format!("{:>11}  ", moment(line.at)), &line.text, COLUMNS))
+        .collect()
 }
 
 /// How many lines of each list the summary shows.
-const MAX_LINES: usize = 12;
+const MAX_SUMMARY_LINES: usize = 9;
+/// How many lines of each list the whole text shows.
+const MAX_LINES: usize = 30;
+/// The columns that a list leaves free, for the indentation below a claim.
+const CLAIM_INDENT: usize = 4;
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::Duration;
     use tidemark_core::event::Event;
-    use tidemark_core::id::OperationId;
+    use tidemark_core::id::{NodeId, OperationId};
     use tidemark_core::message::Method;
+
+    /// If this fails, a long list loses its last line, which is the failing operation.
+    #[test]
+    fn a_long_list_keeps_its_end() {
+        let lines = Vec::from_iter((1..=6).map(|number| number.to_string()));
+        assert_eq!(list("a", &lines, 3), "a:\n  1\n  … and 3 more\n  5\n  6\n");
+        assert_eq!(list("a", &lines[..2], 3), "a:\n  1\n  2\n");
+    }
+
+    /// If this fails, the last fields of a long message are cut off, or the page does not begin with the broken promise.
+    #[test]
+    fn a_long_message_is_shown_whole_after_the_promise() {
+        let text = format!("{}term: <7>", "field: 1, ".repeat(50));
+        let note = (Duration::ZERO, NodeId::node(1), OperationId::NONE, text);
+        let mut counterexample = Counterexample::of(&RunTrace {
+            notes: &[note],
+            note_positions: &[0],
+            ..RunTrace::default()
+        });
+        counterexample.promise = "reads are fresh".to_owned();
+
+        let text = counterexample.text();
+        assert!(text.contains("<7>"), "{text}");
+        assert!(
+            text.lines().all(|line| line.chars().count() <= COLUMNS),
+            "{text}"
+        );
+
+        let page = counterexample.markup().0;
+        let (before, after) = page.split_once("<svg").unwrap();
+        let (unfolded, _) = after.split_once("<details").unwrap();
+        assert!(before.contains("reads are fresh"), "{page}");
+        assert!(unfolded.contains("term: &lt;7&gt;"), "{page}");
+    }
 
     /// If this fails, a counterexample shows what a node did before the message that made it do so.
     #[test]
@@ -295,7 +274,7 @@ mod tests {
             note_positions: &[0, 1, 3],
             ..RunTrace::default()
         });
-        let lines = counterexample.step_lines();
+        let lines = step_lines(&counterexample.steps);
         let steps = lines.lines().filter_map(|line| line.split_once("ms  "));
         assert_eq!(
             steps.map(|(_, step)| step).collect::<Vec<_>>(),

@@ -1,5 +1,6 @@
 //! Draws message diagrams: a lane for each participant, with time downwards. Moments are evenly spaced, and colours are in the style sheet.
 
+use crate::wrapping::wrapped;
 use maud::{Markup, html};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -34,6 +35,7 @@ pub(crate) struct DiagramEntry {
     pub(crate) receivers: Vec<(usize, Option<Duration>)>,
     /// The CSS class, which gives the colour.
     pub(crate) class: &'static str,
+    /// The label, which may have several lines.
     pub(crate) words: String,
 }
 
@@ -64,14 +66,24 @@ impl SequenceDiagram {
         let label = |entry: &DiagramEntry| {
             // A note is centred on its lane. A message's label starts at the sender and runs towards the receiver.
             let x = x(entry.lane);
-            let length = LETTER * entry.words.chars().count() as f64;
+            let lines = Vec::from_iter(entry.words.split('\n'));
+            let longest = lines.iter().map(|line| line.chars().count()).max();
+            let length = LETTER * longest.unwrap_or_default() as f64;
             let start = match entry.receivers.last() {
                 None => x - length / 2.0,
                 Some((to, _)) if *to > entry.lane => x + 5.0,
                 Some(_) => x - 5.0 - length,
             };
-            let middle = start.min(width - length).max(LEFT) + length / 2.0;
-            html! { text class=(entry.class) text-anchor="middle" x=(middle.round()) y=(y(entry.at) - 4.0) { (entry.words) } }
+            // Digits are wider than the average letter, so a label with a long number needs a margin at the right edge.
+            let margin = if self.is_compact { 0.0 } else { 0.1 * length };
+            let middle = start.min(width - length - margin).max(LEFT) + length / 2.0;
+            // The last line sits on the arrow, and the others above it.
+            let first_y = y(entry.at) - 4.0 - LABEL_LINE * (lines.len() - 1) as f64;
+            html! {
+                @for (index, line) in lines.iter().enumerate() {
+                    text class=(entry.class) text-anchor="middle" x=(middle.round()) y=(first_y + LABEL_LINE * index as f64) { (line) }
+                }
+            }
         };
         let size = if self.is_compact {
             format!("min-width:{:.0}px", 0.8 * width)
@@ -101,6 +113,31 @@ impl SequenceDiagram {
         html! { div.scenes { figure.whole { (self.svg()) } } }
     }
 
+    /// Like [`Self::figure`], for labels of any length. A label is wrapped. If it then has too many lines, the diagram shows its start and a
+    /// number, and a list below the diagram has the whole label.
+    pub(crate) fn figure_with_whole_labels(mut self) -> Markup {
+        let mut long_labels: Vec<String> = Vec::new();
+        for entry in &mut self.entries {
+            let mut lines = wrapped(&entry.words, LABEL_WIDTH);
+            if lines.len() > MAX_LABEL_LINES {
+                let known = long_labels.iter().position(|label| *label == entry.words);
+                let index = known.unwrap_or(long_labels.len());
+                if known.is_none() {
+                    long_labels.push(entry.words.clone());
+                }
+                lines.truncate(MAX_LABEL_LINES - 1);
+                lines.push(format!("… (see text {} below the diagram)", index + 1));
+            }
+            entry.words = lines.join("\n");
+        }
+        html! {
+            (self.figure())
+            @for (index, label) in long_labels.iter().enumerate() {
+                p.note { "Text " (index + 1) ": " code { (label) } }
+            }
+        }
+    }
+
     /// Labels the rows with their times, formatted by `words`. A row whose label would repeat an earlier one gets none.
     pub(crate) fn label_times(&mut self, words: fn(Duration) -> String) {
         let moments = BTreeSet::from_iter(self.entries.iter().map(|entry| entry.at));
@@ -119,6 +156,11 @@ impl SequenceDiagram {
         moments: &BTreeMap<Moment, bool>,
         top: f64,
     ) -> (BTreeMap<Moment, f64>, f64) {
+        let mut extra_lines = BTreeMap::<Moment, usize>::new();
+        for entry in &self.entries {
+            let most = extra_lines.entry(entry.at).or_default();
+            *most = entry.words.matches('\n').count().max(*most);
+        }
         let mut rows = BTreeMap::new();
         let mut bottom = top + ROW;
         for (at, has_words) in moments
@@ -131,6 +173,7 @@ impl SequenceDiagram {
             } else {
                 ROW - 7.0
             };
+            bottom += LABEL_LINE * extra_lines.get(at).copied().unwrap_or_default() as f64;
             rows.insert(*at, bottom);
             bottom += ROW + LINE * (lines - 1) as f64;
         }
@@ -206,5 +249,11 @@ const LEFT: f64 = 84.0;
 const ROW: f64 = 20.0;
 /// The distance between lines of text.
 const LINE: f64 = 11.0;
+/// The distance between the lines of a label.
+const LABEL_LINE: f64 = 13.0;
+/// The most characters in a line of a wrapped label.
+const LABEL_WIDTH: usize = 56;
+/// The most lines of a wrapped label.
+const MAX_LABEL_LINES: usize = 4;
 /// About the width of a letter.
 const LETTER: f64 = 5.8;

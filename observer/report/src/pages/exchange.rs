@@ -56,7 +56,7 @@ pub fn diagram(lanes: &[&str], messages: &[MessageArrow], marks: &[EventMarker])
         ..SequenceDiagram::default()
     };
     diagram.label_times(clock);
-    diagram.figure()
+    diagram.figure_with_whole_labels()
 }
 
 /// Formats a time of a test in seconds, with enough digits to tell the order of messages.

@@ -178,6 +178,7 @@ pub(super) fn messages(run: &RunTrace<'_>, (first, last): (Duration, Duration)) 
         let broadcast = steps.pop_if(|step| (step.at, step.node, &step.words) == (at, from, &text));
         let mut step = broadcast.unwrap_or_else(|| TraceStep {
             position,
+            method: (kind == StepKind::Message).then_some(method),
             ..TraceStep::new(at, from, kind, served, text)
         });
         step.operations.extend(&message.operations[1..]);

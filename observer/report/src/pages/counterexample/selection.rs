@@ -1,18 +1,125 @@
 //! Chooses the steps of a run that explain its witnesses (the operations that show a violation).
 
+use super::folding::{Placement, placements};
 use super::messages::messages;
-use super::trace::{Delivery, RunTrace, StepKind, TraceStep, result};
+use super::trace::{Delivery, RunTrace, StepKind, TraceStep, moment, result};
 use crate::explain::named;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::pages::diagram::words;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tidemark_core::event::{Event, MachineChange, Outcome};
 use tidemark_core::id::OperationId;
 use tidemark_history::{Key, VariantName};
+use tidemark_stats::words::counted;
 
-/// Returns the steps to show, in order, and the number of other steps in the same time that were left out.
-pub(super) fn steps(run: &RunTrace<'_>) -> (Vec<TraceStep>, u64) {
+/// The steps in the time that a counterexample shows, sorted by where it puts them.
+#[derive(Default)]
+pub(super) struct Selection {
+    pub(super) story: Vec<TraceStep>,
+    pub(super) appendix: Vec<TraceStep>,
+    pub(super) folded: Vec<FoldedSteps>,
+    /// How many steps are in none of the lists.
+    pub(super) omitted: u64,
+}
+
+/// Steps of one kind that changed nothing, and are only counted.
+#[derive(Serialize, Deserialize)]
+pub(super) struct FoldedSteps {
+    /// The kind of message. `None` for notes of nodes that stored what they already held.
+    message: Option<String>,
+    count: u64,
+    from: Duration,
+    until: Duration,
+}
+
+impl FoldedSteps {
+    /// Says how many steps are not shown, of which kind, and between which times.
+    pub(super) fn sentence(&self) -> String {
+        let period = format!("from {} to {}", moment(self.from), moment(self.until));
+        match &self.message {
+            Some(kind) => {
+                let messages = counted(self.count, &format!("“{kind}” messages"));
+                format!("Not shown: {messages} {period} that changed no stored data.")
+            }
+            None => {
+                let times = counted(self.count, "times");
+                format!("Not shown: nodes stored what they already held, {times} {period}.")
+            }
+        }
+    }
+}
+
+impl Selection {
+    /// Counts a step with the others of its kind. Steps must come in order of time.
+    fn fold(&mut self, step: &TraceStep) {
+        let message = step.method.map(|method| words(method).to_owned());
+        // A broadcast is one step, but a message for each receiver.
+        let count = step.receivers.len().max(1) as u64;
+        match self
+            .folded
+            .iter_mut()
+            .find(|folded| folded.message == message)
+        {
+            Some(folded) => {
+                folded.count += count;
+                folded.until = step.at;
+            }
+            None => self.folded.push(FoldedSteps {
+                message,
+                count,
+                from: step.at,
+                until: step.at,
+            }),
+        }
+    }
+}
+
+/// Chooses the steps to show, and counts the others.
+pub(super) fn select(run: &RunTrace<'_>) -> Selection {
+    let shown = BTreeSet::from_iter(run.shown().iter().map(|operation| operation.id));
+    let steps = all_steps(run);
+    let placements = placements(run, &steps);
+
+    let mut selection = Selection::default();
+    for (step, placement) in steps.into_iter().zip(placements) {
+        let is_relevant =
+            step.operations.is_empty() || step.operations.iter().any(|id| shown.contains(id));
+        match placement {
+            Placement::Folded => selection.fold(&step),
+            Placement::Story if is_relevant => selection.story.push(step),
+            Placement::Appendix if is_relevant && selection.appendix.len() < MAX_STEPS => {
+                selection.appendix.push(step);
+            }
+            Placement::Story | Placement::Appendix => selection.omitted += 1,
+        }
+    }
+    let candidates = selection.story.len();
+    keep_most_important(&mut selection.story, &run.witnesses);
+    selection.omitted += (candidates - selection.story.len()) as u64;
+
+    let keys = BTreeSet::from_iter(run.operations().map(|operation| &operation.key));
+    for step in selection.story.iter_mut().chain(&mut selection.appendix) {
+        let is_call = matches!(step.kind, StepKind::Request | StepKind::Answer);
+        step.is_witness = is_call && step.operations.iter().any(|id| run.witnesses.contains(id));
+        step.is_failing = step.kind == StepKind::Answer
+            && run.failing.is_some_and(|id| step.operations.contains(&id));
+        // In a plugin's values, a key is a list of bytes, and an operation may be a number.
+        for key in keys.iter().take(MAX_STEPS) {
+            step.words = step
+                .words
+                .replace(&format!("{:?}", &key[..]), &Key(key).to_string());
+        }
+        for id in &shown {
+            step.words = step.words.replace(&id.bits().to_string(), &id.to_string());
+        }
+    }
+    selection
+}
+
+/// Every step in the time that the counterexample shows, from cause to effect.
+fn all_steps(run: &RunTrace<'_>) -> Vec<TraceStep> {
     let (first, last) = run.window();
-    let shown = run.shown();
     let notes = run.notes.iter().zip(run.note_positions);
     let notes = notes.map(|((at, node, operation, text), position)| TraceStep {
         position: *position,
@@ -30,55 +137,34 @@ pub(super) fn steps(run: &RunTrace<'_>) -> (Vec<TraceStep>, u64) {
     steps.extend(local.filter(|step| (first..=last).contains(&step.at)));
     // Without latency, a whole chain of causes and effects has one time. Only the order of the events tells them apart.
     steps.sort_by_key(|step| (step.at, step.position, step.kind));
-    let begun = BTreeMap::from_iter(
-        shown
-            .iter()
-            .map(|operation| (operation.id, operation.invoked)),
-    );
-    let total = steps.len();
-
-    // Drop the steps that serve only operations that are not shown.
-    steps.retain(|step| {
-        step.operations.is_empty() || step.operations.iter().any(|id| begun.contains_key(id))
-    });
-
-    keep_most_important(&mut steps);
-
-    let keys = BTreeSet::from_iter(run.operations().map(|operation| &operation.key));
-    for step in &mut steps {
-        let is_call = matches!(step.kind, StepKind::Request | StepKind::Answer);
-        step.is_witness = is_call && step.operations.iter().any(|id| run.witnesses.contains(id));
-        // In a plugin's values, a key is a list of bytes, and an operation may be a number.
-        for key in keys.iter().take(MAX_STEPS) {
-            step.words = step
-                .words
-                .replace(&format!("{:?}", &key[..]), &Key(key).to_string());
-        }
-        for id in begun.keys() {
-            step.words = step.words.replace(&id.bits().to_string(), &id.to_string());
-        }
-    }
-    let omitted = (total - steps.len()) as u64;
-    (steps, omitted)
+    steps
 }
 
-/// Drops repetitions, and all but the [`MAX_STEPS`] most important steps. The rest keep their order.
-fn keep_most_important(steps: &mut Vec<TraceStep>) {
-    let mut ranks = Vec::from_iter(
-        ranks(steps)
-            .into_iter()
-            .zip(0..)
-            .filter_map(|(rank, place)| Some((rank?, place))),
-    );
+/// Drops all but the [`MAX_STEPS`] most important steps. The rest keep their order.
+fn keep_most_important(steps: &mut Vec<TraceStep>, witnesses: &BTreeSet<OperationId>) {
+    let mut ranks = Vec::from_iter(ranks(steps, witnesses).into_iter().zip(0..));
     ranks.sort_unstable();
     let kept = BTreeSet::from_iter(ranks.into_iter().take(MAX_STEPS).map(|(_, place)| place));
     let mut places = 0..;
     steps.retain(|_| places.next().is_some_and(|place| kept.contains(&place)));
 }
 
-/// Ranks each step by importance (lower is more important), and then by its distance in time from the nearest request, answer or fault.
-/// `None` for a message that only repeats an earlier one and has no effect.
-fn ranks(steps: &[TraceStep]) -> Vec<Option<(u8, Duration)>> {
+/// How much a step matters to the story, the most important first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Importance {
+    /// The answer to a witness, one of which is the failure itself.
+    WitnessAnswer,
+    /// Any other request, answer or fault.
+    Landmark,
+    /// A step that serves or carries a witness.
+    OfWitness,
+    /// A note, a message at the instant of one, or a message of another operation.
+    Action,
+    Background,
+}
+
+/// Ranks each step by its importance, and then by its distance in time from the nearest request, answer or fault.
+fn ranks(steps: &[TraceStep], witnesses: &BTreeSet<OperationId>) -> Vec<(Importance, Duration)> {
     let is_landmark = |step: &TraceStep| !matches!(step.kind, StepKind::Note | StepKind::Message);
     let landmarks = BTreeSet::from_iter(
         steps
@@ -92,42 +178,31 @@ fn ranks(steps: &[TraceStep]) -> Vec<Option<(u8, Duration)>> {
             .filter(|step| step.kind != StepKind::Message)
             .map(|step| (step.node, Some(step.at))),
     );
-    let mut seen = BTreeSet::<(_, _, _, _)>::new();
     let ranks = steps.iter().map(|step| {
-        // After a fault at a node, its messages count as new again.
-        if step.kind == StepKind::Fault {
-            seen.retain(|(node, ..)| *node != step.node);
-        }
-        let mut is_new = false;
-        for to in &step.receivers {
-            is_new |= seen.insert((step.node, to.node, to.arrival.is_some(), &step.words));
-        }
+        let is_of_witness = step.operations.iter().any(|id| witnesses.contains(id));
         let has_effect = effects.contains(&(step.node, Some(step.at)))
             || step
                 .receivers
                 .iter()
                 .any(|to| effects.contains(&(to.node, to.arrival)));
-        let rank = if is_landmark(step) {
-            0
-        } else if has_effect || is_new && !step.operations.is_empty() {
-            1
-        } else if is_new {
-            2
+        let importance = if is_of_witness && step.kind == StepKind::Answer {
+            Importance::WitnessAnswer
+        } else if is_landmark(step) {
+            Importance::Landmark
+        } else if is_of_witness {
+            Importance::OfWitness
+        } else if has_effect || !step.operations.is_empty() {
+            Importance::Action
         } else {
-            return None;
+            Importance::Background
         };
         let nearest = landmarks
             .range(..step.at)
             .next_back()
             .into_iter()
             .chain(landmarks.range(step.at..).next());
-        Some((
-            rank,
-            nearest
-                .map(|at| at.abs_diff(step.at))
-                .min()
-                .unwrap_or_default(),
-        ))
+        let distance = nearest.map(|at| at.abs_diff(step.at)).min();
+        (importance, distance.unwrap_or_default())
     });
     ranks.collect()
 }

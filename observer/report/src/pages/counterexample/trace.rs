@@ -7,7 +7,7 @@ use std::time::Duration;
 use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
-use tidemark_history::{Key, VariantName};
+use tidemark_history::Key;
 use tidemark_stats::words::counted;
 
 /// Identifies a message by its sender, receiver, method and number on its lane.
@@ -20,6 +20,8 @@ pub struct RunTrace<'a> {
     pub events: &'a [Event],
     /// The operations that show the violation.
     pub witnesses: BTreeSet<OperationId>,
+    /// The operation whose result broke the promise. `None` if no single operation did.
+    pub failing: Option<OperationId>,
     /// True if the witnesses contradict each other. False if only the state at the end of the run shows the violation.
     pub is_contradiction: bool,
     /// The versions that each replica of the witnesses' key holds at the end of the run.
@@ -44,6 +46,12 @@ pub(super) struct TraceStep {
     pub(super) receivers: Vec<Delivery>,
     /// True if the step is the request or the answer of an operation that shows the violation.
     pub(super) is_witness: bool,
+    /// True if the step is the answer that broke the promise.
+    #[serde(default)]
+    pub(super) is_failing: bool,
+    /// The kind of a message between nodes. `None` for any other step.
+    #[serde(skip)]
+    pub(super) method: Option<Method>,
     /// The operations that the step serves or carries.
     #[serde(skip)]
     pub(super) operations: Vec<OperationId>,
@@ -89,9 +97,17 @@ impl TraceStep {
             words,
             receivers: Vec::new(),
             is_witness: false,
+            is_failing: false,
+            method: None,
             operations,
             position: 0,
         }
+    }
+
+    /// The step's words, with a mark if it broke the promise.
+    pub(super) fn label(&self) -> String {
+        let mark = if self.is_failing { FAILING_MARK } else { "" };
+        format!("{}{mark}", self.words)
     }
 }
 
@@ -168,7 +184,7 @@ impl RunTrace<'_> {
         let lines = spans.into_values().map(|span| {
             let hit = hits.get(&*span.name).map(|(count, methods)| {
                 format!(
-                    "; it hit {}: {}",
+                    "; it hit {} ({})",
                     counted(*count, "messages"),
                     Vec::from_iter(methods.iter().copied()).join(", ")
                 )
@@ -191,16 +207,34 @@ pub(super) fn request(operation: &Operation) -> String {
     format!(
         "{} {} {}",
         operation.id,
-        VariantName(&operation.kind),
+        verb(operation.kind),
         Key(&operation.key)
     )
 }
 
-/// Describes how an operation ended, in a word or two.
+/// What an operation of this kind does to its key.
+pub(super) const fn verb(kind: OperationKind) -> &'static str {
+    match kind {
+        OperationKind::Get => "read",
+        OperationKind::Put => "write",
+        OperationKind::Delete => "delete",
+    }
+}
+
+/// Names the values that a read returned or a replica holds, by the writes that made them.
+pub(super) fn values(versions: &[OperationId]) -> String {
+    match versions {
+        [] => "nothing".to_owned(),
+        [write] => format!("the value of {write}"),
+        writes => format!("the values of {}", named(writes)),
+    }
+}
+
+/// Describes how an operation ended, in a few words.
 pub(super) fn result(operation: &Operation) -> String {
     match operation.outcome {
         Outcome::Ok if operation.kind == OperationKind::Get => {
-            format!("returns {}", named(&operation.versions))
+            format!("returns {}", values(&operation.versions))
         }
         Outcome::Ok => "acknowledged".to_owned(),
         Outcome::Failed => "refused".to_owned(),
@@ -213,5 +247,7 @@ pub(super) fn moment(at: Duration) -> String {
     format!("{:.1} ms", at.as_secs_f64() * 1e3)
 }
 
+/// Follows the result of the operation that broke the promise.
+pub(super) const FAILING_MARK: &str = "  ← wrong";
 /// A run with at most this many operations is shown in full.
 const SHORT: usize = 20;
