@@ -5,6 +5,8 @@
 //!
 //! Reference: Shapiro, Preguiça, Baquero, Zawirski, A comprehensive study of convergent and commutative replicated data types, 2011.
 
+mod states;
+
 use super::check_result::{CheckResult, outside_conditions};
 use super::exclusions::{bit_rot, rollbacks};
 use super::features::prunes_clocks;
@@ -12,17 +14,25 @@ use super::guarantee::MergeLaw;
 use super::random::RandomChoices;
 use super::trial_run::TrialRun;
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use states::{EXTRA_ACTOR, LabelledState, describe_difference};
+use std::collections::{BTreeMap, BTreeSet};
+use tidemark_core::id::NodeId;
 use tidemark_plan::{Plan, workload};
 use tidemark_replica::datatype::{Author, CustomType};
 
 impl MergeLaw {
     /// Checks this law on every pair of neighbouring siblings that a replica held during the run.
     pub(super) fn check(self, trial: &TrialRun<'_>) -> CheckResult {
-        let (Some(merge), Some(final_state)) = (Merge::of(trial.plan), &trial.final_state) else {
+        let (Some(mut merge), Some(final_state)) = (Merge::of(trial.plan), &trial.final_state)
+        else {
             let cause = "a history does not hold the states of a data type";
             return CheckResult::not_judged(outside_conditions(cause, "use --backend sim"));
         };
+        // Gateways and nodes that join later can apply commands too.
+        let coordinators = trial
+            .operations()
+            .filter_map(|operation| operation.coordinator);
+        merge.nodes.extend(coordinators);
         let mut result = CheckResult::default();
         let rng = &mut RandomChoices::new(trial.plan.seed);
         // Only states of one key fit together: other keys use the same actors for other commands.
@@ -91,6 +101,8 @@ impl MergeLaw {
 pub(super) struct Merge {
     data_type: &'static CustomType,
     join: fn(&Bytes, &Bytes) -> Bytes,
+    /// The nodes whose actors are shown by name.
+    nodes: BTreeSet<NodeId>,
 }
 
 impl Merge {
@@ -102,7 +114,12 @@ impl Merge {
             return None;
         }
         let join = data_type.merge()?;
-        Some(Self { data_type, join })
+        let nodes = BTreeSet::from_iter(plan.nodes());
+        Some(Self {
+            data_type,
+            join,
+            nodes,
+        })
     }
 
     /// Lists the states involved if `merge(a, b)` differs from `merge(b, a)`.
@@ -150,7 +167,7 @@ impl Merge {
                 rng.up_to(limit as usize) as u64 - 1
             });
             // The author is an actor that the run never used, and its time is later than any in the run.
-            let author = Author::new(u64::MAX, FAR_FUTURE_NS + turn);
+            let author = Author::new(EXTRA_ACTOR, FAR_FUTURE_NS + turn);
             let effect = apply(&state, command, &arguments, author);
             let Some(after) = effect.ok().and_then(|effect| effect.state) else {
                 continue;
@@ -159,27 +176,33 @@ impl Merge {
                 let words = arguments
                     .iter()
                     .map(|argument| format!(" {}", String::from_utf8_lossy(argument)));
-                let name = format!("b, after \"{command}{}\"", String::from_iter(words));
-                self.describe_if_last_two_differ(&[
+                let difference = self.describe_if_last_two_differ(&[
                     ("a", &state),
-                    (&name, &after),
+                    ("b", &after),
                     ("merge(a, b)", &(self.join)(&state, &after)),
-                ])
+                ])?;
+                let command = format!("{command}{}", String::from_iter(words));
+                Some(format!(
+                    "the command “{command}” turns the state a into b\n{difference}"
+                ))
             });
             state = after;
         }
     }
 
-    /// Compares the last two of these named states. If they differ, returns all states as `name = value`, separated by semicolons.
+    /// Compares the last two of these named states. If they differ, says so, and lists all states one below the other.
     fn describe_if_last_two_differ(&self, states: &[(&str, &Bytes)]) -> Option<String> {
         let [.., (_, left), (_, right)] = states else {
             return None;
         };
-        let line = |(name, state): &(&str, &Bytes)| {
-            format!("{name} = {}", (self.data_type.describe)(state))
-        };
-        (!(self.data_type.are_equal)(left, right))
-            .then(|| Vec::from_iter(states.iter().map(line)).join("; "))
+        if (self.data_type.are_equal)(left, right) {
+            return None;
+        }
+        let states = Vec::from_iter(states.iter().map(|(label, state)| LabelledState {
+            label,
+            description: (self.data_type.describe)(state),
+        }));
+        Some(describe_difference(&states, &self.nodes))
     }
 }
 

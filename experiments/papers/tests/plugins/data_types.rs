@@ -82,7 +82,9 @@ fn fuzz_and_test_find_a_wrong_merge_and_show_its_states() {
     let program = program(WRONG);
     let text = program.ends_with(9, "fuzz forgets --from 1 --seeds 30 --first --jobs 1");
     assert!(
-        text.contains("broken: the merge is associative: a = Registers("),
+        text.contains("broken: the merge is associative\n")
+            && text.contains("\n    a                     = Registers(")
+            && text.contains("\n    merge(a, merge(b, c)) = Registers("),
         "{text}"
     );
     let text = program.ends_with(9, "test keeps-older --no-crashes");
