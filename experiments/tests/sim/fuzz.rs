@@ -204,7 +204,7 @@ fn promises_are_checked_against_the_history_of_a_real_run() {
         "{text}"
     );
     let report = fs::read_to_string(run.join("report.html")).expect("it has a report");
-    for part in ["1 broken", "c1.1 put k1", "c1.1 acknowledged"] {
+    for part in [": broken.</strong>", "c1.1 put k1", "c1.1 acknowledged"] {
         assert!(report.contains(part), "the report lacks {part:?}");
     }
 }

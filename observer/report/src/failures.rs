@@ -1,6 +1,7 @@
 //! Says why operations did not succeed, for a run and for a sweep.
 
-use crate::table::wordy;
+use crate::main_figures::failure_cause;
+use crate::pages::tables::wordy;
 use maud::{Markup, html};
 use std::cmp::Reverse;
 use tidemark_history::manifest::Manifest;
@@ -8,7 +9,7 @@ use tidemark_metrics::cause::{FailureCause, FailureReason};
 use tidemark_metrics::figure::FigureDefinition;
 use tidemark_metrics::figures::Figures;
 use tidemark_stats::rate::FEW;
-use tidemark_stats::words::{count, counted, percent};
+use tidemark_stats::words::{count, counted, none, percent};
 use tidemark_sweep::RunsByCell;
 
 /// A sentence on why operations failed in all runs of a sweep. `None` if every operation succeeded.
@@ -49,24 +50,30 @@ pub(crate) fn section(figures: &Figures, manifest: &Manifest) -> Markup {
             .take(2)
             .map(ToString::to_string)
             .collect();
+        let because = if row.reason.is_likely {
+            "probably because"
+        } else {
+            "because"
+        };
         [
-            row.reason.to_string(),
+            format!("{because} {}", failure_cause(row.reason.cause)),
+            row.reason.fault.clone().unwrap_or_else(none),
             percent(row.operations as f64 / total as f64),
             count(row.operations),
-            examples.join(" "),
+            examples.join(", "),
         ]
     });
     html! {
         @if let Some(example) = rows.first().and_then(|row| row.examples.first()) {
-            (wordy(["cause", "share", "operations", "examples"], cells))
-            pre { code { (manifest.why(*example)) } }
+            (wordy(["cause", "fault to blame", "share of failures", "operations", "examples"], cells))
             p.note {
-                "These operations failed for their clients; a write among them may still have taken effect. The cause is that of the last attempt. \
-                 A paused node counts as down."
+                "If a client retried an operation, the cause is that of its last attempt. A paused node counts as down."
                 @if rows.iter().any(|row| row.reason.is_likely) {
-                    " A likely cause is inferred from the faults among the operation's nodes at that time, because the operation's own messages show none."
+                    " “Probably” means that the operation's own messages show no cause, but that a fault affected its nodes at that time."
                 }
             }
+            p { "This command tells the story of the first example:" }
+            pre { code { (manifest.why(*example)) } }
         }
     }
 }

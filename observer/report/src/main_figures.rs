@@ -7,6 +7,8 @@ mod causes;
 mod service;
 mod upkeep;
 
+pub(crate) use causes::{failure_cause, stale_read_cause};
+
 use tidemark_metrics::figures::Figures;
 
 /// What a row of the table is about.

@@ -1,5 +1,6 @@
 //! What was run: the store, the load, the network and the faults, as labelled lines for the terminal and for a page.
 
+use crate::pages::terms::linked;
 use crate::style::{ColourMode, DIM, hanging};
 use maud::{Markup, Render, html};
 use tidemark_metrics::figures::Figures;
@@ -98,8 +99,10 @@ impl Render for Setup {
         html! {
             dl.setup {
                 @for row in self.rows() {
-                    dt { (row.label) }
-                    dd { @for line in &row.lines { div { (line) } } }
+                    div {
+                        dt { (row.label) }
+                        dd { @for line in &row.lines { div { (linked(line)) } } }
+                    }
                 }
             }
         }

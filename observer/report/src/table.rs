@@ -174,10 +174,17 @@ impl Table {
 
 impl Render for Table {
     fn render(&self) -> Markup {
+        self.render_with(|head| html! { (head) })
+    }
+}
+
+impl Table {
+    /// Renders the table as HTML, with each column head as `render_head` renders it.
+    pub(crate) fn render_with(&self, render_head: fn(&str) -> Markup) -> Markup {
         html! {
             div.scroll {
                 table {
-                    thead { tr { @for head in &self.heads { th scope="col" { (head) } } } }
+                    thead { tr { @for head in &self.heads { th scope="col" { (render_head(head)) } } } }
                     tbody {
                         @for row in &self.rows {
                             tr.mark[row.is_marked] {

@@ -28,6 +28,7 @@ pub(crate) fn page(
     let details = pages::RunDetails {
         scenes,
         timeline: &Timeline::default(),
+        counts: &Default::default(),
         plots: &plot::render(figures),
         counterexample: &Default::default(),
         servers: None,

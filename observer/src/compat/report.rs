@@ -151,6 +151,7 @@ pub fn page(
     let details = pages::RunDetails {
         scenes: &scenes,
         timeline,
+        counts: &Default::default(),
         plots: &plots,
         counterexample: &promises.timeline.0.counterexample(),
         servers: None,

@@ -1,10 +1,11 @@
 //! A verdict in words: each incident and claim, for a page, and as the message that goes with an exit code.
 
+mod page;
+
 use crate::claim::Status;
 use crate::incident::Incident;
 use crate::reason::NotJudgedReason;
 use crate::verdict::{ClaimEntry, ClaimSource, Outcome, Verdict};
-use maud::{Markup, html};
 use std::collections::BTreeSet;
 
 impl Verdict {
@@ -109,43 +110,6 @@ impl Verdict {
             matching.len(),
             deciding.count()
         ))
-    }
-
-    /// The first paragraphs of a report: the incidents, and how the claims ended.
-    #[must_use]
-    pub fn opening(&self) -> Markup {
-        let count = |outcome| {
-            let deciding = self.claims.iter().filter(|entry| entry.decides);
-            deciding.filter(|entry| entry.outcome() == outcome).count()
-        };
-        let [held, broken, open] = [Outcome::Held, Outcome::Broken, Outcome::NotJudged].map(count);
-        html! {
-            @for sentence in self.incidents_with_remedies() { p.incident { (sentence) } }
-            @for (_, lines) in self.deaths().filter(|(_, lines)| !lines.is_empty()) {
-                p { "The process that died had last printed:" }
-                pre { (lines.join("\n")) }
-            }
-            @if held + broken + open > 0 {
-                p { a href="#claims" { "Claims" } ": " (held) " held, " (broken) " broken, " (open) " not judged." }
-            }
-        }
-    }
-
-    /// The HTML list of all claims for a report, the worst first. Empty if there are no claims.
-    #[must_use]
-    pub fn markup(&self) -> Markup {
-        let mut claims: Vec<_> = self.claims.iter().collect();
-        claims.sort_by_key(|entry| std::cmp::Reverse((entry.decides, entry.outcome())));
-        html! {
-            @if !claims.is_empty() {
-                dl.claims {
-                    @for entry in claims {
-                        dt.open[entry.outcome() != Outcome::Held] { (entry.heading()) }
-                        dd { (entry.detail()) }
-                    }
-                }
-            }
-        }
     }
 
     /// A clause that names the cells of a sweep that meet all their goals, to be appended to the complaint. Empty if there are none.

@@ -10,6 +10,7 @@ use std::path::Path;
 use std::sync::Mutex;
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::figures::Figures;
+use tidemark_metrics::timeline;
 use tidemark_report::overview::RunOverview;
 use tidemark_report::pages::{RunDetails, page, read_only_page};
 use tidemark_report::plot::{
@@ -39,11 +40,20 @@ impl RunFolder {
         let details = RunDetails {
             scenes: &analysis.scenes,
             timeline: &analysis.timeline,
+            counts: &self.counts_over_time()?,
             plots: &self.all_plots(record, figures)?,
             counterexample: &analysis.counterexample,
             servers: servers.as_ref(),
         };
         self.write("report.html", shortened(&page(overview, details)))
+    }
+
+    /// The run's counts in bins of time. Empty for the runs of earlier releases, which have none.
+    fn counts_over_time(&self) -> anyhow::Result<timeline::Timeline> {
+        if !self.path().join(timeline::FILE).exists() {
+            return Ok(timeline::Timeline::default());
+        }
+        self.read_json(timeline::FILE)
     }
 
     /// What a measurement found out about its servers; `None` for any other run.

@@ -99,7 +99,7 @@ def results():
         row.get_by_role("checkbox").check()
     press("Compare the two checked results")
     expect(page.locator("pre")).to_contain_text("replication.r")
-    expect(page.frame_locator("iframe").last.locator("h1")).to_have_text("quickstart")
+    expect(page.frame_locator("iframe").last.locator("header")).to_contain_text("quickstart")
     shoot("compare")
 
 
@@ -109,6 +109,13 @@ def report():
     reads = [row for row in csv.DictReader(open(run / "ops.csv")) if (row["kind"], row["outcome"]) == ("get", "ok")]
     late = list(csv.DictReader(open(run / "stale.csv")))
     page.goto((run / "report.html").as_uri())
+    page.set_viewport_size({"width": 1280, "height": 800})
+    for part in [".setup", ".figures", ".results .wide svg"]:
+        expect(page.locator(part)).to_be_in_viewport(ratio=1)
+    shoot("report")
+    page.locator(".figures").get_by_role("link", name="t-staleness").click()
+    expect(page.locator("#term-t-staleness")).to_be_in_viewport()
+    page.get_by_role("heading", name="Explore").click()
     expect(stale()).to_have_text(f"{100 * len(late) / len(reads):.3g}% of {len(reads):,} successful reads")
     key = late[0]["key"]
     page.get_by_role("combobox").select_option(label=key)
@@ -124,8 +131,8 @@ def report():
     page.pdf(path=pictures / "report.pdf")
     plain = browser.new_page(java_script_enabled=False)
     plain.goto((run / "report.html").as_uri())
-    expect(plain.locator("#explore")).to_be_hidden()
-    expect(plain.locator("#stale-reads svg").last).to_be_visible()
+    expect(plain.get_by_role("heading", name="Explore")).to_be_hidden()
+    expect(plain.locator(".results svg").last).to_be_visible()
 
 
 def memory(seconds):

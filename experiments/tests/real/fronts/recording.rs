@@ -60,7 +60,8 @@ fn a_call_without_a_reply_is_recorded_once_and_has_not_succeeded() {
     }
     assert_eq!(calls(&cluster), expected);
     let report = report(&cluster);
-    assert!(report.contains("2 × client's node down") && !report.contains("are the node's"));
+    assert!(report.contains("2 failed because the node that the client asked was down"));
+    assert!(!report.contains("are the node's"));
 }
 
 /// If this fails, a value or a delay of the client's link is missing, or clients see what the proxy and the node tell each other.

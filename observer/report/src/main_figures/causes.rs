@@ -72,7 +72,7 @@ fn lines(counts: impl Iterator<Item = CauseCount>) -> Vec<String> {
 }
 
 /// A cause as a clause that can follow "because". "The replica" is the one that answered the read.
-const fn stale_read_cause(cause: Cause) -> &'static str {
+pub(crate) const fn stale_read_cause(cause: Cause) -> &'static str {
     match cause {
         Cause::Cut => "a partition kept the write from the replica",
         Cause::Down => "the replica was down when the write was sent",
@@ -92,7 +92,7 @@ const fn stale_read_cause(cause: Cause) -> &'static str {
 }
 
 /// A cause as a clause that can follow "because".
-const fn failure_cause(cause: FailureCause) -> &'static str {
+pub(crate) const fn failure_cause(cause: FailureCause) -> &'static str {
     match cause {
         FailureCause::NodeDown => "the node that the client asked was down",
         FailureCause::NodeCutOff => "the client was cut off from its node",

@@ -1,13 +1,15 @@
 //! The section on why reads were stale and how the replicas caught up.
 
 use super::stale_diagram::diagram;
+use super::tables::wordy;
 use crate::explain::StaleReadTrace;
-use crate::table::wordy;
+use crate::main_figures::stale_read_cause;
 use maud::{Markup, html};
 use tidemark_history::Key;
 use tidemark_history::manifest::Manifest;
+use tidemark_metrics::cause::Cause;
 use tidemark_metrics::figures::{CauseRow, Causes, Figures, MaybeMeasured};
-use tidemark_stats::words::{count, milliseconds, percent};
+use tidemark_stats::words::{count, milliseconds, none, percent};
 
 /// The section on the causes of stale reads: a table, and a diagram for each common cause. Empty if no read was stale.
 pub(super) fn section(figures: &Figures, scenes: &[StaleReadTrace], manifest: &Manifest) -> Markup {
@@ -18,12 +20,13 @@ pub(super) fn section(figures: &Figures, scenes: &[StaleReadTrace], manifest: &M
                 MaybeMeasured::Missing(reason) => p.muted { "Not known: " (reason) "." },
             }
             @if !scenes.is_empty() {
-                p { "One example per common cause. Each shows a stale read and the newest write it missed:" }
-                div.scenes { @for scene in scenes { (story(scene, manifest)) } }
+                p { "Each diagram shows one stale read with a common cause, and the newest write that it missed." }
                 p.note {
-                    "Time runs downwards, in ms since the write began; the axis is not to scale. A thick blue lane means that \
-                     the replica holds the write. ✕: the message was lost."
+                    "Each vertical line is a client or a node, and each arrow a message. Time runs downwards, in ms since the write began, and \
+                     is not to scale. A line is thick and blue while its node holds the write. ✕ marks a lost message. The command below \
+                     a diagram tells the whole story of the read."
                 }
+                div.scenes { @for scene in scenes { (story(scene, manifest)) } }
             }
         }
     }
@@ -32,18 +35,17 @@ pub(super) fn section(figures: &Figures, scenes: &[StaleReadTrace], manifest: &M
 /// The table of causes, with a note on how they were found.
 fn table_of_causes(causes: &Causes) -> Markup {
     let cures = (!causes.is_likely).then_some("repaired by");
-    let heads = ["cause", "share", "reads", "fault"].into_iter();
+    let heads = ["cause", "fault to blame", "share of stale reads", "reads"].into_iter();
     let heads = heads.chain(cures).chain(["examples"]);
     let rows = causes.rows.iter().map(|row| cells(row, causes));
     html! {
         (wordy(heads, rows))
         p.note {
             @if causes.is_likely {
-                "Likely cause: a fault that kept writes from reaching the replica, or a restart of any node shortly before or after the write. It is inferred, \
-                 because the store does not report causes."
+                "This store does not report its messages, so the causes are inferred. A fault is blamed if it kept writes from reaching the \
+                 replica, or if it restarted any node shortly before or after the write."
             } @else {
-                "Cause: why the replicas serving the read were out of date. Each missed write counts once, under the first cause that \
-                 applies. Repaired by: how they caught up."
+                "“The replica” is the one that answered the read. Each missed write counts once, under the first cause that applies."
             }
         }
     }
@@ -53,18 +55,28 @@ fn table_of_causes(causes: &Causes) -> Markup {
 fn cells(row: &CauseRow, causes: &Causes) -> Vec<String> {
     let share = |reads: u64, of: u64| percent(reads as f64 / of.max(1) as f64);
     let cures = row.cures.iter();
-    let cures = cures.map(|cure| format!("{} {}", cure.cure.words(), share(cure.reads, row.reads)));
+    let cures =
+        cures.map(|cure| format!("{} ({})", cure.cure.words(), share(cure.reads, row.reads)));
     let cures = cures.collect::<Vec<_>>().join(", ");
     let witnesses = row.witnesses.iter().map(ToString::to_string);
     let cells = [
-        causes.words(row.cause).to_owned(),
+        reason(row.cause, causes),
+        row.fault.clone().unwrap_or_else(none),
         share(row.reads, causes.reads),
         count(row.reads),
-        row.fault.clone().unwrap_or_default(),
     ];
     let cures = (!causes.is_likely).then_some(cures);
-    let examples = witnesses.take(2).collect::<Vec<_>>().join(" ");
+    let examples = witnesses.take(2).collect::<Vec<_>>().join(", ");
     cells.into_iter().chain(cures).chain([examples]).collect()
+}
+
+/// Says why reads with this cause were stale, such as "because the replica was down when the write was sent".
+fn reason(cause: Cause, causes: &Causes) -> String {
+    match cause {
+        Cause::Unmatched if causes.is_likely => "not known; no network fault was active".to_owned(),
+        _ if causes.is_likely => format!("probably because {}", stale_read_cause(cause)),
+        _ => format!("because {}", stale_read_cause(cause)),
+    }
 }
 
 /// The message diagram of one stale read, with a caption and the command that explains the read.
@@ -77,10 +89,10 @@ fn story(scene: &StaleReadTrace, manifest: &Manifest) -> Markup {
     html! {
         figure {
             figcaption {
-                strong { (blame.cause.words()) }
+                strong { "Stale because " (stale_read_cause(blame.cause)) }
                 @if let Some(fault) = &blame.fault { " (“" (fault) "”)" }
-                ": " (read.id) " read " (Key(&read.key)) " from " (nodes.collect::<Vec<_>>().join(", ")) " and missed " (write.id)
-                ", which had completed " (milliseconds(age.as_secs_f64() * 1e3)) " before."
+                ". The read " (read.id) " got the key " (Key(&read.key)) " from " (nodes.collect::<Vec<_>>().join(", ")) ". It missed the write "
+                (write.id) ", which had completed " (milliseconds(age.as_secs_f64() * 1e3)) " earlier."
             }
             (diagram(scene))
             pre { code { (manifest.why(read.id)) } }

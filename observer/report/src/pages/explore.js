@@ -17,6 +17,8 @@
     button.onclick = () => zoom(fault ? [Math.max(from, fault.from - margin), Math.min(until, fault.until + margin)] : [from, until], button);
   }
   key.onchange = draw;
+  // While the chapter is folded, the plots may have no width to be drawn in.
+  section.closest("details").ontoggle = draw;
   document.documentElement.classList.add("scripted");
   draw();
 }

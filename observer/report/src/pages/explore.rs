@@ -36,8 +36,9 @@ pub(super) fn section(figures: &Figures, timeline: &Timeline) -> Markup {
         // The elements of a set would be drawn as siblings.
         div.timeline data-no-siblings[figures.whole.siblings.of == 0] role="group" aria-label="Plots over time; use the arrow keys to move through them" {}
         p.note {
-            "Point at a plot to read it, and drag across it to zoom in. Shaded areas are faults. The key list shows up to 200 keys, sorted by "
-            "stale reads. Unlike other chapters, these plots include reads of keys that had no completed write."
+            "Point at a plot to read its values, and drag across it to zoom in. Shaded areas are faults. The list has up to 200 keys, those "
+            "with the most stale reads first. Here, the share of stale reads is of all successful reads. The other chapters leave out "
+            "the reads of keys that had no completed write yet, so their share can be higher."
             @if timeline.is_cut { " The plots end early, because stale.csv holds only the first million stale reads." }
         }
         script { (PreEscaped(SCRIPT)) (PreEscaped(include_str!("explore.js"))) }

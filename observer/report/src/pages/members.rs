@@ -1,6 +1,6 @@
 //! The report section on membership changes.
 
-use crate::table::table;
+use super::tables::table;
 use maud::{Markup, html};
 use tidemark_metrics::figures::{Figures, MaybeMeasured};
 use tidemark_stats::rate::Rate;
@@ -26,12 +26,13 @@ pub(super) fn section(figures: &Figures) -> Markup {
     html! {
         @if !figures.member_changes.is_empty() {
             (table(
-                ["change", "nodes", "moved", "ideal", "moved / ideal", "took", "requested at", "members before", "keys sent", "bytes sent"],
+                ["change", "nodes", "copies moved", "ideal share", "moved ÷ ideal", "duration", "requested at", "members before", "keys sent", "bytes sent"],
                 rows,
             ))
             p.note {
-                "Moved: the share of key copies that moved to a different node. Ideal: the share that has to move if keys are spread \
-                 evenly. Sent: what nodes handed over. This excludes client writes during the change. A key may be sent more than once."
+                "“Copies moved” is the share of all copies of keys that are now on a different node. The ideal share is the least that must \
+                 move if keys are spread evenly. The keys and bytes sent are those that nodes handed over, without the clients' writes \
+                 during the change. A key may be sent more than once."
             }
         }
     }

@@ -1,5 +1,6 @@
 //! What a run saw of each node of another store from outside: how many requests it was sent, and how many it answered.
 
+use super::terms::with_linked_heads;
 use crate::table::{Table, table};
 use maud::{Markup, html};
 use tidemark_metrics::figures::{Figures, NodeRequests};
@@ -10,10 +11,10 @@ pub(super) fn section(figures: &Figures) -> Markup {
     let nodes = figures.nodes_of_other_store();
     html! {
         @if !nodes.is_empty() {
-            (requests(&nodes))
+            (with_linked_heads(&requests(&nodes)))
             p.note {
-                "Failed requests include those with an unknown outcome. Answers: successful requests that the node answered, \
-                 whichever node was asked. A client program can name the node that its driver chose."
+                "Failed requests include those with an unknown outcome. The last column counts the successful requests that this node answered, \
+                 even if they were meant for another node. That can happen with a client program, whose driver may choose the node itself."
             }
         }
     }

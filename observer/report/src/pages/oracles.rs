@@ -26,7 +26,9 @@ pub(super) fn oracles(checked: &[OracleResult]) -> Markup {
     let rows: Vec<_> = chosen.map(row).collect();
     // Leave out the first column if no oracle names a cell, as in a run or a sweep with one cell.
     let first = usize::from(rows.iter().all(|(_, cells)| cells[0].is_empty()));
-    let heads = ["", "expected", "measured", ""].into_iter().skip(first);
+    let heads = ["", "predicted by theory", "measured", "result"]
+        .into_iter()
+        .skip(first);
     let cells =
         |(is_marked, cells): (bool, [String; 4])| (is_marked, cells.into_iter().skip(first));
     html! {

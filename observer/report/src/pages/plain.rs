@@ -1,15 +1,16 @@
 //! Tables for the figures that need no layout of their own in a run's report.
 
-use crate::table::wordy;
+use super::tables::{self, wordy};
+use super::terms::linked;
 use maud::{Markup, html};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::figure::{FigureDefinition, Unit, own};
 use tidemark_metrics::figures::{Figures, Value, WHOLE};
 use tidemark_metrics::metric::effect_before_cause::EFFECT_BEFORE_CAUSE;
 use tidemark_metrics::metric::{DEFINITIONS, ReportSection};
-use tidemark_stats::words::{count, milliseconds, number, percent, rate};
+use tidemark_stats::words::{count, milliseconds, number, percent, rate, sentence};
 
-/// The figures of a section that were measured, followed by their definitions. Empty if there are none.
+/// The figures of a section that were measured, each with its meaning below its name. Empty if there are none.
 pub(super) fn table(figures: &Figures, section: ReportSection) -> Markup {
     let metrics = DEFINITIONS
         .iter()
@@ -21,23 +22,28 @@ pub(super) fn table(figures: &Figures, section: ReportSection) -> Markup {
             (value.count() > 0).then_some((figure, value))
         });
     let known: Vec<_> = known.collect();
-    let meanings = known
-        .iter()
-        .filter(|(figure, _)| !figure.meaning.is_empty());
     let rows: Vec<_> = known
         .iter()
-        .map(|(figure, value)| row(figure, value))
+        .map(|(figure, value)| (figure, row(figure, value)))
         .collect();
-    let has_examples = rows.iter().any(|row| !row[EXAMPLES].is_empty());
+    let has_examples = rows.iter().any(|(_, cells)| !cells[EXAMPLES].is_empty());
     let columns = if has_examples { HEADS.len() } else { EXAMPLES };
-    let heads = HEADS.into_iter().take(columns);
-    let rows = rows.into_iter().map(|row| row.into_iter().take(columns));
     html! {
-        @if !known.is_empty() {
-            (wordy(heads, rows))
-            p.note {
-                @for (figure, _) in meanings { i { (figure.about()) } ": " (figure.meaning) ". " }
-            }
+        @if !rows.is_empty() {
+            div.words.meanings { div.scroll { table {
+                thead { tr { @for head in &HEADS[..columns] { th scope="col" { (linked(head)) } } } }
+                tbody {
+                    @for (figure, cells) in &rows {
+                        tr {
+                            th scope="row" {
+                                (linked(&cells[0]))
+                                @if !figure.meaning.is_empty() { div.note { (sentence(figure.meaning)) } }
+                            }
+                            @for cell in &cells[1..columns] { td { (cell) } }
+                        }
+                    }
+                }
+            } } }
         }
     }
 }
@@ -45,7 +51,8 @@ pub(super) fn table(figures: &Figures, section: ReportSection) -> Markup {
 /// Tables of the load and the traffic in each phase, and of the figures that a strategy reports itself.
 pub(super) fn rates(figures: &Figures) -> Markup {
     let shown = rates_with_phases(figures);
-    let heads = std::iter::once(String::new()).chain(shown.iter().map(FigureDefinition::about));
+    let heads =
+        std::iter::once("phase".to_owned()).chain(shown.iter().map(FigureDefinition::about));
     let rows = figures.spans().map(|phase| {
         let values = shown
             .iter()
@@ -55,8 +62,8 @@ pub(super) fn rates(figures: &Figures) -> Markup {
     let timings = strategy_rows(figures);
     html! {
         @if !shown.is_empty() {
-            (crate::table::table(heads, rows))
-            p.note { "Loads are operations per second. A write and the read before it are one operation, but two attempts." }
+            (tables::table(heads, rows))
+            p.note { "The loads are in operations per second. Here, a write and the read before it count as one operation, but as two attempts." }
         }
         @if !timings.is_empty() { (wordy(HEADS.into_iter().take(EXAMPLES), timings)) }
     }
@@ -145,6 +152,6 @@ fn format_value(figure: &FigureDefinition<'_>, value: Option<f64>) -> String {
     value.map(format).unwrap_or_default()
 }
 
-const HEADS: [&str; 4] = ["", "value", "observations", "for example"];
+const HEADS: [&str; 4] = ["", "value", "observations", "examples"];
 /// The index of the last column, which is left out if no figure has examples.
 const EXAMPLES: usize = 3;

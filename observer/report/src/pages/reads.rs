@@ -2,7 +2,8 @@
 
 use super::plain;
 use super::section::{TIMES, spread_row};
-use crate::table::{table, wordy};
+use super::tables::{table, wordy};
+use super::terms::linked;
 use maud::{Markup, html};
 use tidemark_metrics::figures::{Atomicity, Figures, GuaranteeFigures, MaybeMeasured};
 use tidemark_metrics::metric::ReportSection;
@@ -15,7 +16,10 @@ pub(super) fn guarantees(figures: &Figures) -> Markup {
     let rows: Vec<_> = testable.map(guarantee).collect();
     html! {
         @if !rows.is_empty() {
-            (wordy(["guarantee", "violated", "reads", "staleness p50 / p99", "missed writes p50 / max", "sessions", "worst session", "examples"], rows))
+            (wordy([
+                "guarantee", "share of reads that broke it", "reads that broke it", "how long the client had known the write, p50 / p99",
+                "missed writes p50 / max", "sessions affected", "worst session", "examples",
+            ], rows))
             @if figures.run.by_hand {
                 p {
                     "Manual operations have no client ID, so all those sent to the same node count as one session. Writing a value on one node \
@@ -23,11 +27,12 @@ pub(super) fn guarantees(figures: &Figures) -> Markup {
                 }
             }
             p.note {
-                "Each client is a session, and each key is checked by itself. Read your writes: a read returns what the client wrote \
-                 before. Monotonic reads: a read never returns older data than the client has already read. Monotonic writes: anyone who \
-                 sees a client's write also sees that client's earlier writes. Writes follow reads: if a client reads A and then writes \
-                 B, any read that sees B also reflects A. Staleness: how long the client had known a value when a read missed it. \
-                 Single-value check: a read passes if at least one of its siblings is recent enough."
+                (linked(
+                    "Each key is checked by itself, and only the reads that could have broken a guarantee count. With read your writes, a client \
+                     sees what it wrote before. With monotonic reads, it never sees older data than it has already read. With monotonic writes, \
+                     anyone who sees a client's write also sees that client's earlier writes. With writes follow reads, anyone who sees a write \
+                     also sees what its client had read. The single-value check is a more lenient test of the same guarantee."
+                ))
             }
         }
     }
@@ -55,7 +60,7 @@ fn guarantee(guarantee: &GuaranteeFigures) -> [String; 8] {
             count(guarantee.sessions)
         ),
         worst.map_or_else(String::new, |worst| {
-            format!("{}: {} of {}", worst.session, worst.broken, worst.of)
+            format!("{}: {} of {} reads", worst.session, worst.broken, worst.of)
         }),
         list(&guarantee.witnesses),
     ]
@@ -65,9 +70,25 @@ fn guarantee(guarantee: &GuaranteeFigures) -> [String; 8] {
 pub(super) fn lifecycle(figures: &Figures) -> Markup {
     let writes = &figures.lifecycle;
     let latencies = [
-        ("stable after", &writes.stable_latency_ms),
-        ("last seen after", &writes.lost_latency_ms),
+        (
+            "until no read missed a write any more",
+            &writes.stable_latency_ms,
+        ),
+        (
+            "until a write that vanished was last seen",
+            &writes.lost_latency_ms,
+        ),
         ("inconsistency window", &writes.window_ms),
+    ];
+    let fates = [
+        ("every read returned the write", writes.stable),
+        (
+            "some reads missed it, but the last one did not",
+            writes.stale,
+        ),
+        ("the last read of its key missed it", writes.lost),
+        ("its key was not read again", writes.never_read),
+        ("all writes", writes.writes),
     ];
     let latencies = latencies.into_iter();
     let latencies: Vec<_> = latencies
@@ -75,10 +96,8 @@ pub(super) fn lifecycle(figures: &Figures) -> Markup {
         .collect();
     html! {
         @if writes.writes > 0 {
+            (table(["what later reads showed", "acknowledged writes"], fates.map(|(fate, number)| [fate.to_owned(), count(number)])))
             p {
-                "Of " (count(writes.writes)) " acknowledged writes, " (count(writes.stable)) " were returned by every later read, "
-                (count(writes.stale)) " only after some read had missed them. " (count(writes.lost))
-                " were missing from the last read of their key. Never read: " (count(writes.never_read)) "."
                 @if let Some(lost) = writes.lost_updates.as_ref().filter(|lost| lost.count > 0) {
                     " " (count(lost.count)) " of " (count(lost.of)) " updates were lost to a concurrent update: "
                     (list(&writes.lost_update_witnesses)) "."
@@ -89,10 +108,9 @@ pub(super) fn lifecycle(figures: &Figures) -> Markup {
             @if !latencies.is_empty() {
                 (table(TIMES, latencies))
                 p.note {
-                    "“Stable after” is how long it took until all reads saw a completed write. The inconsistency window covers only \
-                     writes that at least one read missed."
-                    @if writes.lost > 0 { " Last seen after: how long a write was visible before it disappeared from reads. Other \
-                    replicas may still hold it." }
+                    "The times count from the moment at which a write completed. The inconsistency window is also the time until no read missed \
+                     a write any more, but it covers only the writes that at least one read missed."
+                    @if writes.lost > 0 { " A write has vanished if the last read of its key missed it. Other replicas may still hold it." }
                 }
             }
         }
@@ -106,31 +124,31 @@ pub(super) fn atomicity(figures: &Figures) -> Markup {
     html! {
         @if let Some(scores) = scores {
             p {
-                "Linearizable: " (count(scores.linearizable)) " of " (count(scores.keys + scores.unexplained + scores.with_siblings)) " keys"
+                (linked("Keys that were linearizable")) ": " (count(scores.linearizable)) " of " (count(scores.keys + scores.unexplained + scores.with_siblings)) "."
                 @if scores.with_siblings > 0 {
-                    "; " (count(scores.with_siblings)) " had siblings and cannot be judged"
+                    " " (linked("Keys that cannot be judged, because they had siblings")) ": " (count(scores.with_siblings)) "."
                 }
-                ". Keys for which every read returned one of the two latest values: " (count(scores.two_atomic)) " of " (count(scores.keys)) "."
+                " Keys for which every read returned one of the two latest values: " (count(scores.two_atomic)) " of " (count(scores.keys)) "."
             }
             (table(TIMES, atomicity_rows(scores)))
             p.note {
-                "Γ: how much each operation's time span must be widened to make the key's history linearizable. It is above 0 for "
+                "The table has three measures of how far keys were from linearizable. Γ (gamma) is how far the operations on a written value \
+                 must be stretched in time to make them linearizable. It is above 0 for "
                 (rate(&scores.positive)) @if !scores.positive.is_thin() { " of " (count(scores.positive.of)) } " values"
                 @if let Some(worst) = &scores.worst { ", and highest for the value " (worst) }
-                ". Δ: how long an older value was still returned after a newer one was read. k: every read of the key \
-                 returned one of its k \
-                 latest values."
+                ". Δ (delta) is how much earlier the reads of a key would have to start to make the key linearizable. A key's k says that \
+                 every read returned one of its k latest values, so k is 1 for a linearizable key."
                 @if figures.run.clock_error_ms > 0.0 {
                     " Γ and Δ up to " (milliseconds(figures.run.clock_error_ms)) " count as 0, because clients' clocks differ by that much."
                 }
                 @if scores.unexplained > 0 {
-                    " " (count(scores.unexplained)) " keys have no scores, because a read returned a value that no known write explains."
+                    " " (count(scores.unexplained)) " keys are not in the table, because a read returned a value that no known write explains."
                 }
                 @if scores.k_at_least > 0 { " k may be higher for " (count(scores.k_at_least)) " keys." }
                 @if scores.at_least > 0 {
                     " Γ may be higher for " (count(scores.at_least)) " values, because the checker stopped tracking them too early."
                 }
-                @if scores.late > 0 { " " (count(scores.late)) " reads of values dropped from memory are left out." }
+                @if scores.late > 0 { " " (count(scores.late)) " reads are left out, because they returned values that the checker no longer tracked." }
             }
         }
     }
@@ -139,8 +157,8 @@ pub(super) fn atomicity(figures: &Figures) -> Markup {
 /// The table rows for the distributions of Γ, Δ and k, as far as they are known.
 fn atomicity_rows(scores: &Atomicity) -> impl Iterator<Item = [String; 8]> {
     let times = [
-        ("Γ of values", &scores.gamma_ms),
-        ("Δ of keys", &scores.delta_ms),
+        ("Γ, of the values with Γ above 0", &scores.gamma_ms),
+        ("Δ, of each key", &scores.delta_ms),
     ];
     let times = times
         .into_iter()
@@ -149,7 +167,7 @@ fn atomicity_rows(scores: &Atomicity) -> impl Iterator<Item = [String; 8]> {
         let [mean, p50, p90, p99, p999, max] =
             [k.mean, k.p50, k.p90, k.p99, k.p999, k.max].map(number);
         [
-            "k of keys".to_owned(),
+            "k, of each key".to_owned(),
             count(k.count),
             mean,
             p50,
@@ -167,11 +185,11 @@ pub(super) fn divergence(figures: &Figures) -> Markup {
     let divergence = figures.divergence.known();
     let windows = [
         (
-            "two replicas each lack a write that the other has",
+            "time for which two replicas each lacked a write that the other had",
             divergence.and_then(|known| known.content_ms.as_ref()),
         ),
         (
-            "two replicas applied writes in opposite orders",
+            "time for which two replicas had writes in opposite orders",
             divergence.and_then(|known| known.order_ms.as_ref()),
         ),
     ];

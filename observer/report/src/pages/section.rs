@@ -1,9 +1,10 @@
-//! The sections of a run's report, in reading order.
+//! The bodies of most chapters of a run's report. `run/chapters.rs` gives them their titles and their order.
 
+use super::tables::{marked, table, wordy};
+use super::terms::linked;
 use super::{figure, plain};
 use crate::findings;
 use crate::plot::Plot;
-use crate::table::{marked, table, wordy};
 use maud::{Markup, html};
 use tidemark_core::event::Outcome;
 use tidemark_history::manifest::Manifest;
@@ -11,9 +12,9 @@ use tidemark_metrics::figures::{
     Figures, HintCounts, LatencyRow, MaybeMeasured, PhaseFigures, RepairPath, WHOLE, ZERO_AGE_MS,
 };
 use tidemark_metrics::metric::ReportSection;
-use tidemark_stats::rate::{DistributionSummary, FEW};
+use tidemark_stats::rate::{DistributionSummary, FEW, OneWayDelay};
 use tidemark_stats::words::{
-    count, kind, level, milliseconds, none, number, percent, rate, seconds, sentence, share,
+    self, count, kind, level, milliseconds, none, number, percent, rate, seconds, sentence, share,
     spread, spread_ms,
 };
 
@@ -48,20 +49,19 @@ pub(super) fn staleness(figures: &Figures, plots: &[Plot]) -> Markup {
     };
     html! {
         (marked(
-            ["phase", "stale", "reads", "staleness p50 / p99", "missed writes p50 / max", "siblings", "stale (single-value check)", "concurrent", "effective reads"],
+            [
+                "phase", "stale reads", "reads that could be stale", "t-staleness p50 / p99", "missed writes p50 / max", "reads with siblings",
+                "stale by the single-value check", "reads during a write", "effective sample size",
+            ],
             figures.spans().map(row),
         ))
-        (figure(plots, "staleness", "The share of stale reads over time. Faults are shaded; the band is the 95% interval."))
         p.note {
-            "A read is stale if its answer lacks a write that had completed before the read started. Reads of keys that have not \
-             been written yet are excluded. Staleness: time from the completion of the first missed write to the start of the read. \
-             Siblings: reads that returned several versions. Single-value check: a read passes if at least one of its siblings is recent \
-             enough. Concurrent: reads that overlapped a write of their key. Brackets: 95% intervals. Stale reads come in clusters, so "
-            i { "effective reads" } " is the effective sample size: the number of independent reads that would give equally precise \
-             results. The intervals in the plot also allow for this clustering."
+            "A read is stale if its answer lacks a write that had completed before the read started. In the highlighted phases, a fault \
+             was active. Stale reads come in clusters, and the confidence intervals in the table and in the plot allow for that."
         }
+        (figure(plots, "staleness", "The share of stale reads over time. Faults are shaded; the band is the 95% interval."))
         details {
-            summary { "how far reads were behind" }
+            summary { "How far the reads were behind" }
             (plain::table(figures, ReportSection::Freshness))
         }
     }
@@ -84,13 +84,10 @@ pub(super) fn service(figures: &Figures, plots: &[Plot]) -> Markup {
     };
     html! {
         (marked(
-            ["phase", "available", "operations", "failed", "unknown", "when", "operations hit", "messages hit"],
+            ["phase", "availability", "operations", "failed", "outcome unknown", "time in the run", "operations hit by a fault", "messages hit by a fault"],
             figures.spans().map(row),
         ))
-        p.note {
-            "Available: the share of operations that succeeded. Unknown: the client got no answer, so the operation may have taken \
-             effect. When: time since the start of the run, as in the plan. Hit: a network fault delayed, changed or lost a message."
-        }
+        p.note { "In the highlighted phases, a fault was active. Times count from the start of the run, as in the plan." }
         (figure(plots, "availability", "The share of reads and writes that succeeded, by phase."))
         (plain::table(figures, ReportSection::Service))
     }
@@ -102,28 +99,27 @@ pub(super) fn freshness(figures: &Figures, plots: &[Plot]) -> Markup {
     let arrivals = freshness.arrivals.known();
     let known = |ms: &MaybeMeasured<f64>| describe(&ms.map(|ms| milliseconds(*ms)));
     let zero = [
-        "at once".to_owned(),
+        "reads that see a write at once".to_owned(),
         rate(&freshness.at_zero),
         describe(&freshness.arrivals.map(|arrivals| rate(&arrivals.at_zero))),
     ];
     let rows = freshness.t_visibility.iter().map(|visibility| {
         [
-            format!("{} after", level(visibility.p)),
+            format!("wait until {} of reads see it", level(visibility.p)),
             known(&visibility.from_reads_ms),
             known(&visibility.from_arrivals_ms),
         ]
     });
     html! {
         (figure(plots, "freshness", "The share of fresh reads by the age of the newest complete write."))
-        (wordy(["fresh reads", "from reads", "from arrivals"], [zero].into_iter().chain(rows)))
+        (wordy(["", "estimate from reads", "estimate from arrivals"], [zero].into_iter().chain(rows)))
         p.note {
-            "The first row covers reads that start within "
-            (milliseconds(ZERO_AGE_MS)) " after a write completes. The other rows show how long it takes until 90%, 99% … of reads see a \
-            write (t-visibility). There are two estimates: “from reads” uses what reads returned, and “from arrivals” uses the time each \
-            write reached the replicas. The latter considers only the replicas that answered the next read."
+            "“At once” covers the reads that start within " (milliseconds(ZERO_AGE_MS)) " after a write completes. The waits are called "
+            (linked("t-visibility")) "."
             @if let Some(arrivals) = arrivals {
-                " Of " (count(arrivals.pairs)) " such writes, " (count(arrivals.never)) " reached none of these replicas directly. Later repairs do not count."
-                @if arrivals.unmatched > 0 { " " (count(arrivals.unmatched)) " more could not be matched to a read." }
+                " The estimate from arrivals follows " (count(arrivals.pairs)) " writes to the replicas that answered the next read. "
+                (count(arrivals.never)) " of these writes reached none of those replicas, or only through a later repair."
+                @if arrivals.unmatched > 0 { " " (count(arrivals.unmatched)) " more writes are left out, because it is not known when the next read reached its replicas." }
             }
         }
     }
@@ -142,12 +138,11 @@ pub(super) fn latency(figures: &Figures, plots: &[Plot]) -> Markup {
         (table(TIMES, rows(true).map(|row| latency_row(row, ""))))
         @if rows(false).next().is_some() {
             details {
-                summary { "by phase" }
+                summary { "Latency in each phase" }
                 (table(TIMES, rows(false).map(|row| latency_row(row, &format!(" · {}", row.phase)))))
             }
         }
-        p.note { "Latency counts from when the workload wanted the operation to start, so it includes waiting behind \
-        slow operations." }
+        p.note { "Latency counts from the moment at which an operation was due, so it includes any wait behind slow operations." }
     }
 }
 
@@ -214,29 +209,43 @@ pub(super) fn repairs(figures: &Figures) -> Markup {
     let lag_rows = lags.iter().map(|lag| {
         let reached = format!("{} of {}", count(lag.ms.count), count(lag.of));
         let [_, _, mean, p50, p90, p99, _, max] = spread_row(String::new(), &lag.ms);
-        [count(lag.replica), reached, mean, p50, p90, p99, max]
+        [
+            words::counted(lag.replica, "replicas"),
+            reached,
+            mean,
+            p50,
+            p90,
+            p99,
+            max,
+        ]
     });
     html! {
         @if let Some(repairs) = figures.repairs.known() {
-            (table(["repair", "repaired", "messages", "bytes"], repairs.paths.iter().map(path_row)))
+            (table(["mechanism", "copies brought up to date", "messages sent", "bytes sent"], repairs.paths.iter().map(path_row)))
             p.note {
-                "Repaired: how often the repair changed what a replica held. Anti-entropy compared " (count(repairs.compared)) " keys one by \
-                 one. Repair messages while all replicas were equal and no client was active: " (describe(&at_idle)) "."
+                (linked("Keys that anti-entropy compared one by one")) ": " (count(repairs.compared)) ". Repair messages that were sent while all \
+                 replicas were equal and no client was active, which should be none: " (describe(&at_idle)) "."
             }
             @if repairs.hints != HintCounts::default() { p { (sentence(&findings::hints(&repairs.hints, figures))) } }
         }
         @if !lags.is_empty() {
-            (table(["replica", "writes held", "mean", "p50", "p90", "p99", "max"], lag_rows))
-            p.note { "Replication lag: how long a completed write took to reach one replica, two replicas, and so on." }
+            (table(["time to reach", "writes that got so far", "mean", "p50", "p90", "p99", "max"], lag_rows))
+            p.note { "The times count from the moment at which a write completed. They are 0 for the replicas that already held the write by then." }
         }
     }
 }
 
 /// The table row of one repair mechanism: how often it repaired a replica, and its messages and bytes.
 fn path_row(path: &RepairPath) -> [String; 4] {
-    let name = path.name.clone();
+    let name = match path.name.as_str() {
+        "read" => "read repair",
+        "hint" => "hinted handoff",
+        "sweep" => "anti-entropy",
+        "pull" => "a starting node pulls its keys",
+        other => other,
+    };
     [
-        name,
+        name.to_owned(),
         count(path.mended),
         counted(&path.messages),
         counted(&path.bytes),
@@ -257,11 +266,11 @@ pub(super) fn sides(figures: &Figures) -> Markup {
     });
     html! {
         @if !figures.sides.is_empty() {
-            (table(["side", "available", "expected", "before detection", "after detection", "operations"], rows))
+            (table(["partition · nodes on this side", "availability", "expected availability", "before the split was noticed", "after it was noticed", "operations"], rows))
             p.note {
-                "Each row covers the operations of one side during the partition: those of its clients if the partition cuts clients off too, \
-                 and otherwise those sent to its nodes. Expected: the share of requests whose key has \
-                 enough replicas on this side. After detection: requests made after the contacted node had marked all nodes across the partition as down."
+                "Each row covers the operations that were sent to the nodes of one side. If the partition cuts off clients too, it covers the \
+                 operations of that side's clients. The expected availability is the share of requests whose key has enough replicas on \
+                 this side. A node has noticed the split once it believes all nodes on the other sides to be down."
             }
             @if let Some(after) = figures.convergence.known().and_then(|known| known.after_partition_s) {
                 p { "All keys whose replicas differed when the partition ended had converged " (seconds(after)) " later." }
@@ -274,14 +283,14 @@ pub(super) fn sides(figures: &Figures) -> Markup {
 pub(super) fn detection(figures: &Figures) -> Markup {
     let rows = figures.detection.known().map(|known| {
         let spreads = [
-            ("first node detects a crash", &known.first_ms),
-            ("each node detects a crash", &known.each_ms),
-            ("last node detects a crash", &known.all_ms),
+            ("until the first node notices a crash", &known.first_ms),
+            ("until a node notices it, over all nodes", &known.each_ms),
+            ("until the last node notices it", &known.all_ms),
             (
-                "first probe of a crashed node fails",
+                "until a ping of the crashed node first fails",
                 &known.first_failed_probe_ms,
             ),
-            ("duration of a false positive", &known.false_positive_ms),
+            ("length of a false alarm", &known.false_positive_ms),
         ];
         spreads.map(|(name, spread)| {
             spread
@@ -294,7 +303,7 @@ pub(super) fn detection(figures: &Figures) -> Markup {
             (table(TIMES, rows.into_iter().flatten()))
             p.note {
                 "Times are measured from the crash. Nodes that already believed the crashed node to be down are left out. A \
-                 running node counts as up even if it is cut off, so believing it to be down is a false positive."
+                 running node counts as up even if it is cut off, so believing it to be down is a false alarm."
             }
         }
     }
@@ -322,7 +331,11 @@ pub(super) fn faults(figures: &Figures) -> Markup {
         @if figures.faults.is_empty() {
             p { "The plan has no faults." }
         } @else {
-            (wordy(["fault", "kind", "affects", "when", "messages hit", "operations hit", "machine changes"], rows))
+            (wordy(["fault", "kind", "affects", "time in the run", "messages hit by the fault", "operations hit by the fault", "changes to nodes"], rows))
+            p.note {
+                "A change to a node is a crash, a restart, a pause or the like, or a node's switch to a new list of members. For a fault that \
+                 changes nodes, the messages and operations that it hit are not counted."
+            }
         }
     }
 }
@@ -332,13 +345,24 @@ pub(super) fn legs(figures: &Figures) -> Markup {
     html! {
         @match &figures.legs {
             MaybeMeasured::Known(legs) => {
-                (table(TIMES, legs.iter().map(|leg| spread_row(format!("{} · {}", leg.name, leg.method), &leg.ms))))
-                p.note { "One-way delays between nodes. W: write to a replica; A: its acknowledgement; R: read from a \
-                replica; S: its answer." }
+                (table(TIMES, legs.iter().map(|leg| spread_row(leg_name(leg), &leg.ms))))
+                p.note { "Each time is one way, from one node to another. In brackets are the letter that predictions use for the delay, and the name of the message." }
             }
             MaybeMeasured::Missing(reason) => p.muted { "Not known: " (reason) "." },
         }
     }
+}
+
+/// Names a one-way delay, such as "write to a replica (W, Store)".
+fn leg_name(leg: &OneWayDelay) -> String {
+    let words = match leg.name.as_str() {
+        "W" => "write to a replica",
+        "A" => "acknowledgement of a write",
+        "R" => "read request to a replica",
+        "S" => "answer to a read",
+        _ => "message",
+    };
+    format!("{words} ({}, {})", leg.name, leg.method)
 }
 
 /// The section on limitations: what the figures leave out, and how precise they are.
@@ -356,11 +380,11 @@ pub(super) fn limits(figures: &Figures) -> Markup {
                 li { "Cannot tell which messages the faults affected: " (reason) "." }
             }
             @if run.clock_error_ms > 0.0 {
-                li { "The clocks of two clients differ by up to " (milliseconds(run.clock_error_ms)) ", so ages are no more precise than that." }
+                li { "The clocks of two clients differ by up to " (milliseconds(run.clock_error_ms)) ", so the ages of writes are no more precise than that." }
             }
             li { "With fewer than " (FEW) " observations, counts are shown instead of percentages." }
         }
-        p.muted { "The history has " (count(run.events)) " events and " (count(run.operations)) " operations, including preload." }
+        p.muted { "The history has " (count(run.events)) " events and " (count(run.operations)) " operations, including the writes that created the keys before the load began." }
     }
 }
 
@@ -405,9 +429,9 @@ pub(super) const TIMES: [&str; 8] = ["", "count", "mean", "p50", "p90", "p99", "
 
 fn outcome(outcome: Outcome) -> &'static str {
     match outcome {
-        Outcome::Ok => "ok",
-        Outcome::Failed => "failed",
-        Outcome::Unknown => "unknown",
+        Outcome::Ok => "that succeeded",
+        Outcome::Failed => "that failed",
+        Outcome::Unknown => "with an unknown outcome",
     }
 }
 

@@ -1,5 +1,6 @@
 //! The figures of each site, and how long writes took to become visible in other sites.
 
+use super::terms::with_linked_heads;
 use crate::table::{Table, table};
 use maud::{Markup, html};
 use tidemark_metrics::figure::{DURING, IN};
@@ -14,12 +15,12 @@ pub(super) fn section(figures: &Figures) -> Markup {
     let faults = figures.phases.iter().filter(|phase| phase.fault);
     html! {
         @if !sites.is_empty() {
-            (of_phase(figures, &sites, None))
+            (with_linked_heads(&of_phase(figures, &sites, None)))
             @for phase in faults.take(MAX_PHASES) {
-                h3 { "During “" (phase.name) "”" }
-                (of_phase(figures, &sites, Some(&phase.name)))
+                h4 { "During “" (phase.name) "”" }
+                (with_linked_heads(&of_phase(figures, &sites, Some(&phase.name))))
             }
-            p.note { "An operation belongs to the site of its client, whichever node it asked. Latencies are of successful operations." }
+            p.note { "An operation belongs to the site of its client, whichever node it asked. The last two columns are the latencies of the reads and the writes that succeeded." }
             @if let Some(sentence) = remote(figures) {
                 p { (sentence) }
                 p.note {
@@ -88,11 +89,11 @@ pub(crate) fn remote(figures: &Figures) -> Option<String> {
 
 const HEADS: [&str; 6] = [
     "clients in",
-    "available",
+    "availability",
     "reads",
-    "stale",
-    "get p50 / p99",
-    "put p50 / p99",
+    "stale reads",
+    "read p50 / p99",
+    "write p50 / p99",
 ];
 /// How many phases get a table of their own. `summary.csv` has all phases.
 const MAX_PHASES: usize = 6;

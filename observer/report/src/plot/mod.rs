@@ -12,6 +12,7 @@ mod freshness;
 mod grid;
 mod latency;
 mod overlay;
+mod overview;
 mod paint;
 mod pdf;
 mod requests;
@@ -30,6 +31,7 @@ use overlay::family::Group;
 use sheet::{Drawing, NARROW, SIZE};
 use tidemark_metrics::figures::Figures;
 use tidemark_metrics::ring::RingFigures;
+use tidemark_metrics::timeline::Timeline;
 use tidemark_sweep::SweepFigures;
 use tidemark_sweep::choice::ChoiceTable;
 use tidemark_sweep::overlay::{PredictionOverlay, groups};
@@ -120,6 +122,17 @@ impl Plot {
 #[must_use]
 pub fn render(figures: &Figures) -> Vec<Plot> {
     draw_applicable(KINDS, figures)
+}
+
+/// Draws the plot that opens a run's report. It is not among those of [`render`], so that no run spends time on a PNG file of it. `None`
+/// if the run has too little to show.
+pub(crate) fn render_overview(figures: &Figures, counts: &Timeline) -> Option<Plot> {
+    let overview = overview::Overview::of(figures, counts)?;
+    Some(Plot {
+        narrow: Some(overview.draw(overview::NARROW_WIDTH)),
+        caption: "Stale reads, availability and the load over time. Faults are shaded.".to_owned(),
+        ..Plot::new("over-time", overview.draw(overview::WIDTH))
+    })
 }
 
 /// The file of a run that [`render_clock_distance`] draws.

@@ -1,0 +1,145 @@
+//! The first screen of the report of a run or a measurement, which must make sense without the rest of the page.
+//!
+//! The Python package shows everything from `<header>` to the first `</section>` in notebooks, except for `<figure>` elements.
+
+use super::RunDetails;
+use crate::findings;
+use crate::main_figures::{MainFigure, main_figures};
+use crate::overview::RunOverview;
+use crate::pages::figure;
+use crate::pages::terms::{linked, with_linked_heads};
+use crate::plot::render_overview;
+use crate::replicas::MeasuredServers;
+use maud::{Markup, html};
+use tidemark_metrics::figures::Figures;
+use tidemark_metrics::oracle;
+use tidemark_stats::words::milliseconds;
+use tidemark_verdict::Verdict;
+
+/// The question, the set-up, whatever is wrong, and the main figures beside a plot over time.
+pub(super) fn of_run(overview: RunOverview<'_>, details: RunDetails<'_>) -> Markup {
+    let figures = overview.figures;
+    let plan = &figures.run.plan;
+    let facts = findings::facts(figures, overview.manifest);
+    let rows = main_figures(figures);
+    let notes = findings::notes(figures);
+    html! {
+        header {
+            @if overview.question.is_empty() {
+                h1 { (plan) }
+                p.muted { (linked(&facts)) }
+            } @else {
+                h1 { (overview.question) }
+                p.muted { (plan) " · " (linked(&facts)) }
+            }
+        }
+        section.verdict {
+            // A measurement does not choose its store, so its plan says nothing true about that store.
+            @match details.servers {
+                Some(servers) => (load(servers)),
+                None => (overview.setup),
+            }
+            div.problems {
+                (overview.verdict.opening())
+                @for warning in findings::warnings(figures) { p.incident { (warning) } }
+                (unconfirmed_predictions(figures))
+            }
+            @if let Some(servers) = details.servers { (lag(servers)) }
+            @if !rows.is_empty() {
+                div.results {
+                    (table_of_figures(&rows))
+                    (plot_over_time(figures, details))
+                }
+            }
+            @for note in notes.iter().chain(overview.notes) { p.note { (note) } }
+            p.note.legend {
+                "Square brackets hold a " (linked("95% confidence interval")) ". A term with a dotted line links to its definition."
+            }
+        }
+    }
+}
+
+/// The question and the answer of a read-only measurement, which has no figures but the lag.
+pub(super) fn of_lag(question: &str, verdict: &Verdict, servers: &MeasuredServers) -> Markup {
+    html! {
+        header {
+            h1 { (question) }
+            p.muted { "measure · read-only: nothing was written to the store" }
+        }
+        section.verdict {
+            (load(servers))
+            div.problems { (verdict.opening()) }
+            (lag(servers))
+        }
+    }
+}
+
+/// The main figures in three columns: the name, the value and what it counts.
+fn table_of_figures(rows: &[MainFigure]) -> Markup {
+    html! {
+        table.figures aria-label="The main figures" {
+            @for row in rows {
+                tr.alarming[row.is_alarming] {
+                    th scope="row" { (linked(row.topic.label())) }
+                    td.value { (row.value) }
+                    td { @for line in &row.details { div { (linked(line)) } } }
+                }
+            }
+        }
+    }
+}
+
+fn plot_over_time(figures: &Figures, details: RunDetails<'_>) -> Markup {
+    let Some(plot) = render_overview(figures, details.counts) else {
+        return html! { figure { p.note { "The run had too few operations, or was too short, for a plot over time." } } };
+    };
+    figure(std::slice::from_ref(&plot), &plot.name, plot.caption())
+}
+
+/// Points to the predictions of theory that the run did not confirm. No claim covers them, so nothing else on the first screen would.
+fn unconfirmed_predictions(figures: &Figures) -> Markup {
+    let predictions = || figures.oracles.iter().filter(|result| !result.oracle.goal);
+    let count = |verdict| {
+        let matching = predictions().filter(|result| result.verdict == verdict);
+        matching.count()
+    };
+    let outcomes = [
+        (oracle::Verdict::Fails, "did not hold"),
+        (oracle::Verdict::Unknown, "could not be decided"),
+    ];
+    html! {
+        @for (verdict, outcome) in outcomes {
+            @if count(verdict) > 0 {
+                p.claim.open {
+                    a href="#theory" { "Predictions of theory" } " that " (outcome) ": " (count(verdict)) " of " (predictions().count()) "."
+                }
+            }
+        }
+    }
+}
+
+/// What a measurement did to its servers, in place of a plan's set-up.
+fn load(servers: &MeasuredServers) -> Markup {
+    html! { dl.setup.single { div { dt { "load" } dd { (servers.load()) } } } }
+}
+
+/// The answer of a measurement: how long to wait after a write, and the lag of each replica.
+fn lag(servers: &MeasuredServers) -> Markup {
+    html! {
+        div #replicas {
+            @for (place, sentence) in servers.verdict().iter().enumerate() { p.first[place == 0] { (sentence) } }
+            @for failure in servers.failures() { p.incident { (failure) } }
+            (with_linked_heads(&servers.table()))
+            p.note {
+                "Lag is the " (servers.meaning()) "."
+                @if let Some(name) = &servers.own_figure { " The store's own figure is " (name) "." }
+            }
+            @for remark in servers.remarks() { p.note { (remark) } }
+            @if servers.poll_ms.is_none() {
+                p.note {
+                    "All figures below come from probes. A probe writes a new key, and reads it again at most " (milliseconds(servers.ages_ms)) " later."
+                }
+            }
+        }
+    }
+}
