@@ -124,6 +124,24 @@ class Package(unittest.TestCase):
         with self.assertRaisesRegex(tidemark.FileError, "keep=True"):
             sweep.table("ops")
 
+    def test_a_result_shows_the_opening_of_its_report(self):
+        run = simulate()
+        shown = run._repr_html_()
+        for part in ("N = 3", "<table", "<abbr title=", "<img"):
+            self.assertIn(part, shown)
+        for part in ("<svg", "href=", "class=", "Why reads were stale"):
+            self.assertNotIn(part, shown)
+        self.assertRegex(str(run), r"\n  store +5 nodes, strict quorum, N = 3")
+        self.assertRegex(str(run), r"\n  availability +[\d.]+% +[\d,]+ of ")
+
+        # Earlier releases wrote only paragraphs.
+        run.report.write_text(
+            '<header><h1>old</h1><p class="muted">seed 7</p></header><section>'
+            "<p>1 &lt; 2</p></section><section><p>Later.</p></section>"
+        )
+        self.assertEqual(str(run), "old\nseed 7\n1 < 2")
+        self.assertIn(">1 &lt; 2</p>", run._repr_html_())
+
     def test_a_result_opens_again_and_has_plots(self):
         first, second = simulate(), simulate(seeds=2)
         self.assertEqual(tidemark.open(first.path).path, first.path)

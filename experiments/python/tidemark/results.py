@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
 from . import axes, plots, tables
+from ._opening import Opening, opening_of
 from .errors import FileError, UsageError
 from .plots import Plot
 
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class Result:
-    """A run or a sweep. A notebook shows its findings and its main plot.
+    """A run or a sweep. A notebook shows the opening of its report and its main plot.
 
     In the frames of a sweep, each axis is a column after `cell`.
     """
@@ -221,32 +222,22 @@ class Result:
         return f"<tidemark.Result: {kind} of {self.name}, {self.path.name}>"
 
     def __str__(self) -> str:
-        """The findings with which the report begins."""
-        facts, findings = self._opening()
-        return "\n".join([f"{self.name} · {facts}", *findings])
+        """The opening of the report: the question, the set-up and the main figures."""
+        return self._opening().text
 
     def _repr_html_(self) -> str:
-        facts, findings = self._opening()
-        parts = [f"<p><b>{html.escape(self.name)}</b> · {html.escape(facts)}</p>"]
-        if findings:
-            parts.append(f"<p>{'<br>'.join(map(html.escape, findings))}</p>")
+        parts = [self._opening().html]
         if doubts := self._doubts():
             parts.append(f"<p><b>{html.escape(doubts)}</b></p>")
         if name := self._main_plot():
             parts.append(plots.image(self.plots[name], name))
         return f"<div>{''.join(parts)}</div>"
 
-    def _opening(self) -> tuple[str, list[str]]:
-        """The report's line of facts, and its findings."""
+    def _opening(self) -> Opening:
         if not self.report.exists():
-            return f"{self.path.name} · no report was kept", []
-        page = self.report.read_text(encoding="utf-8")
-        opening = page.partition("<header>")[2].partition("</section>")[0]
-        facts, *findings = [
-            html.unescape(re.sub(r"<[^>]*>", "", text))
-            for text in re.findall(r"<p\b[^>]*>(.*?)</p>", opening, re.DOTALL)
-        ] or [""]
-        return facts, findings
+            text = f"{self.name} · {self.path.name} · no report was kept"
+            return Opening(f"<p>{html.escape(text)}</p>", text)
+        return opening_of(self.report.read_text(encoding="utf-8"))
 
     def _main_plot(self) -> str | None:
         names = [path.stem for path in sorted(self.path.glob("plots/*.svg"))]
