@@ -138,7 +138,8 @@ def _aligned(rows: list[list[str]]) -> str:
     return "".join(f"  {line}\n" for line in padded)
 
 
-_HIDDEN = ("figure", "svg", "script", "style")
+# Plots are added as images, and the small print is about using the report's links.
+_HIDDEN = ("figure", "small", "svg", "script", "style")
 _WITHOUT_END_TAG = ("br", "wbr", "hr", "img", "col", "input")
 _BLOCKS = ("h1", "h2", "h3", "p", "div", "pre", "li")
 _CELL = "text-align: left; vertical-align: top; padding: 0.15em 1em 0.15em 0"

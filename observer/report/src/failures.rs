@@ -1,15 +1,11 @@
 //! Says why operations did not succeed, for a run and for a sweep.
 
-use crate::main_figures::failure_cause;
-use crate::pages::tables::wordy;
-use maud::{Markup, html};
 use std::cmp::Reverse;
-use tidemark_history::manifest::Manifest;
 use tidemark_metrics::cause::{FailureCause, FailureReason};
 use tidemark_metrics::figure::FigureDefinition;
 use tidemark_metrics::figures::Figures;
 use tidemark_stats::rate::FEW;
-use tidemark_stats::words::{count, counted, none, percent};
+use tidemark_stats::words::{count, counted, percent};
 use tidemark_sweep::RunsByCell;
 
 /// A sentence on why operations failed in all runs of a sweep. `None` if every operation succeeded.
@@ -37,45 +33,6 @@ pub(crate) fn timed_by_nodes(figures: &Figures) -> Option<String> {
     Some(format!(
         "For {operations}, the time and the outcome are the node's: the client may have waited longer, or got no answer."
     ))
-}
-
-/// The report section with a table of why operations failed. Empty if every operation succeeded.
-pub(crate) fn section(figures: &Figures, manifest: &Manifest) -> Markup {
-    let rows = figures.failures.as_deref().unwrap_or_default();
-    let total: u64 = rows.iter().map(|row| row.operations).sum();
-    let cells = rows.iter().map(|row| {
-        let examples: Vec<_> = row
-            .examples
-            .iter()
-            .take(2)
-            .map(ToString::to_string)
-            .collect();
-        let because = if row.reason.is_likely {
-            "probably because"
-        } else {
-            "because"
-        };
-        [
-            format!("{because} {}", failure_cause(row.reason.cause)),
-            row.reason.fault.clone().unwrap_or_else(none),
-            percent(row.operations as f64 / total as f64),
-            count(row.operations),
-            examples.join(", "),
-        ]
-    });
-    html! {
-        @if let Some(example) = rows.first().and_then(|row| row.examples.first()) {
-            (wordy(["cause", "fault to blame", "share of failures", "operations", "examples"], cells))
-            p.note {
-                "If a client retried an operation, the cause is that of its last attempt. A paused node counts as down."
-                @if rows.iter().any(|row| row.reason.is_likely) {
-                    " “Probably” means that the operation's own messages show no cause, but that a fault affected its nodes at that time."
-                }
-            }
-            p { "This command tells the story of the first example:" }
-            pre { code { (manifest.why(*example)) } }
-        }
-    }
 }
 
 /// Names the most frequent causes of failures, given as (number of operations, cause). `scope` is text such as " in all runs".

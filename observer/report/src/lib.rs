@@ -24,6 +24,7 @@ pub mod showdown;
 pub mod style;
 pub mod summary;
 pub mod table;
+mod terms;
 #[cfg(test)]
 mod testing;
 pub mod timeline;

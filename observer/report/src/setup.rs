@@ -1,7 +1,7 @@
 //! What was run: the store, the load, the network and the faults, as labelled lines for the terminal and for a page.
 
-use crate::pages::terms::linked;
 use crate::style::{ColourMode, DIM, hanging};
+use crate::terms::linked;
 use maud::{Markup, Render, html};
 use tidemark_metrics::figures::Figures;
 use tidemark_stats::words::seconds;

@@ -37,7 +37,9 @@ fn table_of_causes(causes: &Causes) -> Markup {
     let cures = (!causes.is_likely).then_some("repaired by");
     let heads = ["cause", "fault to blame", "share of stale reads", "reads"].into_iter();
     let heads = heads.chain(cures).chain(["examples"]);
-    let rows = causes.rows.iter().map(|row| cells(row, causes));
+    let mut most_frequent_first: Vec<_> = causes.rows.iter().collect();
+    most_frequent_first.sort_by_key(|row| std::cmp::Reverse(row.reads));
+    let rows = most_frequent_first.iter().map(|row| cells(row, causes));
     html! {
         (wordy(heads, rows))
         p.note {

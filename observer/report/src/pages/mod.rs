@@ -6,6 +6,7 @@ pub mod counterexample;
 mod diagram;
 pub mod exchange;
 mod explore;
+mod failures;
 mod members;
 pub(crate) mod nodes;
 mod oracles;
@@ -19,8 +20,7 @@ mod showdown;
 pub(crate) mod sites;
 mod stale_diagram;
 mod sweep;
-pub(crate) mod tables;
-pub(crate) mod terms;
+mod tables;
 
 pub use run::{RunDetails, page, read_only_page};
 pub use showdown::{LinkTargets, showdown_markdown, showdown_page};
@@ -29,6 +29,7 @@ pub use sweep::{sweep_markdown, sweep_page};
 pub(crate) use overlay::text as overlay_text;
 
 use crate::plot::Plot;
+use crate::terms;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 /// Renders a list of links and then the chapters, skipping empty ones. The chapter titled `first_folded` and all later ones start folded.

@@ -1,7 +1,7 @@
 //! What a run saw of each node of another store from outside: how many requests it was sent, and how many it answered.
 
-use super::terms::with_linked_heads;
 use crate::table::{Table, table};
+use crate::terms::with_linked_heads;
 use maud::{Markup, html};
 use tidemark_metrics::figures::{Figures, NodeRequests};
 use tidemark_stats::words::count;

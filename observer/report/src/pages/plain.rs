@@ -1,7 +1,7 @@
 //! Tables for the figures that need no layout of their own in a run's report.
 
 use super::tables::{self, wordy};
-use super::terms::linked;
+use crate::terms::linked;
 use maud::{Markup, html};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::figure::{FigureDefinition, Unit, own};

@@ -3,7 +3,7 @@
 use super::plain;
 use super::section::{TIMES, spread_row};
 use super::tables::{table, wordy};
-use super::terms::linked;
+use crate::terms::linked;
 use maud::{Markup, html};
 use tidemark_metrics::figures::{Atomicity, Figures, GuaranteeFigures, MaybeMeasured};
 use tidemark_metrics::metric::ReportSection;

@@ -226,7 +226,7 @@ mod tests {
     #[test]
     fn the_name_of_each_main_figure_is_a_term() {
         for row in crate::main_figures::main_figures(&sample::figures()) {
-            let label = crate::pages::terms::linked(row.topic.label()).0;
+            let label = crate::terms::linked(row.topic.label()).0;
             assert!(label.contains("class=\"term\""), "{label}");
         }
     }

@@ -1,10 +1,10 @@
 //! The bodies of most chapters of a run's report. `run/chapters.rs` gives them their titles and their order.
 
 use super::tables::{marked, table, wordy};
-use super::terms::linked;
 use super::{figure, plain};
 use crate::findings;
 use crate::plot::Plot;
+use crate::terms::linked;
 use maud::{Markup, html};
 use tidemark_core::event::Outcome;
 use tidemark_history::manifest::Manifest;

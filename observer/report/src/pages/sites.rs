@@ -1,7 +1,7 @@
 //! The figures of each site, and how long writes took to become visible in other sites.
 
-use super::terms::with_linked_heads;
 use crate::table::{Table, table};
+use crate::terms::with_linked_heads;
 use maud::{Markup, html};
 use tidemark_metrics::figure::{DURING, IN};
 use tidemark_metrics::figures::{Figures, Value};

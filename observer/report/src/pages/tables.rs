@@ -1,6 +1,6 @@
 //! The tables of a run's chapters. Their column heads link to the definitions of their terms.
 
-use super::terms::with_linked_heads;
+use crate::terms::with_linked_heads;
 use maud::{Markup, html};
 
 /// A table of numbers, whose cells do not wrap.
@@ -20,7 +20,7 @@ pub(super) fn marked<S: Into<String>>(
 }
 
 /// A table whose cells may wrap.
-pub(crate) fn wordy<S: Into<String>>(
+pub(super) fn wordy<S: Into<String>>(
     heads: impl IntoIterator<Item = S>,
     rows: impl IntoIterator<Item: IntoIterator<Item = String>>,
 ) -> Markup {

@@ -1,11 +1,10 @@
 //! The chapters below the first screen of a run's report: which there are, what each tells, and which start folded.
 
 use super::RunDetails;
-use crate::failures;
 use crate::overview::RunOverview;
 use crate::pages::counterexample::Counterexample;
 use crate::pages::{
-    causes, explore, figure, members, nodes, oracles, plain, reads, section, sites,
+    causes, explore, failures, figure, members, nodes, oracles, plain, reads, section, sites,
 };
 use maud::{Markup, html};
 use tidemark_metrics::figures::Figures;

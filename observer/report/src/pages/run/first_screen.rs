@@ -1,15 +1,15 @@
 //! The first screen of the report of a run or a measurement, which must make sense without the rest of the page.
 //!
-//! The Python package shows everything from `<header>` to the first `</section>` in notebooks, except for `<figure>` elements.
+//! The Python package shows everything from `<header>` to the first `</section>` in notebooks, except for `<figure>` and `<small>`.
 
 use super::RunDetails;
 use crate::findings;
 use crate::main_figures::{MainFigure, main_figures};
 use crate::overview::RunOverview;
 use crate::pages::figure;
-use crate::pages::terms::{linked, with_linked_heads};
 use crate::plot::render_overview;
 use crate::replicas::MeasuredServers;
+use crate::terms::{linked, with_linked_heads};
 use maud::{Markup, html};
 use tidemark_metrics::figures::Figures;
 use tidemark_metrics::oracle;
@@ -53,7 +53,8 @@ pub(super) fn of_run(overview: RunOverview<'_>, details: RunDetails<'_>) -> Mark
             }
             @for note in notes.iter().chain(overview.notes) { p.note { (note) } }
             p.note.legend {
-                "Square brackets hold a " (linked("95% confidence interval")) ". A term with a dotted line links to its definition."
+                "Square brackets hold a " (linked("95% confidence interval")) "."
+                small { " A term with a dotted line links to its definition." }
             }
         }
     }

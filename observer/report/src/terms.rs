@@ -49,7 +49,7 @@ pub(crate) fn with_linked_heads(table: &Table) -> Markup {
 }
 
 /// The folded chapter that defines the terms to which `body` links. Empty if it links to none.
-pub(super) fn definitions(body: &Markup) -> Markup {
+pub(crate) fn definitions(body: &Markup) -> Markup {
     let links = body.0.split("<a class=\"term\" href=\"#").skip(1);
     let anchors: Vec<_> = links.filter_map(|link| link.split('"').next()).collect();
     let is_linked = |term: &&Term| anchors.contains(&term.anchor().as_str());
