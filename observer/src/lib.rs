@@ -52,9 +52,10 @@ pub mod oracle {
 pub mod sweep {
     pub use tidemark_metrics::estimate::Estimate;
     pub use tidemark_metrics::figure::{Aggregation as OverSeeds, Unit, Visibility as Shown};
+    pub use tidemark_sweep::compat::verdict;
     pub use tidemark_sweep::{
         Axis, Cell, Difference, FreshnessCost as Price, MARGIN, RunSummary as Sample,
-        RunsByCell as Samples, SweepFacts, SweepFigures, parity, verdict,
+        RunsByCell as Samples, SweepFacts, SweepFigures, parity,
     };
 
     /// The figures of a sweep as rows of its CSV files.

@@ -17,7 +17,8 @@ use tidemark_plan::{Sweep, UnresolvedPlan, load};
 use tidemark_results::record::RunFolder;
 use tidemark_results::record::sweep::{SweepFolder, SweepManifest};
 use tidemark_runner::sweep::execute;
-use tidemark_sweep::{RunsByCell, SweepFigures, verdict};
+use tidemark_sweep::compat::verdict;
+use tidemark_sweep::{RunsByCell, SweepFigures};
 
 /// The sweep of a plan that extends the quickstart.
 fn read(vary: &str, sets: &[&str]) -> anyhow::Result<Sweep> {

@@ -108,7 +108,7 @@ impl<'a> ChoiceTable<'a> {
     }
 
     /// The opening sentences of a report: which choices meet the goals, and which of them is the best by latency and by bytes.
-    /// Without goals, they say how far apart the choices are.
+    /// Without goals, they name the best of all choices.
     #[must_use]
     pub fn headline(&self) -> Vec<String> {
         match self.standings() {

@@ -1,4 +1,9 @@
-//! Released methods of types that the crate `tidemark-observer` shares with the working code. Only their own crate can define them.
+//! Released functions that need this crate's private parts, and released methods of types that the crate `tidemark-observer` shares with
+//! the working code.
+
+mod verdict;
+
+pub use verdict::verdict;
 
 use crate::RunSummary;
 use crate::overlay::{OperationLatencies, OverlaySeries};

@@ -11,13 +11,13 @@
 //! that two cells share make their difference more precise, because the effects of the seed itself cancel out.
 
 pub mod choice;
-mod compat;
+pub mod compat;
 mod contrast;
 mod course;
 mod cumulative;
+pub mod effects;
 mod finding;
 pub mod goal;
-mod headline;
 mod leading;
 mod oracles;
 mod over_seeds;
@@ -29,10 +29,10 @@ mod pool;
 pub mod precision;
 mod price;
 mod relabel;
+mod remarks;
 pub mod rows;
 mod sample;
 mod steps;
-mod verdict;
 pub mod words;
 mod zeros;
 
@@ -40,11 +40,9 @@ pub use over_seeds::estimate;
 pub use parity::parity;
 pub use price::FreshnessCost;
 pub use sample::RunSummary;
-pub use verdict::verdict;
 
 pub use cumulative::cumulative;
-pub use headline::headline;
-pub use verdict::summaries;
+pub use remarks::{gaps, goal_tally};
 pub use zeros::with_zeros;
 
 use crate::overlay::{PREDICT, PredictionOverlay};

@@ -1,6 +1,6 @@
 //! Formats the figures of a sweep for people, in the same way for reports and the terminal.
 
-use super::{Difference, SweepFigures};
+use super::{Axis, Difference, SweepFacts, SweepFigures};
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::{Aggregation, ComparisonStyle, DURING, FigureDefinition, Unit};
 use tidemark_metrics::oracle::{Oracle, OracleResult, Verdict};
@@ -144,31 +144,36 @@ pub fn facts(figures: &SweepFigures, started_utc: &str) -> String {
     )
 }
 
-/// Like [`facts`], for a sweep in which each cell has as many seeds as it needs.
-#[must_use]
-pub fn adaptive_facts(figures: &SweepFigures, started_utc: &str) -> String {
-    let runs = || figures.runs.iter().copied();
-    let seeds = match (runs().min().unwrap_or(0), runs().max().unwrap_or(0)) {
-        (least, most) if least == most => counted(most, "seeds"),
-        (least, most) => format!("{} to {} seeds", count(least), count(most)),
-    };
-    let runs = counted(runs().sum(), "runs");
-    identified(figures, &format!("{seeds} · {runs}"), started_utc)
-}
-
 fn identified(figures: &SweepFigures, runs: &str, started_utc: &str) -> String {
     let facts = &figures.facts;
-    let backend = match facts.backend.as_str() {
-        "real" => "real processes",
-        "namespaces" => "real servers in namespaces",
-        "sim" => "simulated",
-        other => other,
-    };
+    let backend = backend(facts);
     let cells = match facts.cells.len() {
         0 | 1 => String::new(),
         cells => format!("{cells} cells · "),
     };
     format!("{backend} · {cells}{runs} · {started_utc}")
+}
+
+/// The back-end in words, such as "simulated".
+#[must_use]
+pub fn backend(facts: &SweepFacts) -> &str {
+    match facts.backend.as_str() {
+        "real" => "real processes",
+        "namespaces" => "real servers in namespaces",
+        "sim" => "simulated",
+        other => other,
+    }
+}
+
+/// The name of a case. A bare number gets the name of its axis in front, because it says nothing by itself.
+#[must_use]
+pub fn case_name(axis: &Axis, case: usize) -> String {
+    let name = &axis.cases[case];
+    if name.starts_with(char::is_numeric) && !name.contains(' ') {
+        format!("{} = {name}", axis.name)
+    } else {
+        name.clone()
+    }
 }
 
 /// The name of a cell, with the number of its seeds if cells have different numbers.
@@ -408,7 +413,8 @@ pub(crate) fn about(found: &Difference) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{RunSummary, sweeps, verdict};
+    use crate::effects::{EffectTable, Entry, main_figures};
+    use crate::{RunSummary, sweeps};
     use std::collections::BTreeMap;
 
     const CONVERGED: &str = "converged_after_partition_s";
@@ -447,11 +453,10 @@ mod tests {
         );
         assert_eq!(runs(&figures, &[CONVERGED]), "2 to 3 of 3 runs");
         assert_eq!(runs(&figures, &["phi"]), "3 seeds from 1 to 3");
-        let sentence = verdict(&figures)[0].replace(SPACE, " ");
-        assert!(
-            sentence.contains("from 3 s to 5.5 s (2 of 3 runs)"),
-            "{sentence}"
-        );
+        let table = EffectTable::new(&figures, &main_figures(&figures));
+        let texts: String = table.entries().map(Entry::text).collect();
+        let texts = texts.replace(SPACE, " ");
+        assert!(texts.contains("5.5 s (2 of 3 runs)"), "{texts}");
     }
 
     /// If this fails, a percentile of three values looks precise, or the ends of 12 s are in milliseconds.
@@ -476,6 +481,5 @@ mod tests {
         let figures = SweepFigures::new(sweeps::facts(), &samples);
         assert_eq!(cell(&figures, 2), "clustered · no fault (2 seeds)");
         assert!(facts(&figures, "").contains("only 11 of 12 runs"));
-        assert!(adaptive_facts(&figures, "").contains("2 to 3 seeds · 11 runs"));
     }
 }

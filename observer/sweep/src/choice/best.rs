@@ -6,9 +6,9 @@ use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::FigureDefinition;
 
 /// The choice with the lowest value of a figure.
-pub(super) struct BestChoice<'a> {
-    pub(super) choice: usize,
-    pub(super) found: &'a Estimate,
+struct BestChoice<'a> {
+    choice: usize,
+    found: &'a Estimate,
     /// The other choices that the runs do not show to be worse.
     rivals: Vec<usize>,
 }
@@ -54,7 +54,7 @@ impl<'a> ChoiceTable<'a> {
     }
 
     /// The choice in `among` with the lowest value of `metric`. `None` if any of them has no value, since that one might be the best.
-    pub(super) fn best(&self, among: &[usize], metric: &str) -> Option<BestChoice<'a>> {
+    fn best(&self, among: &[usize], metric: &str) -> Option<BestChoice<'a>> {
         let of = |choice: &usize| {
             Some((
                 *choice,
@@ -86,7 +86,7 @@ impl<'a> ChoiceTable<'a> {
     }
 
     /// A clause such as "; its lead over “x” may be chance". Empty if the best choice is clearly ahead.
-    pub(super) fn doubt(&self, best: &BestChoice<'_>) -> String {
+    fn doubt(&self, best: &BestChoice<'_>) -> String {
         match best.rivals.len() {
             0 => String::new(),
             1..=MAX_RIVALS => format!(

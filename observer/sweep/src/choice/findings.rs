@@ -1,81 +1,34 @@
 //! Sentences on what each choice costs and what it gains. They quote single cells, so that they cannot contradict the table.
 
 use super::ChoiceTable;
-use crate::words::{label, value};
+use crate::words::label;
 use tidemark_metrics::figure::{FigureDefinition, Unit};
 
 impl ChoiceTable<'_> {
-    /// The range of read and of write latency, what fresh reads cost, and the cheapest choice, all under the first condition.
+    /// Sentences that name the fastest and the cheapest choices under the first condition.
     pub(super) fn overview(&self) -> Vec<String> {
-        let columns = self.columns();
-        let first = |is_share: bool| {
-            let figures = columns.iter();
-            let mut figures = figures.filter(|figure| (figure.unit == Unit::Share) == is_share);
-            figures.find_map(|figure| self.range(figure))
-        };
-        let latencies = self
-            .latencies()
-            .into_iter()
-            .filter(|figure| columns.contains(figure));
-        let mut ranges: Vec<_> = latencies.filter_map(|figure| self.range(&figure)).collect();
-        if ranges.is_empty() {
-            ranges.extend(first(false));
-        }
-        let fresh = self.price_of_freshness();
-        if fresh.is_none() {
-            ranges.extend(first(true));
-        }
         let all: Vec<_> = (0..self.names.len()).collect();
-        let label = self.conditions[0].label();
-        let mut sentences: Vec<_> = ranges.iter().map(|range| format!("{range}.")).collect();
-        sentences.extend(fresh.into_iter().chain(self.cheapest(&all)));
-        if let Some(first) = sentences.first_mut().filter(|_| !label.is_empty()) {
-            *first = format!("Under “{label}”, {first}");
-        }
-        sentences.iter().map(|sentence| capital(sentence)).collect()
-    }
-
-    /// A sentence that says which of the choices without stale reads has the fastest reads, and which has the fastest writes. It also
-    /// gives the write latency of the former and the read latency of the latter. `None` unless several choices had no stale read, and
-    /// another had some.
-    fn price_of_freshness(&self) -> Option<String> {
         let fresh = self.perfect("stale", 0.0);
         let is_asked = self.columns().iter().any(|figure| figure.name == "stale");
-        let [reads, writes] = self.latencies()[..] else {
-            return None;
+
+        // A choice that allows stale reads is nearly always the fastest. It tells more which of the others is.
+        let mut sentences = if is_asked && fresh.len() > 1 && fresh.len() < all.len() {
+            let fastest = self.fastest(&fresh).into_iter();
+            fastest
+                .map(|sentence| format!("Of the choices without stale reads, {sentence}"))
+                .collect()
+        } else {
+            self.fastest(&all)
         };
-        if !is_asked || fresh.len() < 2 || fresh.len() == self.names.len() {
-            return None;
+        sentences.extend(self.cheapest(&all));
+        let condition = self.conditions[0].label();
+        if !sentences.is_empty() && !condition.is_empty() {
+            sentences.insert(
+                0,
+                format!("The choices compare as follows under “{condition}”."),
+            );
         }
-        let clause = |(kind, figure): (&str, FigureDefinition<'_>),
-                      (other_kind, other): (&str, FigureDefinition<'_>)| {
-            let best = self.best(&fresh, figure.name)?;
-            let other = self.estimate(best.choice, &self.conditions[0], other.name)?;
-            Some(format!(
-                "{} {kind} fastest ({}, with {other_kind} at {}{})",
-                self.quoted(&[best.choice]),
-                value(best.found),
-                value(other),
-                self.doubt(&best)
-            ))
-        };
-        let [reader, writer] = [reads, writes].map(|figure| self.best(&fresh, figure.name));
-        let (reader, writer) = (reader?, writer?);
-        if reader.choice == writer.choice {
-            return Some(format!(
-                "among the choices without stale reads, {} both reads fastest ({}{}) and writes fastest ({}{}).",
-                self.quoted(&[reader.choice]),
-                value(reader.found),
-                self.doubt(&reader),
-                value(writer.found),
-                self.doubt(&writer)
-            ));
-        }
-        let (reads, writes) = (("reads", reads), ("writes", writes));
-        let (reads, writes) = (clause(reads, writes)?, clause(writes, reads)?);
-        Some(format!(
-            "among the choices without stale reads, {reads}, and {writes}."
-        ))
+        sentences
     }
 
     /// For each share that has an ideal value, a sentence that names the choices that reached it under every condition, if any did.
@@ -109,23 +62,6 @@ impl ChoiceTable<'_> {
         };
         all.clone().filter(is_perfect).collect()
     }
-
-    fn range(&self, figure: &FigureDefinition<'_>) -> Option<String> {
-        let known = (0..self.names.len()).filter_map(|choice| {
-            let found = self.estimate(choice, &self.conditions[0], figure.name)?;
-            Some((found.value?, value(found), choice))
-        });
-        let mut known: Vec<_> = known.collect();
-        known.sort_by(|one, other| one.0.total_cmp(&other.0));
-        let (low, high) = (&known.first()?.1, &known.last()?.1);
-        let named = |shown: &String| {
-            let tied = known.iter().filter(|(_, text, _)| *text == *shown);
-            let tied: Vec<_> = tied.map(|(_, _, choice)| *choice).collect();
-            format!("{shown} ({})", self.quoted(&tied))
-        };
-        let name = label(figure);
-        (low != high).then(|| format!("{name} ranged from {} to {}", named(low), named(high)))
-    }
 }
 
 /// The ideal value of a share, such as 0 for stale reads, and the words for reaching it. `None` if the figure has no known ideal.
@@ -139,15 +75,6 @@ fn ideal(figure: &FigureDefinition<'_>) -> Option<(f64, String)> {
         "side_1_available" => Some((1.0, "No failed operations on side 1".to_owned())),
         "side_2_available" => Some((1.0, "No failed operations on side 2".to_owned())),
         _ => None,
-    }
-}
-
-fn capital(sentence: &str) -> String {
-    let mut letters = sentence.chars();
-    match letters.next() {
-        // The t of t-staleness is a variable.
-        Some(first) if !sentence.starts_with("t-") => first.to_uppercase().chain(letters).collect(),
-        Some(_) | None => sentence.to_owned(),
     }
 }
 

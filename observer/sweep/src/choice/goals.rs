@@ -306,9 +306,9 @@ mod tests {
     fn without_goals_write_latency_stands_beside_read_latency() {
         let headline = headline(&[]);
         for part in [
-            "Under “calm”, read latency p50 ranged from 10 ms (“cheap”) to 90 ms (“<dear>”). Write latency p50 ranged from 10 ms (“<dear>”)",
-            "“fresh” reads fastest (50 ms, with writes at 50 ms), and",
-            "“<dear>” writes fastest (10 ms, with reads at 90 ms).",
+            "The choices compare as follows under “calm”.",
+            "without stale reads, “fresh” has the lowest read latency p50 (50 ms).",
+            "without stale reads, “<dear>” has the lowest write latency p50 (10 ms).",
         ] {
             assert!(headline.contains(part), "{part:?} is not in {headline}");
         }

@@ -1,12 +1,13 @@
-//! The verdict on a sweep: one sentence for each case, which compares it with the plan's first cell.
+//! The released function `sweep::verdict`: one sentence for each case, which compares it with the plan's first cell. Tidemark's own
+//! summaries and reports show a table instead.
 //!
 //! A sentence quotes the figures of single cells, so it cannot contradict a table. It says “raises” or “lowers” only if the interval
 //! of the difference excludes 0.
 
-use super::words::{SEVERAL, estimate, few, label, listed, value};
-use super::{Axis, Cell, Difference, SweepFigures, among, parity};
-use crate::overlay::PREDICT;
-use crate::overlay::errors::errors as prediction_errors;
+use crate::overlay::errors::{error, points};
+use crate::overlay::{MeanError, MeanErrors, PREDICT, PredictionOverlay, means};
+use crate::words::{SEVERAL, case_name, estimate, few, label, listed, value};
+use crate::{Axis, Cell, Difference, SweepFigures, among, parity};
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::{ComparisonStyle, FigureDefinition, Unit};
 
@@ -19,14 +20,44 @@ pub fn verdict(figures: &SweepFigures) -> Vec<String> {
 }
 
 /// The sentences about all cells together: whether back-ends are equivalent, and how far the prediction is from them.
-pub fn summaries(figures: &SweepFigures) -> Vec<String> {
+fn summaries(figures: &SweepFigures) -> Vec<String> {
     let parity = parity(figures).map(|(_, sentence)| format!("{sentence}."));
     let errors = prediction_errors(&figures.overlays);
     parity.into_iter().chain(errors).collect()
 }
 
+/// Says how far the prediction is from each back-end's measurement, one sentence per back-end. Empty without a prediction.
+fn prediction_errors(overlays: &[PredictionOverlay]) -> Vec<String> {
+    let clause = |what: &str, mean: &Option<MeanError>, format: fn(f64) -> String| {
+        let mean = mean.as_ref()?;
+        let [error, by_chance, worst] = [mean.error, mean.by_chance, mean.worst.error].map(format);
+        let worst = match mean.cells {
+            1 => String::new(),
+            _ => format!("; worst cell: {worst}"),
+        };
+        Some(format!(
+            "{error} in {what} (chance alone: {by_chance}{worst})"
+        ))
+    };
+    let line = |means: &MeanErrors| {
+        let parts = [
+            clause("t-visibility", &means.visible, points),
+            clause("read latency", &means.reads, error),
+            clause("write latency", &means.writes, error),
+        ];
+        let parts: Vec<_> = parts.into_iter().flatten().collect();
+        let begin = match overlays.len() {
+            1 => "The",
+            _ => "On average, the",
+        };
+        let begin = format!("{begin} prediction differs from {} by", means.source);
+        (!parts.is_empty()).then(|| format!("{begin} {}.", parts.join(", ")))
+    };
+    means(overlays).iter().filter_map(line).collect()
+}
+
 /// One sentence for each case but the first of its axis.
-pub(super) fn effects(figures: &SweepFigures) -> Vec<String> {
+fn effects(figures: &SweepFigures) -> Vec<String> {
     let axes = &figures.facts.axes;
     let first = match figures.facts.by_backend {
         true => axes.len().saturating_sub(1),
@@ -263,14 +294,8 @@ impl<'a> CaseEffect<'a> {
     }
 }
 
-/// The name of a case in quotes. A bare number gets the name of its axis in front, because it says nothing by itself.
 fn quoted(axis: &Axis, case: usize) -> String {
-    match axis.cases[case].as_str() {
-        name if name.starts_with(char::is_numeric) && !name.contains(' ') => {
-            format!("“{} = {name}”", axis.name)
-        }
-        name => format!("“{name}”"),
-    }
+    format!("“{}”", case_name(axis, case))
 }
 
 /// The number of axes on which a cell differs from the first.

@@ -1,0 +1,231 @@
+//! Compares a figure of one cell with that of a cell that differs from it in one case.
+
+use crate::words::{estimate, few, value};
+use crate::{Difference, SweepFigures, among};
+use std::collections::BTreeMap;
+use tidemark_metrics::estimate::Estimate;
+use tidemark_metrics::figure::{ComparisonStyle, FigureDefinition, Unit};
+use tidemark_stats::words::{count, none};
+
+/// What the runs show about a figure, compared with the same figure of another cell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// There is no other cell to compare with, or one of the two has no value.
+    NotCompared,
+    /// The 95% interval of the difference includes “no change”.
+    NotSignificant,
+    /// Significantly higher, at 95%.
+    Higher,
+    /// Significantly lower, at 95%.
+    Lower,
+    /// Significantly higher, but only just, and in one of the many comparisons that do not involve the baseline.
+    PerhapsHigher,
+    /// Like [`Self::PerhapsHigher`], but lower.
+    PerhapsLower,
+    /// The figure or the one that it is compared with has an open interval.
+    TooFewValues,
+    /// The difference has no interval, as with a single seed.
+    TooFewRuns,
+}
+
+/// A figure of one cell, and how it compares.
+#[derive(Clone, Copy, Debug)]
+pub struct Entry<'a> {
+    /// `None` if the cell has no value for the figure.
+    pub estimate: Option<&'a Estimate>,
+    pub change: Change,
+}
+
+impl Entry<'_> {
+    /// The value, with whatever a reader needs in order not to be misled by it.
+    #[must_use]
+    pub fn text(&self) -> String {
+        match self.estimate {
+            None => none(),
+            Some(found) if self.is_vague() => estimate(found),
+            // A share of lost writes means little without the number of writes.
+            Some(found) if found.metric == "lost_writes" => {
+                format!("{} of {}{}", value(found), count(found.count), few(found))
+            }
+            Some(found) => value(found) + &few(found),
+        }
+    }
+
+    /// True for a percentile with a very wide interval. It lies between two clusters of values, and is only known to be in one of them.
+    #[must_use]
+    pub fn is_vague(&self) -> bool {
+        self.estimate.is_some_and(|found| {
+            let figure = FigureDefinition::named(&found.metric);
+            let is_percentile = figure.is_some_and(|figure| figure.percentile().is_some());
+            is_percentile && !is_open(found) && found.high > found.low.map(|low| VAGUE * low)
+        })
+    }
+}
+
+/// A cell in a table, and what it is compared with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Place {
+    pub(super) cell: usize,
+    /// The cell is compared with the one that has the first case of this axis, and is otherwise the same.
+    pub(super) axis: Option<usize>,
+}
+
+/// What one case does to one figure under one condition.
+pub(super) struct Effect<'a> {
+    figure: FigureDefinition<'a>,
+    before: &'a Estimate,
+    after: &'a Estimate,
+    pub(super) found: &'a Difference,
+}
+
+impl Effect<'_> {
+    pub(super) fn is_rise(&self) -> bool {
+        self.found.difference.value > Some(0.0)
+    }
+
+    /// True if the difference is so far from “no change” that chance is unlikely even among many comparisons.
+    pub(super) fn is_clear(&self) -> bool {
+        self.found.margins() > CLEAR
+    }
+
+    /// The ratio of the larger value to the smaller. A share of successes is compared by its failures, which count as at least 1%.
+    pub(super) fn factor(&self) -> f64 {
+        let is_success =
+            self.figure.unit == Unit::Share && self.figure.compared == ComparisonStyle::Difference;
+        if !is_success {
+            return self.found.factor();
+        }
+        let failures = |side: &Estimate| (1.0 - side.value.unwrap_or(1.0)).max(0.01);
+        let ratio = failures(self.before) / failures(self.after);
+        ratio.max(1.0 / ratio).max(self.found.factor())
+    }
+}
+
+/// The cells of a sweep and their differences in some figures, indexed for looking them up.
+pub(super) struct Comparisons<'a> {
+    pub(super) sweep: &'a SweepFigures,
+    pub(super) figures: Vec<FigureDefinition<'a>>,
+    cells: BTreeMap<&'a [usize], usize>,
+    differences: BTreeMap<DifferenceKey<'a>, &'a Difference>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct DifferenceKey<'a> {
+    metric: &'a str,
+    axis: &'a str,
+    case: &'a str,
+    among: Option<String>,
+}
+
+impl<'a> Comparisons<'a> {
+    pub(super) fn new(sweep: &'a SweepFigures, figures: &[FigureDefinition<'a>]) -> Self {
+        let cells = sweep.facts.cells.iter().enumerate();
+        let differences = sweep.differences.iter().filter_map(|found| {
+            let metric = found.difference.metric.as_str();
+            let is_shown = figures.iter().any(|figure| figure.name == metric);
+            is_shown.then(|| {
+                let key = DifferenceKey {
+                    metric,
+                    axis: &found.axis,
+                    case: &found.case,
+                    among: found.among.clone(),
+                };
+                (key, found)
+            })
+        });
+        Self {
+            sweep,
+            figures: figures.to_vec(),
+            cells: cells
+                .map(|(index, cell)| (cell.cases.as_slice(), index))
+                .collect(),
+            differences: differences.collect(),
+        }
+    }
+
+    /// The index of the cell with these cases, if the sweep has it.
+    pub(super) fn cell(&self, cases: &[usize]) -> Option<usize> {
+        self.cells.get(cases).copied()
+    }
+
+    /// The index of the cell's case on each axis.
+    pub(super) fn cases(&self, cell: usize) -> &'a [usize] {
+        &self.sweep.facts.cells[cell].cases
+    }
+
+    /// The number of axes on which a cell differs from the baseline.
+    pub(super) fn distance(&self, cell: usize) -> usize {
+        self.cases(cell).iter().filter(|case| **case > 0).count()
+    }
+
+    /// The cell that `place` is compared with, if there is one.
+    pub(super) fn reference(&self, place: Place) -> Option<usize> {
+        let mut cases = self.cases(place.cell).to_vec();
+        cases[place.axis?] = 0;
+        self.cell(&cases).filter(|cell| *cell != place.cell)
+    }
+
+    /// How a figure differs between `place` and the cell that it is compared with. `None` unless both have a value.
+    pub(super) fn effect(&self, place: Place, figure: &FigureDefinition<'a>) -> Option<Effect<'a>> {
+        let facts = &self.sweep.facts;
+        let cell = &facts.cells[place.cell];
+        let axis = place.axis?;
+        let key = DifferenceKey {
+            metric: figure.name,
+            axis: &facts.axes[axis].name,
+            case: &facts.axes[axis].cases[cell.cases[axis]],
+            among: (facts.axes.len() > 1).then(|| among(facts, axis, cell)),
+        };
+        Some(Effect {
+            figure: *figure,
+            before: self.estimate(self.reference(place)?, figure)?,
+            after: self.estimate(place.cell, figure)?,
+            found: self.differences.get(&key).copied()?,
+        })
+    }
+
+    pub(super) fn entry(&self, place: Place, figure: &FigureDefinition<'a>) -> Entry<'a> {
+        let estimate = self.estimate(place.cell, figure);
+        let change = match self.effect(place, figure) {
+            Some(effect) => self.change(place, &effect),
+            None if estimate.is_some_and(is_open) => Change::TooFewValues,
+            None => Change::NotCompared,
+        };
+        Entry { estimate, change }
+    }
+
+    fn change(&self, place: Place, effect: &Effect<'_>) -> Change {
+        if effect.found.is_detected() {
+            // Many cells give chance many tries, so away from the baseline only a clear difference counts as a fact.
+            let is_doubtful = self.distance(place.cell) > 1 && !effect.is_clear();
+            return match (is_doubtful, effect.is_rise()) {
+                (false, true) => Change::Higher,
+                (false, false) => Change::Lower,
+                (true, true) => Change::PerhapsHigher,
+                (true, false) => Change::PerhapsLower,
+            };
+        }
+        if is_open(effect.before) || is_open(effect.after) {
+            Change::TooFewValues
+        } else if effect.found.difference.low.is_none() {
+            Change::TooFewRuns
+        } else {
+            Change::NotSignificant
+        }
+    }
+
+    fn estimate(&self, cell: usize, figure: &FigureDefinition<'_>) -> Option<&'a Estimate> {
+        let estimate = self.sweep.figure(cell, figure.name);
+        estimate.filter(|estimate| estimate.value.is_some())
+    }
+}
+
+/// True if the runs have too few values to bound the figure from above.
+fn is_open(estimate: &Estimate) -> bool {
+    estimate.high == Some(f64::INFINITY)
+}
+
+/// A percentile is shown with its interval if the upper end of that interval is more than this many times the lower end.
+const VAGUE: f64 = 10.0;
+/// A difference is clear if its distance from “no change” is more than this many times as far as its interval reaches in that direction.
+const CLEAR: f64 = 2.0;
