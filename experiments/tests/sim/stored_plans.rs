@@ -117,13 +117,14 @@ fn the_slot_ring_keeps_its_results_and_its_reports_say_that_it_is_uneven() {
 fn the_flagship_opens_with_its_latency_crashes_and_loss() {
     let folder = tidemark_testing::released::TestFolder::empty();
     let said = folder.said("run dynamo --seeds 1 --set client.rate=10 --set client.failover=false --set vary.keys.clustered=false");
-    let said = said.replace('\n', " ");
+    let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
     let report = fs::read_to_string(folder.path("results/latest/report.html")).unwrap();
     for part in [
-        "exponential(40ms) between nodes",
-        "2 crashes of 2.5s",
+        "between nodes are delayed by 40ms",
+        "n1 crashes; down until 4",
+        "n3 crashes; down until 7",
         "lost with probability 0.1",
-        "client's node down",
+        "the node that the client asked was down",
     ] {
         assert!(
             said.contains(part) && report.contains(part),

@@ -166,7 +166,7 @@ fn a_figure_that_the_plan_did_not_name_is_stored_and_can_be_shown_plotted_compar
     }
     let said = place.said("observe --report 'stale during losy'");
     assert!(
-        said.contains("No cell has a value") && said.contains("“lossy”"),
+        said.contains("No run has a value") && said.contains("“lossy”"),
         "{said}"
     );
 }
@@ -180,7 +180,7 @@ fn a_precision_adds_seeds_to_the_cells_that_lack_it() {
     let said = place.said("run p.toml");
     assert_eq!(place.summary("stale", "seeds"), [15.0, 10.0]);
     for part in [
-        "10 to 15 seeds · 25 runs",
+        "2 configurations × 10 to 15 seeds",
         "not reached in 1 of 2 cells: “r = 1” has",
     ] {
         assert!(said.contains(part), "{said}");

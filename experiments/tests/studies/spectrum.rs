@@ -11,13 +11,15 @@ fn the_levels_do_what_theory_expects_and_goals_choose_among_them() {
     let folder = folder.path();
     let (code, said) = printed(folder, &["run", "spectrum", "--seeds", "1"]);
     assert_eq!(code, Some(0), "{said}");
-    let lines = said.lines().skip_while(|it| !it.starts_with("spectrum"));
+    let lines = said
+        .lines()
+        .skip_while(|it| !it.starts_with("What does each"));
     let mut screen = lines.take(40);
     assert!(screen.any(|it| it.starts_with("report ")), "{said}");
     let said = spaced(&said);
     for part in [
-        "“R = 1, W = all” reads fastest",
-        "“quorum” writes fastest",
+        "without stale reads, “R = 1, W = all” has the lowest read latency",
+        "without stale reads, “quorum” has the lowest write latency",
         "clocks are synchronised",
         "lists every key",
         "“retransmissions” delays 2%",

@@ -1,5 +1,6 @@
 //! Released functions and methods that the crate `tidemark-observer` offers, and that need this crate's private parts.
 
+mod failures;
 mod plans;
 mod sentences;
 

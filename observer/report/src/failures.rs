@@ -1,14 +1,14 @@
 //! Says why operations did not succeed, for a run and for a sweep.
 
+use crate::main_figures::causes::failure_cause;
 use std::cmp::Reverse;
 use tidemark_metrics::cause::{FailureCause, FailureReason};
 use tidemark_metrics::figure::FigureDefinition;
 use tidemark_metrics::figures::Figures;
-use tidemark_stats::rate::FEW;
-use tidemark_stats::words::{count, counted, percent};
+use tidemark_stats::words::{count, counted};
 use tidemark_sweep::RunsByCell;
 
-/// A sentence on why operations failed in all runs of a sweep. `None` if every operation succeeded.
+/// A note on why operations failed in all runs of a sweep. `None` if every operation succeeded.
 #[must_use]
 pub fn of_sweep(samples: &RunsByCell) -> Option<String> {
     let total = |name: &str| {
@@ -16,15 +16,31 @@ pub fn of_sweep(samples: &RunsByCell) -> Option<String> {
         let runs = samples.iter().flat_map(|cell| cell.values());
         runs.filter_map(|run| run.value(&figure).0).sum::<f64>() as u64
     };
-    let causes = FailureCause::ALL.map(|cause| (total(&cause.figure()), cause.words().to_owned()));
-    let causes = sentence(causes.into(), " in all runs")?;
-    Some(match total(FailureReason::LIKELY) {
-        0 => causes,
-        likely => format!(
-            "{causes} For {} of them, the cause is only a likely one.",
+    let mut causes = FailureCause::ALL
+        .map(|cause| (total(&cause.figure()), failure_cause(cause)))
+        .to_vec();
+    causes.retain(|(operations, _)| *operations > 0);
+    causes.sort_by_key(|(operations, _)| Reverse(*operations));
+    let rare = causes.split_off(causes.len().min(MAX_CAUSES));
+
+    let ((operations, cause), others) = causes.split_first()?;
+    let operations = counted(*operations, "operations");
+    let mut text = format!("In all runs together, {operations} failed because {cause}.");
+    for (operations, cause) in others {
+        text += &format!(" Another {} failed because {cause}.", count(*operations));
+    }
+    if !rare.is_empty() {
+        let operations = count(rare.iter().map(|(operations, _)| operations).sum());
+        text += &format!(" Another {operations} failed for other reasons.");
+    }
+    let likely = total(FailureReason::LIKELY);
+    if likely > 0 {
+        text += &format!(
+            " For {} of them, the cause is only a likely one.",
             count(likely)
-        ),
-    })
+        );
+    }
+    Some(text)
 }
 
 /// A warning that some operations were timed by nodes, not by clients, and so may have failed unnoticed. `None` if there were none.
@@ -35,34 +51,24 @@ pub(crate) fn timed_by_nodes(figures: &Figures) -> Option<String> {
     ))
 }
 
-/// Names the most frequent causes of failures, given as (number of operations, cause). `scope` is text such as " in all runs".
-pub(crate) fn sentence(mut causes: Vec<(u64, String)>, scope: &str) -> Option<String> {
-    causes.retain(|(operations, _)| *operations > 0);
-    causes.sort_by_key(|(operations, _)| Reverse(*operations));
-    let total: u64 = causes.iter().map(|(operations, _)| operations).sum();
-    if causes.len() > MAX_NAMED_CAUSES {
-        let others = causes
-            .drain(MAX_NAMED_CAUSES..)
-            .map(|(operations, _)| operations)
-            .sum();
-        causes.push((others, "others".to_owned()));
+/// How many causes the note on a sweep names.
+const MAX_CAUSES: usize = 3;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tidemark_sweep::RunSummary;
+
+    #[test]
+    fn the_causes_of_a_sweep_are_added_up_and_the_most_frequent_comes_first() {
+        let [down, lost] =
+            [FailureCause::NodeDown, FailureCause::MessageLost].map(|cause| cause.figure());
+        let run = |seed| (seed, RunSummary::made(&[(&down, 2.0), (&lost, 600.0)], &[]));
+        assert_eq!(
+            of_sweep(&vec![(1..=2).map(run).collect()]).unwrap(),
+            "In all runs together, 1,200 operations failed because the network lost a message. \
+             Another 4 failed because the node that the client asked was down."
+        );
+        assert_eq!(of_sweep(&Vec::new()), None);
     }
-
-    // With few failures, percentages would suggest a precision that is not there.
-    let part = |(operations, cause): &(u64, String)| match total {
-        _ if causes.len() == 1 => cause.clone(),
-        0..FEW => format!("{operations} × {cause}"),
-        _ => format!("{} {cause}", percent(*operations as f64 / total as f64)),
-    };
-    let parts: Vec<_> = causes.iter().map(part).collect();
-    (total > 0).then(|| {
-        format!(
-            "Why {} failed{scope}: {}.",
-            counted(total, "operations"),
-            parts.join(", ")
-        )
-    })
 }
-
-/// How many causes a sentence names.
-pub(crate) const MAX_NAMED_CAUSES: usize = 3;

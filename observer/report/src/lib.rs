@@ -23,6 +23,7 @@ pub mod setup;
 pub mod showdown;
 pub mod style;
 pub mod summary;
+mod sweep_opening;
 pub mod table;
 mod terms;
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! Every row explains its own number, so that a reader needs no legend. Rows about things that did not happen, such as hints or
 //! membership changes, are left out.
 
-mod causes;
+pub(crate) mod causes;
 mod service;
 mod upkeep;
 

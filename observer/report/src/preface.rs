@@ -2,15 +2,14 @@
 
 use crate::claims;
 use crate::setup::Setup;
-use tidemark_history::manifest::Manifest;
 use tidemark_sweep::SweepFigures;
-use tidemark_sweep::words::{adaptive_facts, facts};
 use tidemark_verdict::Verdict;
 
 /// The parts of a sweep's report that come from its plans and not from its figures.
 #[derive(Clone, Debug, Default)]
 pub struct PlanSummary {
-    /// The set-up of each cell, in the order of the cells; empty if the plans are not known.
+    /// The set-up of each cell, in the order of the cells. That of a cell without a measured run is empty, and so is the list if no
+    /// plans are known.
     pub setups: Vec<Setup>,
     /// Sentences about what the figures depend on, or lack.
     pub notes: Vec<String>,
@@ -27,15 +26,6 @@ impl PlanSummary {
         Self {
             verdict,
             ..Self::default()
-        }
-    }
-
-    /// One line with the back-end, the number of cells, the seeds and the start time.
-    pub(crate) fn facts(&self, figures: &SweepFigures, manifest: &Manifest) -> String {
-        if self.is_adaptive {
-            adaptive_facts(figures, &manifest.started_utc)
-        } else {
-            facts(figures, &manifest.started_utc)
         }
     }
 }

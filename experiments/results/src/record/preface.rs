@@ -25,6 +25,11 @@ impl SweepFolder {
         let blank_verdicts = self.blank_verdicts(record, has_goals)?;
         let verdict = claims::of_sweep(figures, blank_verdicts, samples, &losses);
         let plans = self.plans(&record.sweep)?;
+        let setups = plans
+            .iter()
+            .map(|plan| plan.as_ref().map(setup_of_cell).unwrap_or_default())
+            .collect();
+        let plans: Vec<_> = plans.into_iter().flatten().collect();
         let precision = precision::stored(&record.manifest.plan_toml, &record.sweep);
         let mut notes = Vec::new();
         if let Some(precision) = &precision {
@@ -35,7 +40,7 @@ impl SweepFolder {
         notes.extend(unrecorded.or_else(|| unknown_phase(figures, samples)));
         notes.extend(notes::of_sweep(&plans, figures));
         Ok(PlanSummary {
-            setups: plans.iter().map(setup_of_cell).collect(),
+            setups,
             notes,
             verdict,
             is_adaptive: precision.is_some(),

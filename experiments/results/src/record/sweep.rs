@@ -358,17 +358,17 @@ impl SweepFolder {
         Ok((figures, preface))
     }
 
-    /// The plan of each measured cell that has a complete run.
-    pub(super) fn plans(&self, sweep: &SweepFacts) -> anyhow::Result<Vec<Plan>> {
+    /// The plan of each cell; `None` for a cell that is only predicted, or has no complete run.
+    pub(super) fn plans(&self, sweep: &SweepFacts) -> anyhow::Result<Vec<Option<Plan>>> {
         let mut plans = Vec::new();
         for cell in &sweep.cells {
             let mut runs = sweep.seeds.iter().map(|seed| self.run(&cell.slug, *seed));
+            let mut plan = None;
             if let Some(path) = runs.find(|path| path.join(hlog::FILE).exists()) {
                 let (_, run) = RunFolder::open(&path)?;
-                if run.backend != PREDICT {
-                    plans.push(run.plan);
-                }
+                plan = (run.backend != PREDICT).then_some(run.plan);
             }
+            plans.push(plan);
         }
         Ok(plans)
     }

@@ -1,10 +1,11 @@
 //! The released function `report::verdict::verdict`, which tells a run's findings as sentences. Tidemark's own summaries and reports show
 //! them as a table: see `main_figures.rs`.
 
+use super::failures::{self, MAX_NAMED_CAUSES};
 use crate::caveats::{clocks, gaps, unjudged_reads};
 use crate::claims::of_figures;
 use crate::findings::{convergence, duplicates, hints, last_reads, lost, wrong};
-use crate::{failures, losses};
+use crate::losses;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use tidemark_metrics::cause::Cause;
@@ -57,7 +58,7 @@ fn findings(figures: &Figures) -> Vec<String> {
         None => sentences.extend(overall(&figures.whole)),
     }
     sentences.extend(figures.unjudged_reads.as_ref().map(unjudged_reads));
-    sentences.extend(failures::timed_by_nodes(figures));
+    sentences.extend(crate::failures::timed_by_nodes(figures));
     sentences.extend(figures.causes.known().and_then(causes));
     sentences.extend(failure_causes(figures));
     sentences.extend(after(figures));
@@ -333,7 +334,7 @@ fn failure_causes(figures: &Figures) -> Option<String> {
     for row in rows {
         let mut reason = row.reason.clone();
         // With many faults, their names would hide the causes. The table has them.
-        if rows.len() > failures::MAX_NAMED_CAUSES {
+        if rows.len() > MAX_NAMED_CAUSES {
             reason.fault = None;
         }
         *causes.entry(reason.to_string()).or_default() += row.operations;

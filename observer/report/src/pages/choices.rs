@@ -1,22 +1,24 @@
 //! The tables of a sweep of choices, for HTML and Markdown: a row for each choice, and a block of rows for each condition.
 
+use crate::sweep_opening::legend;
 use crate::table::{Table, marked, table};
 use maud::{Markup, html};
 use tidemark_metrics::figure::FigureDefinition;
 use tidemark_metrics::oracle::{OracleResult, Verdict};
 use tidemark_stats::literal::markdown as literal;
 use tidemark_stats::words::{counted, none};
+use tidemark_sweep::SweepFigures;
 use tidemark_sweep::choice::{ChoiceTable, Condition, GoalStatus};
 use tidemark_sweep::words::{mark, runs, value};
 
-/// The HTML table of every figure for every choice and condition, with its notes.
-pub(super) fn results(choices: &ChoiceTable<'_>) -> Markup {
+/// The HTML table of every figure for every choice under these conditions.
+fn figures_under(choices: &ChoiceTable<'_>, conditions: &[Condition<'_>]) -> Markup {
     let columns = choices.columns();
     html! {
         div.scroll.choices {
             table {
                 thead { tr { th {} @for figure in &columns { th scope="col" { (figure.about().replace("t-st", "t\u{2011}st")) } } } }
-                @for condition in &choices.conditions {
+                @for condition in conditions {
                     tbody {
                         @if !condition.cases.is_empty() {
                             tr.block { th scope="rowgroup" colspan=(columns.len() + 1) { (condition.label()) } }
@@ -31,8 +33,15 @@ pub(super) fn results(choices: &ChoiceTable<'_>) -> Markup {
                 }
             }
         }
+    }
+}
+
+/// The HTML table of every figure for every choice and condition, with its notes.
+pub(super) fn results(choices: &ChoiceTable<'_>) -> Markup {
+    html! {
+        (figures_under(choices, &choices.conditions))
         p.note { (basis(choices)) " “Results” has the intervals." }
-        ul { @for finding in choices.findings().into_iter().chain(theory(choices)) { li { (finding) } } }
+        ul { @for finding in choices.findings().into_iter().chain(theory_tally(choices.figures)) { li { (finding) } } }
         details {
             summary { "What the columns mean" }
             @for meaning in meanings(choices) { p.note { (meaning) } }
@@ -40,12 +49,16 @@ pub(super) fn results(choices: &ChoiceTable<'_>) -> Markup {
     }
 }
 
-/// The table of goals. Empty without goals.
-pub(super) fn goals(choices: &ChoiceTable<'_>) -> Markup {
+/// The answer, and the table of goals. Without goals, the table has the figures under the first condition.
+pub(super) fn opening(choices: &ChoiceTable<'_>) -> Markup {
     html! {
+        @for sentence in choices.headline() { p { (sentence) } }
         @if let Some(table) = standings(choices) {
             (table)
             p.note { (goal_legend(choices)) }
+        } @else {
+            (figures_under(choices, &choices.conditions[..1]))
+            p.note { (legend::of_figures(&choices.columns()).join(" ")) }
         }
     }
 }
@@ -78,7 +91,11 @@ pub(super) fn markdown(choices: &ChoiceTable<'_>) -> String {
         all.escaped_markdown(),
         basis(choices)
     );
-    for finding in choices.findings().into_iter().chain(theory(choices)) {
+    for finding in choices
+        .findings()
+        .into_iter()
+        .chain(theory_tally(choices.figures))
+    {
         text += &format!("- {}\n", literal(&finding));
     }
     text
@@ -125,12 +142,8 @@ fn meanings(choices: &ChoiceTable<'_>) -> Vec<String> {
 }
 
 /// Says how many oracles hold. `None` without oracles.
-pub(crate) fn theory(choices: &ChoiceTable<'_>) -> Option<String> {
-    let oracles = choices
-        .figures
-        .oracles
-        .iter()
-        .filter(|result| !result.oracle.goal);
+pub(crate) fn theory_tally(figures: &SweepFigures) -> Option<String> {
+    let oracles = figures.oracles.iter().filter(|result| !result.oracle.goal);
     let total = oracles.clone().count() as u64;
     let held = oracles
         .filter(|result| result.verdict == Verdict::Holds)

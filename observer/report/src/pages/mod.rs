@@ -20,6 +20,7 @@ mod showdown;
 pub(crate) mod sites;
 mod stale_diagram;
 mod sweep;
+mod sweep_opening;
 mod tables;
 
 pub use run::{RunDetails, page, read_only_page};

@@ -1,19 +1,20 @@
 //! The report of a sweep, as one self-contained HTML page or as Markdown.
 
 use super::oracles::oracles;
-use super::{choices, contents, document, figure, overlay, section};
+use super::{choices, contents, document_with, figure, overlay, section, sweep_opening};
 use crate::plot::{Plot, ReportSection};
 use crate::preface::PlanSummary;
+use crate::sweep_opening::all_cells;
 use crate::table::{Table, table};
-use maud::{Markup, html};
+use maud::{Markup, PreEscaped, html};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::FigureDefinition;
 use tidemark_stats::literal::markdown;
 use tidemark_stats::words::{none, number};
 use tidemark_sweep::choice::ChoiceTable;
-use tidemark_sweep::words::{cell, estimate, said};
-use tidemark_sweep::{Difference, SweepFigures, headline, summaries};
+use tidemark_sweep::words::said;
+use tidemark_sweep::{Difference, SweepFigures};
 
 /// Renders the report of a sweep as HTML, including its plots.
 #[must_use]
@@ -37,7 +38,7 @@ pub fn sweep_page(
     let (leading, others) = columns(figures);
     let results = html! {
         (later(ReportSection::Results))
-        (fitting(&cells(figures, &leading)))
+        (fitting(&all_cells(figures, &leading)))
         p.note { (INTERVALS) (meanings(&leading)) }
     };
     let effects = effects(figures, &leading);
@@ -47,51 +48,24 @@ pub fn sweep_page(
     };
     let further = html! {
         @if !others.is_empty() {
-            (fitting(&cells(figures, &others)))
+            (fitting(&all_cells(figures, &others)))
             p.note { (meanings(&others)) " " (ALL_FIGURES) }
         }
     };
 
-    // A sweep of choices leads with its own table, so its claims and its theory come later.
     let chapters = [
         (
-            "Choices",
+            FIRST_CHAPTER,
             choices.as_ref().map(choices::results).unwrap_or_default(),
         ),
-        (
-            "Back-ends",
-            html! { @for sentence in details(figures) { p { (sentence) } } },
-        ),
-        (
-            "Claims",
-            if choices.is_none() {
-                preface.verdict.markup()
-            } else {
-                Markup::default()
-            },
-        ),
-        (
-            "Theory",
-            if choices.is_none() {
-                oracles(&figures.oracles)
-            } else {
-                Markup::default()
-            },
-        ),
+        ("Claims", preface.verdict.markup()),
+        ("Theory", oracles(&figures.oracles)),
         ("Results", results),
         ("Effects", effects),
         ("Prediction", overlay::prediction(figures)),
         ("Freshness by age of the write", overlay::curves(figures)),
         ("Distributions", later(ReportSection::Distributions)),
         ("Other figures", further),
-        (
-            "Claims",
-            html! { @if choices.is_some() { (preface.verdict.markup()) } },
-        ),
-        (
-            "Theory",
-            html! { @if choices.is_some() { (oracles(&figures.oracles)) } },
-        ),
         ("Cost of freshness", prices(figures)),
         ("Reproduce this sweep", section::again(manifest)),
         ("Plan", section::plan(manifest)),
@@ -100,21 +74,14 @@ pub fn sweep_page(
     let body = html! {
         header {
             h1 { (facts.plan) }
-            p.muted { (opening(figures, manifest, preface)) }
-            @if let Some(baseline) = preface.setups.first() { (baseline) }
+            p.muted { (manifest.started_utc) }
         }
-        section.verdict.answer {
-            @if !facts.question.is_empty() { p.question { (facts.question) } }
-            (preface.verdict.opening())
-            @for sentence in headline(figures) { p { (sentence) } }
-            @for note in &preface.notes { p.note { (note) } }
-        }
-        @if let Some(choices) = &choices { (choices::goals(choices)) }
+        (sweep_opening::markup(figures, preface))
         @if let Some(first) = plots.first() { div.tall[choices.is_some()] { (shown(first)) } }
-        // A sweep of choices has its own table.
-        (contents(chapters, Some(if choices.is_some() { "Results" } else { "Other figures" })))
+        (contents(chapters, Some(FIRST_CHAPTER)))
     };
-    document(&format!("{} · {}", facts.plan, facts.backend), &body)
+    let head = html! { style { (PreEscaped(STYLE)) } };
+    document_with(&format!("{} · {}", facts.plan, facts.backend), &head, &body)
 }
 
 /// Renders the report of a sweep as Markdown that refers to the plots as files.
@@ -127,15 +94,8 @@ pub fn sweep_markdown(
 ) -> String {
     let facts = &figures.facts;
     let mut text = format!("# {}\n\n", markdown(&facts.plan));
-    text += &format!("{}\n", markdown(&opening(figures, manifest, preface)));
-    if !facts.question.is_empty() {
-        text += &format!("\n**{}**\n", markdown(facts.question.trim()));
-    }
-
-    text += &answer_markdown(figures, preface);
-    for note in &preface.notes {
-        text += &format!("\n> {}\n", markdown(note));
-    }
+    text += &format!("{}\n", markdown(&manifest.started_utc));
+    text += &sweep_opening::markdown(figures, preface);
     let image = |plot: &Plot| {
         format!(
             "\n![{}](plots/{}.svg)\n",
@@ -147,7 +107,7 @@ pub fn sweep_markdown(
     text.extend(ChoiceTable::of(figures).as_ref().map(choices::markdown));
     text += &claims_markdown(preface);
     let (leading, others) = columns(figures);
-    let results = cells(figures, &leading).literal_markdown();
+    let results = all_cells(figures, &leading).literal_markdown();
     text += &format!(
         "\n## Results\n\n{results}\n{INTERVALS}{} {ALL_FIGURES}\n",
         markdown(&meanings(&leading))
@@ -168,7 +128,7 @@ pub fn sweep_markdown(
     if !others.is_empty() {
         text += &format!(
             "\n## Other figures\n\n{}",
-            cells(figures, &others).literal_markdown()
+            all_cells(figures, &others).literal_markdown()
         );
     }
     text += &overlay::markdown(figures);
@@ -181,25 +141,6 @@ pub fn sweep_markdown(
     text + &format!(
         "\n## Reproduce this sweep\n\n```sh\n{replay}\n```\n\nMeasured by tidemark {version} ({commit}).\n"
     )
-}
-
-/// The incidents and the findings of a sweep as Markdown. All sentences after one that ends with a colon become items of a list.
-fn answer_markdown(figures: &SweepFigures, preface: &PlanSummary) -> String {
-    let mut text = String::new();
-    let mut is_item = false;
-    let incidents = preface.verdict.incident_sentences().into_iter();
-    for sentence in incidents.chain(headline(figures)).chain(details(figures)) {
-        text += &if is_item {
-            format!("- {}\n", markdown(&sentence))
-        } else {
-            format!("\n{}\n", markdown(&sentence))
-        };
-        if !is_item && sentence.ends_with(':') {
-            is_item = true;
-            text.push('\n');
-        }
-    }
-    text
 }
 
 /// The section on the claims that decide the verdict, as Markdown. Empty if there are none.
@@ -216,22 +157,6 @@ fn claims_markdown(preface: &PlanSummary) -> String {
         text += &format!("{heading}- {}\n", markdown(line.trim_end()));
     }
     text
-}
-
-/// What was run, in one line.
-fn opening(figures: &SweepFigures, manifest: &Manifest, preface: &PlanSummary) -> String {
-    match preface.setups.first() {
-        None => preface.facts(figures, manifest),
-        Some(baseline) => format!("{} · {}", baseline.store, preface.facts(figures, manifest)),
-    }
-}
-
-/// The sentences that compare back-ends, except those that the headline already has.
-fn details(figures: &SweepFigures) -> Vec<String> {
-    let headline = headline(figures);
-    let mut summaries = summaries(figures);
-    summaries.retain(|sentence| !headline.contains(sentence));
-    summaries
 }
 
 /// Returns the figures that the sweep is about, and then the other figures that its report shows.
@@ -259,18 +184,6 @@ fn meanings(figures: &[FigureDefinition<'_>]) -> String {
 /// Renders a table, split by columns into parts that each fit the page on a wide screen.
 fn fitting(table: &Table) -> Markup {
     html! { @for part in table.parts(COLUMNS) { (part) } }
-}
-
-/// The table of results, with a row for each cell of the sweep and a column for each of these figures.
-fn cells(figures: &SweepFigures, columns: &[FigureDefinition<'_>]) -> Table {
-    let rows = (0..figures.facts.cells.len()).map(|index| {
-        let estimates = columns
-            .iter()
-            .map(move |figure| figures.figure(index, figure.name));
-        let texts = estimates.map(|known| known.map_or_else(none, estimate));
-        [cell(figures, index)].into_iter().chain(texts)
-    });
-    table(heads(columns), rows)
 }
 
 /// For each axis, a title and a table of what its cases change under each condition.
@@ -357,6 +270,9 @@ fn heads(columns: &[FigureDefinition<'_>]) -> impl Iterator<Item = String> {
         .chain(columns.iter().map(FigureDefinition::about))
 }
 
+/// All chapters start folded, from this one on.
+const FIRST_CHAPTER: &str = "Choices";
+const STYLE: &str = include_str!("sweep.css");
 const INTERVALS: &str = "Brackets hold 95% intervals over seeds. “∞] of 50” means that 50 values are too few to bound the figure.";
 const ALL_FIGURES: &str = "summary.csv has every figure of every cell.";
 const EFFECTS: &str = "Each row compares two cells that differ in one case. × is the ratio of their figures, and points are percentage \
@@ -403,9 +319,10 @@ mod tests {
         let text = sweep_markdown(&figures, &sample::manifest(), &preface, &plots);
         let text = text.replace('\u{a0}', " ");
         let parts = [
-            "5 nodes, N = 3 · simulated · 4 cells",
             "What differs?",
-            "\n\n- “clustered” raises stale reads from 0.2% to 3%.\n",
+            "5 nodes, N = 3",
+            "4 configurations × 3 seeds, simulated",
+            "\n| clustered | 3% ▲ |\n",
             "![",
             "| clustered, with no fault | 15 × [",
             "| clustered, with \\<crashes> | 2 × [",
@@ -417,7 +334,7 @@ mod tests {
         );
         let page = sweep_page(&figures, &sample::manifest());
         let places =
-            ["raises stale", "<svg", "<nav", "Instead of"].map(|part| page.find(part).unwrap());
+            ["▲", "</section>", "<svg", "<nav", "Instead of"].map(|part| page.find(part).unwrap());
         assert!(places.is_sorted(), "{places:?}");
     }
 }

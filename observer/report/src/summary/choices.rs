@@ -1,7 +1,7 @@
 //! A sweep of choices for the terminal: the answer, one table and the findings, as far as they fit on a screen.
 
 use super::wrapped;
-use crate::pages::choices::{goal_legend, goal_rows, shown, theory};
+use crate::pages::choices::{goal_legend, goal_rows, shown, theory_tally};
 use crate::style::{BOLD, COLUMNS, ColourMode, DIM, clipped};
 use tidemark_metrics::figure::FigureDefinition;
 use tidemark_sweep::choice::{ChoiceTable, Condition};
@@ -22,14 +22,15 @@ pub(super) fn within(choices: &ChoiceTable<'_>, style: ColourMode, room: usize) 
         .collect();
     let (heads, standings) = goal_rows(choices);
     let has_goals = !standings.is_empty();
-    let mut foot: Vec<_> = theory(choices).iter().flat_map(lines).collect();
-    foot.extend(painted(
-        DIM,
-        &match standings.is_empty() {
-            true => HINT.to_owned(),
-            false => goal_legend(choices),
-        },
-    ));
+    let mut foot: Vec<_> = theory_tally(choices.figures)
+        .iter()
+        .flat_map(lines)
+        .collect();
+    if has_goals {
+        foot.extend(painted(DIM, &goal_legend(choices)));
+    } else if room == usize::MAX {
+        foot.extend(painted(DIM, &HINT.to_owned()));
+    }
     // Two lines are empty, and one says what was left out.
     let room = room.saturating_sub(all.len() + foot.len() + 3);
     let (mut table, mut is_whole) = match standings.is_empty() {

@@ -1,17 +1,20 @@
-//! The summary of a sweep for the terminal: what was run, the answer, and as much of the rest as fits on a screen.
+//! The summary of a sweep for the terminal: the question, the set-up, whatever is wrong or was not judged, and the table of effects.
 
-use super::{choices, claims, ended, heading, incidents, theory, wrapped};
+use super::{block, choices, claims, heading, incidents, joined, theory, warnings, wrapped};
+use crate::pages::choices::theory_tally;
 use crate::pages::overlay_text;
 use crate::preface::PlanSummary;
-use crate::style::{COLUMNS, ColourMode, DIM};
-use crate::table::{Table, table};
+use crate::setup::SetupRow;
+use crate::style::{BOLD, COLUMNS, ColourMode, DIM};
+use crate::sweep_opening::table::DrawnTable;
+use crate::sweep_opening::{self as opening, legend, setup};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::figure::FigureDefinition;
 use tidemark_metrics::oracle::Verdict;
-use tidemark_stats::words::count;
+use tidemark_stats::words::counted;
+use tidemark_sweep::SweepFigures;
 use tidemark_sweep::choice::ChoiceTable;
-use tidemark_sweep::words::{cell, spread, value};
-use tidemark_sweep::{SweepFigures, headline};
+use tidemark_sweep::effects::{EffectTable, Layout, main_figures};
 use tidemark_verdict::{ClaimEntry, Outcome};
 
 /// How long the summary of a sweep may be.
@@ -19,22 +22,24 @@ use tidemark_verdict::{ClaimEntry, Outcome};
 pub enum Verbosity {
     /// At most 40 lines.
     Screen,
-    /// The whole summary, however long.
+    /// The whole summary, however long, and every cell with its intervals.
     Whole,
 }
 
 /// Returns the whole summary without goals and oracles, with a line break after each line.
 #[must_use]
 pub fn matrix(figures: &SweepFigures, manifest: &Manifest, style: ColourMode) -> String {
-    let mut parts = SummarySections::new(
+    let summary = Summary {
         figures,
         manifest,
-        &PlanSummary::default(),
-        Verbosity::Whole,
+        preface: &PlanSummary::default(),
+        length: Verbosity::Whole,
         style,
-    );
-    parts.checks.clear();
-    ended(&parts.lines())
+    };
+    let mut sections = summary.sections(&[]);
+    sections.open_checks.clear();
+    sections.held_checks.clear();
+    sections.text()
 }
 
 /// Returns the summary with goals and oracles. To fit on a screen, it leaves out the least important parts first.
@@ -46,242 +51,301 @@ pub fn sweep(
     length: Verbosity,
     style: ColourMode,
 ) -> String {
-    let mut parts = SummarySections::new(figures, manifest, preface, length, style);
-    let excess = |parts: &SummarySections| parts.lines().len().saturating_sub(SCREEN);
-    if length == Verbosity::Whole || excess(&parts) == 0 {
-        return ended(&parts.lines());
+    let summary = Summary {
+        figures,
+        manifest,
+        preface,
+        length,
+        style,
+    };
+    let mut sections = summary.sections(&[]);
+    if length == Verbosity::Whole {
+        return sections.text();
     }
-    parts
-        .paths
-        .push("more    add --verbose, also to `tidemark observe`, for all tables".to_owned());
-    let cuts: [&dyn Fn(&mut SummarySections); 8] = [
-        &|parts| {
-            parts
-                .legend
-                .drain(..parts.legend.len().saturating_sub(1))
-                .for_each(drop)
-        },
-        &|parts| parts.checks = checks(figures, preface, ShownClaims::Open, style),
-        &|parts| parts.tables.truncate(1),
-        &|parts| parts.prediction.clear(),
-        &|parts| {
-            (parts.tables, parts.legend) = (Vec::new(), Vec::new());
-            parts.answer = sentences(&headline(figures));
-        },
-        &|parts| shorten(excess(parts), &mut parts.checks),
-        &|parts| {
-            shorten(
-                excess(parts).min(parts.answer.len().saturating_sub(SCREEN / 4)),
-                &mut parts.answer,
-            )
-        },
-        &|parts| shorten(excess(parts), &mut parts.notes),
-    ];
-    for cut in cuts {
-        if excess(&parts) > 0 {
-            cut(&mut parts);
+    for number in 1..=CUTS.len() {
+        if sections.excess() > 0 {
+            sections = summary.sections(&CUTS[..number]);
         }
     }
-    ended(&parts.lines())
+
+    // As a last resort, long lists lose their ends. The table of choices is made for the room that is left.
+    shorten(sections.excess(), &mut sections.open_checks, SCREEN / 5);
+    if let Some(choices) = ChoiceTable::of(figures) {
+        if sections.excess() > 0 {
+            sections.table.clear();
+            let room = SCREEN.saturating_sub(sections.text().lines().count() + 1);
+            sections.table = choices::within(&choices, style, room.max(SCREEN / 2));
+        }
+    } else {
+        shorten(sections.excess(), &mut sections.table, SCREEN / 4);
+    }
+    shorten(sections.excess(), &mut sections.notes, 1);
+    shorten(sections.excess(), &mut sections.open_checks, 3);
+    sections.text()
 }
 
-/// The lines of each part of a summary.
+/// A part that a summary can do without.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Cut {
+    /// The goals and oracles that held are only counted.
+    HeldChecks,
+    /// The predicted and the measured values of each cell.
+    Predictions,
+    /// The figures that do not fit beside the others.
+    WideFigures,
+    /// All figures but the first few.
+    LaterFigures,
+    /// What each named case changes.
+    Cases,
+    /// The set-up keeps only the store, the rate of the load and the runs.
+    SetupDetails,
+}
+
+/// Everything that a summary is made from.
+struct Summary<'a> {
+    figures: &'a SweepFigures,
+    manifest: &'a Manifest,
+    preface: &'a PlanSummary,
+    length: Verbosity,
+    style: ColourMode,
+}
+
+/// The lines of each part of a summary, in the order in which they are shown.
 #[derive(Default)]
-struct SummarySections {
-    head: Vec<String>,
-    incidents: Vec<String>,
-    answer: Vec<String>,
-    notes: Vec<String>,
-    tables: Vec<Vec<String>>,
+struct Sections {
+    question: Vec<String>,
+    setup: Vec<String>,
+    problems: Vec<String>,
+    open_checks: Vec<String>,
+    table: Vec<String>,
     legend: Vec<String>,
-    prediction: Vec<String>,
-    checks: Vec<String>,
+    further_tables: Vec<Vec<String>>,
+    notes: Vec<String>,
+    held_checks: Vec<String>,
     paths: Vec<String>,
 }
 
-impl SummarySections {
-    fn new(
-        figures: &SweepFigures,
-        manifest: &Manifest,
-        preface: &PlanSummary,
-        length: Verbosity,
-        style: ColourMode,
-    ) -> Self {
-        let title = format!(
-            "{} · {}",
-            figures.facts.plan,
-            preface.facts(figures, manifest)
-        );
-        let question = Some(&figures.facts.question).filter(|question| !question.is_empty());
-        let question = question.into_iter().flat_map(|text| wrapped(text, 2));
-        let baseline = preface.setups.iter().take(1);
-        let texts = question.chain(baseline.flat_map(|setup| setup.lines(style)));
-        let parts = Self {
-            head: [heading(&title, style)].into_iter().chain(texts).collect(),
-            incidents: incidents(&preface.verdict, style),
-            notes: sentences(&preface.notes),
+impl Sections {
+    fn text(&self) -> String {
+        let first = [
+            &self.question,
+            &self.setup,
+            &self.problems,
+            &self.open_checks,
+            &self.table,
+        ];
+        let mut blocks: Vec<_> = first.into_iter().cloned().collect();
+        if self.further_tables.iter().all(Vec::is_empty) {
+            blocks.push([self.legend.as_slice(), &self.notes].concat());
+        } else {
+            blocks.push(self.legend.clone());
+            blocks.extend(self.further_tables.iter().cloned());
+            blocks.push(self.notes.clone());
+        }
+        blocks.extend([self.held_checks.clone(), self.paths.clone()]);
+        joined(blocks)
+    }
+
+    /// How many lines do not fit on the screen.
+    fn excess(&self) -> usize {
+        self.text().lines().count().saturating_sub(SCREEN)
+    }
+}
+
+impl<'a> Summary<'a> {
+    fn sections(&self, cuts: &[Cut]) -> Sections {
+        let Self {
+            figures,
+            preface,
+            style,
+            ..
+        } = *self;
+        let mut problems = incidents(&preface.verdict, style);
+        problems.extend(warnings(&opening::warnings(figures), style));
+        let conclusions = opening::conclusions(figures, preface);
+        let notes = conclusions.iter().chain(&preface.notes);
+        let mut sections = Sections {
+            question: self.question(),
+            setup: self.setup(cuts),
+            problems,
+            open_checks: self.checks(|outcome| outcome != Outcome::Held),
+            notes: notes.flat_map(|note| wrapped(note, usize::MAX)).collect(),
             paths: vec![
-                format!("report  {}/report.html", manifest.folder),
-                format!("replay  {}", manifest.replay),
+                format!("report  {}/report.html", self.manifest.folder),
+                format!("replay  {}", self.manifest.replay),
             ],
-            ..Self::default()
+            ..Sections::default()
         };
+        let mut hidden_figures = 0;
         if let Some(choices) = ChoiceTable::of(figures) {
             // Its own tables have the goals, and count the oracles that hold.
-            let checks = checks(figures, preface, ShownClaims::Open, style);
-            let parts = Self { checks, ..parts };
-            let room = match length {
-                Verbosity::Screen => SCREEN
-                    .saturating_sub(parts.lines().len() + 1)
-                    .max(SCREEN / 2),
-                Verbosity::Whole => usize::MAX,
+            sections.table = choices::within(&choices, style, usize::MAX);
+        } else {
+            let effects = self.effects(cuts);
+            hidden_figures = main_figures(figures).len() - effects.figures.len();
+            sections.table = DrawnTable::new(&effects).lines(style);
+            sections.legend = self.legend(&effects);
+            sections.further_tables = self.further_tables(&effects, cuts);
+            sections.held_checks = self.held_checks(cuts);
+        }
+        // A table of choices says by itself what it leaves out.
+        if !cuts.is_empty() && ChoiceTable::of(figures).is_none() {
+            let more = match hidden_figures {
+                0 => "everything".to_owned(),
+                hidden => counted(hidden as u64, "more figures") + " and all intervals",
             };
-            let answer = choices::within(&choices, style, room);
-            return Self { answer, ..parts };
+            let hint = format!("more    `tidemark observe --verbose` shows {more}");
+            sections.paths.push(hint);
         }
-        let shown = shown(figures);
-        let prediction = overlay_text(figures);
-        Self {
-            answer: sentences(&headline(figures)),
-            tables: tables(&cells(figures, &shown), style),
-            legend: legend(figures, &shown, style),
-            prediction: prediction.trim_start().lines().map(str::to_owned).collect(),
-            checks: checks(figures, preface, ShownClaims::All, style),
-            ..parts
+        sections
+    }
+
+    /// The plan's question, or else its name.
+    fn question(&self) -> Vec<String> {
+        let facts = &self.figures.facts;
+        if facts.question.is_empty() {
+            return vec![heading(&facts.plan, self.style)];
+        }
+        let lines = wrapped(&facts.question, MAX_QUESTION_LINES).into_iter();
+        lines.map(|line| self.style.paint(BOLD, &line)).collect()
+    }
+
+    fn setup(&self, cuts: &[Cut]) -> Vec<String> {
+        let mut rows = setup::rows(self.figures, self.preface);
+        if cuts.contains(&Cut::SetupDetails) {
+            rows.retain(|row| ["store", "load", "runs"].contains(&row.label));
+            // Choices are usually different stores, so their table needs the room more than the first store does.
+            if ChoiceTable::of(self.figures).is_some() {
+                rows.retain(|row| row.label != "store");
+            }
+            for row in rows.iter_mut().filter(|row| row.label == "load") {
+                row.lines.truncate(1);
+            }
+        }
+        if !cuts.contains(&Cut::Cases) {
+            let cases = setup::cases(self.figures, self.preface).into_iter();
+            let lines = cases.map(|case| format!("“{}”: {}", case.name, case.changes.join(" + ")));
+            rows.push(SetupRow {
+                label: "cases",
+                lines: lines.collect(),
+            });
+        }
+        rows.iter()
+            .flat_map(|row| row.terminal_lines(self.style))
+            .collect()
+    }
+
+    /// The table of effects, with as many figures as the cuts leave.
+    fn effects(&self, cuts: &[Cut]) -> EffectTable<'a> {
+        let mut shown = main_figures(self.figures);
+        // Later figures give way only to the cases, so they return once those are cut too.
+        if cuts.last() == Some(&Cut::LaterFigures) {
+            shown.truncate(FIRST_FIGURES);
+        }
+        loop {
+            let effects = EffectTable::new(self.figures, &shown);
+            let may_stay = !cuts.contains(&Cut::WideFigures) || shown.len() <= 1;
+            if may_stay || DrawnTable::new(&effects).is_narrow() {
+                return effects;
+            }
+            shown.pop();
         }
     }
 
-    fn lines(&self) -> Vec<String> {
-        let table = [self.tables.concat(), self.legend.clone()].concat();
-        let parts = [
-            &self.head,
-            &self.incidents,
-            &self.answer,
-            &self.notes,
-            &table,
-            &self.prediction,
-            &self.checks,
-            &self.paths,
-        ];
-        let parts: Vec<_> = parts
+    fn legend(&self, effects: &EffectTable<'_>) -> Vec<String> {
+        let mut sentences = legend::of_marks(self.figures, effects);
+        sentences.extend(legend::of_figures(&effects.figures));
+        self.dimmed(&sentences)
+    }
+
+    /// The tables of a prediction and, if the whole summary is asked for, the table of all cells.
+    fn further_tables(&self, effects: &EffectTable<'_>, cuts: &[Cut]) -> Vec<Vec<String>> {
+        let errors = opening::prediction_errors(self.figures);
+        let mut tables = Vec::from_iter(errors.map(|table| table.lines(COLUMNS, self.style)));
+        if !cuts.contains(&Cut::Predictions) {
+            tables.push(block(&overlay_text(self.figures)));
+        }
+        if self.length == Verbosity::Whole && effects.layout != Layout::OneCell {
+            tables.extend(self.all_cells(&effects.figures));
+        }
+        tables
+    }
+
+    fn all_cells(&self, shown: &[FigureDefinition<'_>]) -> Vec<Vec<String>> {
+        let parts = opening::all_cells(self.figures, shown).parts(COLUMNS);
+        let tables = parts.iter().map(|part| part.lines(COLUMNS, self.style));
+        let legend = self.dimmed(&legend::of_intervals(self.figures, shown));
+        tables.chain([legend]).collect()
+    }
+
+    /// The deciding claims and the oracles whose outcome `is_shown` accepts.
+    fn checks(&self, is_shown: impl Fn(Outcome) -> bool) -> Vec<String> {
+        let mut oracles = self.figures.oracles.clone();
+        oracles.retain(|checked| {
+            is_shown(match checked.verdict {
+                Verdict::Holds => Outcome::Held,
+                Verdict::Fails => Outcome::Broken,
+                Verdict::Unknown => Outcome::NotJudged,
+            })
+        });
+        let is_wanted = |claim: &ClaimEntry| claim.decides && is_shown(claim.outcome());
+        let claims = claims(&self.preface.verdict, is_wanted, self.style);
+        block(&(claims + &theory(&oracles, self.style)))
+    }
+
+    /// The claims and oracles that held. They are only counted if they are many, or if there is no room for them.
+    fn held_checks(&self, cuts: &[Cut]) -> Vec<String> {
+        let lines = self.checks(|outcome| outcome == Outcome::Held);
+        let is_short = lines.len() <= MAX_HELD_LINES && !cuts.contains(&Cut::HeldChecks);
+        if is_short || self.length == Verbosity::Whole {
+            return lines;
+        }
+        let claims = self.preface.verdict.claims().iter();
+        let deciding = claims.filter(|claim| claim.decides);
+        let all = deciding.clone().count();
+        let held = deciding.filter(|claim| claim.outcome() == Outcome::Held);
+        let tally = match held.count() {
+            0 => None,
+            held => Some(format!("✓ {held} of {all} goals and checks passed.")),
+        };
+        tally
             .into_iter()
-            .filter(|part| !part.is_empty())
-            .cloned()
-            .collect();
-        parts.join(&String::new())
+            .chain(theory_tally(self.figures))
+            .collect()
+    }
+
+    /// Sentences as one paragraph in a dim colour.
+    fn dimmed(&self, sentences: &[String]) -> Vec<String> {
+        if sentences.is_empty() {
+            return Vec::new();
+        }
+        let lines = wrapped(&sentences.join(" "), usize::MAX).into_iter();
+        lines.map(|line| self.style.paint(DIM, &line)).collect()
     }
 }
 
-/// Which claims and oracles a summary shows.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum ShownClaims {
-    All,
-    /// Only the claims and oracles that did not hold.
-    Open,
-}
-
-fn checks(
-    figures: &SweepFigures,
-    preface: &PlanSummary,
-    shown: ShownClaims,
-    style: ColourMode,
-) -> Vec<String> {
-    let mut oracles = figures.oracles.clone();
-    oracles.retain(|result| shown == ShownClaims::All || result.verdict != Verdict::Holds);
-    let is_shown = |claim: &ClaimEntry| {
-        claim.decides && (shown == ShownClaims::All || claim.outcome() != Outcome::Held)
-    };
-    let text = claims(&preface.verdict, is_shown, style) + &theory(&oracles, style);
-    text.trim_start().lines().map(str::to_owned).collect()
-}
-
-/// Removes `excess` lines from the end, and says in their place that lines were left out.
-fn shorten(excess: usize, lines: &mut Vec<String>) {
-    if excess > 0 && lines.len() > 1 {
-        lines.truncate(lines.len().saturating_sub(excess + 1).max(1));
+/// Removes up to `excess` lines from the end but keeps the first `kept`, and says in their place that lines were left out.
+fn shorten(excess: usize, lines: &mut Vec<String>, kept: usize) {
+    if excess > 0 && lines.len() > kept + 1 {
+        lines.truncate(lines.len().saturating_sub(excess + 1).max(kept));
         lines.push("… the report has the rest".to_owned());
     }
 }
 
-pub(super) fn sentences(all: &[String]) -> Vec<String> {
-    all.iter()
-        .flat_map(|sentence| wrapped(sentence, SENTENCE_LINES))
-        .collect()
-}
-
-/// The figures to show: those that the plan asks about, or else the first three of the default selection.
-pub(super) fn shown(figures: &SweepFigures) -> Vec<FigureDefinition<'_>> {
-    match figures.facts.asked() {
-        asked if asked.is_empty() => figures.leading().into_iter().take(3).collect(),
-        asked => asked,
-    }
-}
-
-/// The lines of a table, in parts that fit the terminal's width.
-pub(super) fn tables(table: &Table, style: ColourMode) -> Vec<Vec<String>> {
-    let parts = table.parts(COLUMNS).into_iter();
-    parts.map(|part| part.lines(COLUMNS, style)).collect()
-}
-
-/// The lines that explain what the `shown` figures mean. The last line is about the intervals.
-pub(super) fn legend(
-    figures: &SweepFigures,
-    shown: &[FigureDefinition<'_>],
-    style: ColourMode,
-) -> Vec<String> {
-    let explained = shown.iter().filter(|metric| !metric.meaning.is_empty());
-    let explained: Vec<_> = explained.collect();
-    let meanings = explained.chunk_by(|one, other| one.meaning == other.meaning);
-    let meanings = meanings.map(|alike| {
-        let names: Vec<_> = alike.iter().map(|metric| metric.about()).collect();
-        format!("{}: {}", names.join(", "), alike[0].meaning)
-    });
-    let meanings: Vec<_> = meanings
-        .chain([interval(figures, shown).to_owned()])
-        .collect();
-    let lines = sentences(&meanings).into_iter();
-    lines.map(|line| style.paint(DIM, &line)).collect()
-}
-
-pub(super) fn cells(figures: &SweepFigures, metrics: &[FigureDefinition<'_>]) -> Table {
-    let rows = (0..figures.facts.cells.len()).map(|index| {
-        let cells = metrics.iter();
-        let cells = cells.filter_map(move |metric| {
-            let found = figures.figure(index, metric.name)?;
-            // A share of lost writes means little without the number of writes.
-            let of = match metric.name {
-                "lost_writes" => format!(" of {}", count(found.count)),
-                _ => String::new(),
-            };
-            Some(value(found) + &of + &spread(found))
-        });
-        std::iter::once(cell(figures, index)).chain(cells)
-    });
-    let heads = metrics.iter().map(FigureDefinition::about);
-    table(std::iter::once(String::new()).chain(heads), rows)
-}
-
-fn interval(figures: &SweepFigures, shown: &[FigureDefinition<'_>]) -> &'static str {
-    let cells = 0..figures.runs.len();
-    let mut all = cells.flat_map(|cell| {
-        shown
-            .iter()
-            .filter_map(move |figure| figures.figure(cell, figure.name))
-    });
-    match figures.runs.iter().max() {
-        Some(0 | 1) | None if figures.facts.independent => {
-            "[ , ]: 95% interval within one run, which was divided into blocks of time"
-        }
-        Some(0 | 1) | None => "one seed gives no intervals; add --seeds 10 or --precision 10%",
-        _ if all.any(|estimate| estimate.high == Some(f64::INFINITY)) => {
-            "[ , ]: 95% interval over seeds; [ , ∞] of 50: these 50 values cannot bound the figure"
-        }
-        Some(_) => "[ , ]: 95% interval over seeds",
-    }
-}
-
+/// The parts that a summary leaves out to fit on a screen, the least important first.
+const CUTS: [Cut; 6] = [
+    Cut::HeldChecks,
+    Cut::Predictions,
+    Cut::WideFigures,
+    Cut::LaterFigures,
+    Cut::Cases,
+    Cut::SetupDetails,
+];
 const SCREEN: usize = 40;
-const SENTENCE_LINES: usize = 8;
+const MAX_QUESTION_LINES: usize = 3;
+const MAX_HELD_LINES: usize = 10;
+/// How many figures a table keeps if that makes room for the cases.
+const FIRST_FIGURES: usize = 3;
 
 #[cfg(test)]
 mod tests {
@@ -319,11 +383,12 @@ mod tests {
     fn it_shows_every_cell_and_what_differs_within_its_columns() {
         let text = matrix(&sweeps::figures(), &sample::manifest(), ColourMode::Plain);
         for part in [
-            "matrix · simulated · 4 cells · 3 seeds from 1 to 3 · 12 runs",
-            "\nWhat differs?\n",
+            "What differs?\n\n  runs     4 configurations × 3 seeds, simulated\n",
+            "\n  baseline ",
+            " 90.0% ▼",
+            "significantly higher or lower (at 95%) than the baseline",
             "\nclustered · no fault ",
             " 10.0% [",
-            "\n\nCompared with “spread · no fault”:\n“clustered” ",
             "\nreport ",
         ] {
             assert!(text.contains(part), "{part:?} is not in\n{text}");
@@ -344,22 +409,41 @@ mod tests {
         facts.report = report.map(str::to_owned).to_vec();
         let figures = SweepFigures::new(facts, &sweeps::samples());
         let text = matrix(&figures, &sample::manifest(), ColourMode::Plain);
-        let heads: Vec<_> = text
-            .lines()
-            .filter(|line| line.starts_with("   "))
-            .collect();
-        let words = |line: &str| line.split("  ").map(str::trim).collect::<String>();
-        let heads: Vec<_> = heads.into_iter().take(2).map(words).collect();
-        let expected = [
-            "lost acknowledged writesfresh at 50msavailability",
-            "stale reads",
-        ];
+        let heads = text.lines().find(|line| line.starts_with("   ")).unwrap();
+        let heads: Vec<_> = heads.trim().split("   ").collect();
+        let expected = ["lost acknowledged writes", "availability", "stale reads"];
         assert_eq!(heads, expected, "{text}");
         assert!(!text.contains("latency"), "{text}");
         assert!(
-            text.contains("No cell has a value for fresh at 50ms."),
+            text.contains("No run has a value for fresh at 50ms."),
             "{text}"
         );
+    }
+
+    /// If this fails, a difference between two single runs looks like a finding, or like none.
+    #[test]
+    fn one_seed_gives_a_warning_and_no_marks() {
+        let mut facts = sweeps::facts();
+        let mut samples = sweeps::samples();
+        facts.seeds.truncate(1);
+        for runs in &mut samples {
+            runs.retain(|seed, _| *seed == 1);
+        }
+        let figures = SweepFigures::new(facts, &samples);
+        let text = matrix(&figures, &sample::manifest(), ColourMode::Plain);
+        let places = ["One seed cannot tell", "  baseline"].map(|part| text.find(part).unwrap());
+        assert!(places.is_sorted() && !text.contains(['▲', '▼']), "{text}");
+    }
+
+    #[test]
+    fn a_sweep_over_seeds_alone_shows_intervals() {
+        let mut facts = sweeps::facts();
+        facts.cells.truncate(1);
+        let figures = SweepFigures::new(facts, &sweeps::samples()[..1].to_vec());
+        let text = matrix(&figures, &sample::manifest(), ColourMode::Plain);
+        let row = text.lines().find(|line| line.starts_with("  stale reads"));
+        assert!(row.unwrap().contains('['), "{text}");
+        assert!(text.contains("runs     3 seeds, simulated"), "{text}");
     }
 
     /// If this fails, the answer or the report's path scrolls off the screen.
@@ -389,10 +473,11 @@ mod tests {
             let (screen, whole) = (said(Verbosity::Screen), said(Verbosity::Whole));
             assert!(screen.lines().count() <= SCREEN, "{screen}");
             assert!(
-                screen.contains("\n“case 1” ") && screen.contains("\nreport "),
+                screen.contains("\n  case 1 ") && screen.contains("\nreport "),
                 "{screen}"
             );
-            assert_eq!(screen == whole, !screen.contains("--verbose"), "{screen}");
+            let has_all = screen.contains(&format!("\n  case {} ", cases - 1));
+            assert_eq!(has_all, !screen.contains("--verbose"), "{screen}");
             assert!(whole.contains(&format!("\ncase {} ", cases - 1)), "{whole}");
         }
     }

@@ -1,6 +1,6 @@
-//! The summary of a showdown for the terminal: the matrix, and the verdict on each claim.
+//! The summary of a showdown for the terminal: what was run, the matrix, and the verdict on each claim.
 
-use super::{ended, head, wrapped};
+use super::{ended, head, warnings, wrapped};
 use crate::showdown::{BACKENDS, FIGURES, MEANINGS, NOT_POSSIBLE, QUESTION, Showdown, SystemRow};
 use crate::style::{BOLD, COLUMNS, ColourMode, DIM};
 use crate::table::{Table, marked};
@@ -11,18 +11,20 @@ use tidemark_history::manifest::Manifest;
 pub fn showdown(showdown: &Showdown, manifest: &Manifest, style: ColourMode) -> String {
     let title = format!("showdown · {}", showdown.facts(&manifest.started_utc));
     let mut lines = head(&title, QUESTION, style);
-    for part in matrix(showdown).parts(COLUMNS) {
-        lines.extend(part.lines(COLUMNS, style));
+    lines.extend(wrapped(&showdown.conditions, usize::MAX));
+    lines.push(String::new());
+    for note in &showdown.notes {
+        lines.extend(warnings(std::slice::from_ref(note), style));
         lines.push(String::new());
     }
-    for note in &showdown.notes {
-        lines.extend(wrapped(note, usize::MAX));
+    for part in matrix(showdown).parts(COLUMNS) {
+        lines.extend(part.lines(COLUMNS, style));
         lines.push(String::new());
     }
     let faults = showdown.faults.iter();
     let faults = faults.map(|fault| format!("{}: {}", fault.name, fault.about));
     let meanings = MEANINGS.map(|(word, meaning)| format!("{word}: {meaning}"));
-    let notes = [&showdown.conditions, BACKENDS].map(str::to_owned);
+    let notes = [BACKENDS.to_owned()];
     let notes = notes.into_iter().chain(faults).chain(meanings);
     let notes = notes.flat_map(|note| wrapped(&note, usize::MAX));
     lines.extend(notes.map(|line| style.paint(DIM, &line)));
