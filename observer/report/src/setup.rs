@@ -96,14 +96,16 @@ impl SetupRow {
 
 impl Render for Setup {
     fn render(&self) -> Markup {
+        html! { dl.setup { @for row in self.rows() { (row) } } }
+    }
+}
+
+impl Render for SetupRow {
+    fn render(&self) -> Markup {
         html! {
-            dl.setup {
-                @for row in self.rows() {
-                    div {
-                        dt { (row.label) }
-                        dd { @for line in &row.lines { div { (linked(line)) } } }
-                    }
-                }
+            div {
+                dt { (self.label) }
+                dd { @for line in &self.lines { div { (linked(line)) } } }
             }
         }
     }

@@ -27,7 +27,7 @@ pub use run::{RunDetails, page, read_only_page};
 pub use showdown::{LinkTargets, showdown_markdown, showdown_page};
 pub use sweep::{sweep_markdown, sweep_page};
 
-pub(crate) use overlay::text as overlay_text;
+pub(crate) use overlay::{broken_assumptions as overlay_assumptions, text as overlay_text};
 
 use crate::plot::Plot;
 use crate::terms;

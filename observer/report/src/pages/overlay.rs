@@ -85,14 +85,18 @@ pub(crate) fn text(figures: &SweepFigures) -> String {
             text.extend(tables.map(|table| table.text()));
         }
     }
-    let broken = broken(&figures.overlays);
-    if !broken.is_empty() {
-        text += "\nThe model assumes that\n";
-        for BrokenAssumption { supposed, by } in broken {
-            text += &format!("  {supposed}, but {by}\n");
-        }
-    }
     text
+}
+
+/// A sentence for each assumption of the model that the plan breaks. Each can explain why a prediction is off.
+pub(crate) fn broken_assumptions(figures: &SweepFigures) -> Vec<String> {
+    let sentence = |BrokenAssumption { supposed, by }: &BrokenAssumption| {
+        format!("The model assumes that {supposed}, but {by}.")
+    };
+    broken(&figures.overlays)
+        .into_iter()
+        .map(sentence)
+        .collect()
 }
 
 /// True if any cell of the sweep has a prediction.
@@ -221,9 +225,10 @@ mod tests {
             }
         }
         assert!(text.contains("two <b>") && markdown.contains(r"two \<b>"));
+        let assumptions = broken_assumptions(&figures).concat();
         assert!(
-            text.contains("nothing fails, but fault: n3 is <cut> off"),
-            "{text}"
+            assumptions.contains("nothing fails, but fault: n3 is <cut> off"),
+            "{assumptions}"
         );
     }
 

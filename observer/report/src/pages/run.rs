@@ -59,7 +59,10 @@ fn document(title: &str, body: &Markup) -> String {
     document_with(title, &html! { style { (PreEscaped(STYLE)) } }, body)
 }
 
-const STYLE: &str = include_str!("run/run.css");
+const STYLE: &str = concat!(
+    include_str!("first_screen.css"),
+    include_str!("run/run.css")
+);
 
 #[cfg(test)]
 mod tests {

@@ -73,8 +73,13 @@ pub fn sweep_page(
     let facts = &figures.facts;
     let body = html! {
         header {
-            h1 { (facts.plan) }
-            p.muted { (manifest.started_utc) }
+            @if facts.question.is_empty() {
+                h1 { (facts.plan) }
+                p.muted { (manifest.started_utc) }
+            } @else {
+                h1 { (facts.question) }
+                p.muted { (facts.plan) " · " (manifest.started_utc) }
+            }
         }
         (sweep_opening::markup(figures, preface))
         @if let Some(first) = plots.first() { div.tall[choices.is_some()] { (shown(first)) } }
@@ -272,7 +277,7 @@ fn heads(columns: &[FigureDefinition<'_>]) -> impl Iterator<Item = String> {
 
 /// All chapters start folded, from this one on.
 const FIRST_CHAPTER: &str = "Choices";
-const STYLE: &str = include_str!("sweep.css");
+const STYLE: &str = concat!(include_str!("first_screen.css"), include_str!("sweep.css"));
 const INTERVALS: &str = "Brackets hold 95% intervals over seeds. “∞] of 50” means that 50 values are too few to bound the figure.";
 const ALL_FIGURES: &str = "summary.csv has every figure of every cell.";
 const EFFECTS: &str = "Each row compares two cells that differ in one case. × is the ratio of their figures, and points are percentage \

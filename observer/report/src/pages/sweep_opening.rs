@@ -4,6 +4,7 @@ use super::choices;
 use crate::preface::PlanSummary;
 use crate::sweep_opening::table::DrawnTable;
 use crate::sweep_opening::{conclusions, legend, prediction_errors, setup, warnings};
+use crate::terms::linked;
 use maud::{Markup, html};
 use tidemark_metrics::oracle;
 use tidemark_stats::literal::markdown as literal;
@@ -15,31 +16,24 @@ use tidemark_verdict::Outcome;
 
 /// The opening as one `section` with no other inside it, because notebooks show a report up to the end of its first section.
 pub(super) fn markup(figures: &SweepFigures, preface: &PlanSummary) -> Markup {
-    let question = &figures.facts.question;
     let cases = setup::cases(figures, preface);
     let answer = match ChoiceTable::of(figures) {
         Some(choices) => choices::opening(&choices),
         None => {
             let effects = EffectTable::new(figures, &main_figures(figures));
-            html! { (DrawnTable::new(&effects)) p.note { (explanation(figures, &effects)) } }
+            html! { (DrawnTable::new(&effects)) p.note { (linked(&explanation(figures, &effects))) } }
         }
     };
     html! {
         section.verdict.answer.sweep {
-            @if !question.is_empty() { p.question { (question) } }
-            dl.setup {
-                @for row in setup::rows(figures, preface) {
-                    dt { (row.label) }
-                    dd { @for line in &row.lines { div { (line) } } }
-                }
-            }
+            dl.setup { @for row in setup::rows(figures, preface) { (row) } }
             (preface.verdict.opening())
             @for problem in problems(figures, preface) { p.incident { (problem) } }
             (answer)
             @if let Some(errors) = prediction_errors(figures) { (errors) }
             @if !cases.is_empty() {
-                dl.setup.cases aria-label="What each case changes" {
-                    @for case in &cases { dt { (case.name) } dd { (case.changes.join(" + ")) } }
+                dl.cases aria-label="What each case changes" {
+                    @for case in &cases { dt { (case.name) } dd { (case.text()) } }
                 }
             }
             @for sentence in conclusions(figures, preface) { p { (sentence) } }
@@ -82,7 +76,7 @@ pub(super) fn markdown(figures: &SweepFigures, preface: &PlanSummary) -> String 
         text += "\nWhat each case changes:\n\n";
     }
     for case in cases {
-        text += &item(&case.name, &case.changes.join(" + "));
+        text += &item(&case.name, &case.text());
     }
     text.extend(conclusions(figures, preface).iter().map(paragraph));
     for note in &preface.notes {

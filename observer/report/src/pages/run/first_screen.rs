@@ -119,9 +119,14 @@ fn unconfirmed_predictions(figures: &Figures) -> Markup {
     }
 }
 
-/// What a measurement did to its servers, in place of a plan's set-up.
+/// The servers of a measurement and what it did to them, in place of a plan's set-up.
 fn load(servers: &MeasuredServers) -> Markup {
-    html! { dl.setup.single { div { dt { "load" } dd { (servers.load()) } } } }
+    html! {
+        dl.setup.single {
+            @if !servers.versions().is_empty() { div { dt { "store" } dd { (servers.versions()) } } }
+            div { dt { "load" } dd { (servers.load()) } }
+        }
+    }
 }
 
 /// The answer of a measurement: how long to wait after a write, and the lag of each replica.
