@@ -7,6 +7,7 @@ use super::machine::{FaultKind, MachineFault, injections_of};
 use super::members::steps;
 use super::{Fault, Plan};
 use crate::client::ContextPolicy;
+use crate::roles::RoleFault;
 use serde_json::Value;
 use std::time::Duration;
 use tidemark_network::Network;
@@ -82,7 +83,17 @@ pub fn load(plan: &Plan) -> String {
         "script" => return format!("a script for {clients}, until {end}"),
         "trace" => return format!("a recorded trace from {clients}, until {end}"),
         _ if highest == 0.0 => return "none".to_owned(),
-        _ if lowest < highest => format!("between {} and {}", number(lowest), number(highest)),
+        _ if lowest < highest => {
+            // The mean tells a short spike from a long plateau.
+            let length_s = plan.duration.0.saturating_sub(plan.warmup.0).as_secs_f64();
+            let mean = plan.client.rates().arrivals(length_s) / length_s;
+            format!(
+                "{} to {} (mean: {})",
+                number(lowest),
+                number(highest),
+                number(mean)
+            )
+        }
         _ => number(highest),
     };
     let start = time(plan.warmup.0);
@@ -127,7 +138,7 @@ pub fn workload(plan: &Plan) -> Option<String> {
     let has_plain_writes = matches!(kind, "uniform" | "zipf" | "clustered" | "ycsb");
     let reads_first = plan.client.update == ContextPolicy::ReadFirst;
     if has_plain_writes && reads_first && reads != Some(1.0) {
-        parts.push("each write adds a read before it".to_owned());
+        parts.push("a write first reads its key".to_owned());
     }
     Some(parts.join("; "))
 }
@@ -148,10 +159,14 @@ pub fn faults(plan: &Plan) -> Vec<String> {
     let mut faults = network_faults(plan);
     for (index, fault) in plan.fault.iter().enumerate() {
         if let Fault::Machine(machine_fault) = fault.or_stand_in() {
-            let is_by_role = matches!(fault, Fault::ByRole(_));
+            let effect = match fault {
+                Fault::ByRole(fault) => fault.default_name(),
+                Fault::Machine(_) | Fault::Members(_) | Fault::Rule(_) => None,
+            };
+            let effect = effect.unwrap_or_else(|| machine_fault.default_name());
             faults.push(TimedText {
                 at: machine_fault.at.0,
-                text: describe_machine_fault(plan, index, machine_fault, is_by_role),
+                text: describe_machine_fault(plan, index, machine_fault, effect),
             });
         }
     }
@@ -201,23 +216,15 @@ fn network_faults(plan: &Plan) -> Vec<TimedText> {
     let Ok(network) = Network::new(plan.seed, &spec) else {
         return Vec::new();
     };
-    let is_by_role = |name: &str| {
-        let stand_ins = plan.role_faults().map(|(_, fault)| fault.stand_in());
-        let mut rules = stand_ins.filter_map(|stand_in| match stand_in {
-            Fault::Rule(rule) => rule.name.as_deref(),
-            Fault::Machine(_) | Fault::Members(_) | Fault::ByRole(_) => None,
-        });
-        rules.any(|rule_name| rule_name == name)
+    let role_fault_named = |name: &str| {
+        let mut faults = plan.role_faults().map(|(_, fault)| fault);
+        faults.find(|fault| matches!(fault.stand_in(), Fault::Rule(rule) if rule.name.as_deref() == Some(name)))
     };
     let faults = network.summaries().filter_map(|rule| {
         let period = rule.period?;
         // Which node has a role is known only during a run, so the rule's own description would name the wrong node.
-        let what = if is_by_role(rule.name) {
-            rule.name.to_owned()
-        } else {
-            // The table of phases calls the fault by this name.
-            format!("{} (“{}”)", rule.effect, rule.name)
-        };
+        let effect = role_fault_named(rule.name).and_then(RoleFault::default_name);
+        let what = with_name(effect.unwrap_or(rule.effect), rule.name);
         let until = period.until.min(plan.duration.0);
         Some(TimedText {
             at: period.from,
@@ -227,54 +234,107 @@ fn network_faults(plan: &Plan) -> Vec<TimedText> {
     faults.collect()
 }
 
-/// Describes the machine fault with this index in the plan, such as "at 1.5 s: n1 crashes; down until 4 s".
+/// Describes the machine fault with this index in the plan, such as "at 1.5 s: n1 crashes (down until 4 s)". `effect` says what the fault
+/// does to which nodes.
 fn describe_machine_fault(
     plan: &Plan,
     index: usize,
     fault: &MachineFault,
-    is_by_role: bool,
+    effect: String,
 ) -> String {
-    let name = fault.called();
     let injections = injections_of(plan, std::iter::once((index, fault)));
     let size = injections.first().map(|injection| injection.effect.about());
-    let size = size.unwrap_or_default();
-    let default_name = fault.default_name();
-    let what = if is_by_role || name == default_name {
-        format!("{name}{size}")
-    } else {
-        format!("{default_name}{size} (“{name}”)")
-    };
+    let what = with_name(effect, &fault.called()) + &size.unwrap_or_default();
 
     let from = time(fault.at.0);
     let healed = plan.duration.0;
+    let lasting = fault
+        .length
+        .map_or_else(String::new, |length| format!(", for {}", time(length.0)));
+    let delay = fault
+        .jitter
+        .map(|jitter| format!(", or up to {} later", time(jitter.0)));
     if let Some(every) = fault.every {
+        let every = time(every.0);
         let until = time(fault.until.map_or(healed, |until| until.0.min(healed)));
-        let each = fault.length.map_or_else(String::new, |length| {
-            format!(", each time for {}", time(length.0))
-        });
-        return format!(
-            "every {} from {from} to {until}: {what}{each}",
-            time(every.0)
-        );
+        let delay = delay.unwrap_or_default();
+        return format!("every {every} from {from} to {until}{delay}: {what}{lasting}");
     }
+    // The seed decides when such a fault begins, and so also when it ends.
+    if let Some(delay) = delay {
+        return format!("at {from}{delay}: {what}{lasting}");
+    }
+
     let length = fault.length.map_or(Duration::MAX, |length| length.0);
     let until = time(fault.at.0.saturating_add(length).min(healed));
-    let jitter = fault.jitter.map_or_else(String::new, |jitter| {
-        format!(", or up to {} later", time(jitter.0))
-    });
     match fault.kind {
         FaultKind::Crash(_) | FaultKind::PowerLoss(_) | FaultKind::Wipe(_) => {
-            format!("at {from}{jitter}: {what}; down until {until}")
+            format!("at {from}: {what} (down until {until})")
         }
-        FaultKind::BitRot(_) => format!("at {from}{jitter}: {what}"),
+        FaultKind::BitRot(_) => format!("at {from}: {what}"),
         FaultKind::Pause(_)
         | FaultKind::Clock(_)
         | FaultKind::SlowSync(_)
         | FaultKind::DiskFull(_)
-        | FaultKind::Command(_) => format!("from {from} to {until}{jitter}: {what}"),
+        | FaultKind::Command(_) => format!("from {from} to {until}: {what}"),
+    }
+}
+
+/// What a fault does, followed by its name if that differs. The table of phases calls the fault by that name.
+fn with_name(effect: String, name: &str) -> String {
+    if effect == name {
+        effect
+    } else {
+        format!("{effect} (“{name}”)")
     }
 }
 
 fn time(time: Duration) -> String {
     seconds(time.as_secs_f64())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tidemark_stats::words::SPACE;
+
+    fn quickstart(sets: &[&str]) -> Plan {
+        let sets: Vec<_> = sets.iter().map(ToString::to_string).collect();
+        crate::load("quickstart", "sim", &sets).unwrap().1
+    }
+
+    #[test]
+    fn the_store_has_n_r_and_w() {
+        let plan = quickstart(&["replication.w=2"]);
+        let expected = "5 nodes, strict quorum, N = 3, R = 1, W = 2, vector clocks";
+        assert_eq!(store(&plan), expected);
+    }
+
+    /// If this fails, a short spike and a long plateau are described as the same load.
+    #[test]
+    fn a_changing_load_has_its_range_and_its_mean() {
+        let stages = "client.stages=[{ duration = '19s', target = 300 }]";
+        let text = load(&quickstart(&["client.rate=100", stages]));
+        assert!(
+            text.starts_with("100 to 300 (mean: 200) operations"),
+            "{text}"
+        );
+    }
+
+    /// If this fails, the set-up gives a fault times that the run does not have.
+    #[test]
+    fn faults_have_their_times_in_order() {
+        let plan = quickstart(&["fault=[\
+            { at = '9s', every = '2s', until = '15s', for = '1s', pause = 'n3' }, \
+            { at = '5s', jitter = '1s', crash = 'n2', restart_after = '2s' }, \
+            { at = '2s', crash = 'n1', restart_after = '1500ms' }, \
+            { name = 'flaky', at = '3s', for = '1s', links = 'peers', loss = 0.1 }]"]);
+        assert_eq!(
+            faults(&plan).join("\n").replace(SPACE, " "),
+            "at 2 s: n1 crashes (down until 3.5 s)\n\
+             from 3 s to 4 s: messages between nodes are lost with probability 0.1 (“flaky”)\n\
+             at 5 s, or up to 1 s later: n2 crashes, for 2 s\n\
+             every 2 s from 9 s to 15 s: n3 pauses, for 1 s"
+        );
+    }
 }

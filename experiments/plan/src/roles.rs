@@ -29,6 +29,11 @@ pub struct RoleHolders {
 }
 
 impl RoleFault {
+    /// The name that the fault has if the plan gives it none. It says what the fault does, such as `the leader crashes`.
+    pub(crate) fn default_name(&self) -> Option<String> {
+        default_name(&self.table)
+    }
+
     /// The fault's name in results.
     #[must_use]
     pub fn name(&self) -> &str {

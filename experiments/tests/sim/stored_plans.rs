@@ -121,8 +121,8 @@ fn the_flagship_opens_with_its_latency_crashes_and_loss() {
     let report = fs::read_to_string(folder.path("results/latest/report.html")).unwrap();
     for part in [
         "between nodes are delayed by 40ms",
-        "n1 crashes; down until 4",
-        "n3 crashes; down until 7",
+        "n1 crashes (down until 4",
+        "n3 crashes (down until 7",
         "lost with probability 0.1",
         "the node that the client asked was down",
     ] {

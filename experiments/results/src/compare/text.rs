@@ -52,7 +52,12 @@ impl StoredResult {
             return None;
         }
         let (run, record) = RunFolder::open(&self.folder).ok()?;
-        Some(setup_of_run(&record, &run.figures().ok()?))
+        let figures = run.figures().ok()?;
+        if figures.run.by_hand {
+            return Some(setup_of_run(&record, &figures));
+        }
+        // A comparison shows its figures without `time_scale`, as a sweep does.
+        Some(setup_of_cell(&record.plan))
     }
 
     fn backend_words(&self) -> String {

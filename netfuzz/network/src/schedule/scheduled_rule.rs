@@ -93,6 +93,9 @@ impl ScheduledRule {
             LinkSelector::All => String::new(),
             LinkSelector::Peers => " between nodes".to_owned(),
             LinkSelector::Clients => " between clients and nodes".to_owned(),
+            LinkSelector::Listed(_) if self.links.len() > MAX_LINKS_TEXT => {
+                " on the links that the plan lists".to_owned()
+            }
             LinkSelector::Listed(_) => format!(" on {}", self.links),
         };
         let effect = match self.rule.effect_on_messages() {
@@ -170,3 +173,6 @@ fn check_can_take_effect(
     }
     Ok(())
 }
+
+/// The most bytes that a summary spends on naming links. A rule may list hundreds of them.
+const MAX_LINKS_TEXT: usize = 60;
