@@ -27,13 +27,20 @@ impl Manifest {
     /// The `why` command line that explains an operation of this run.
     #[doc(hidden)]
     pub fn why(&self, operation: OperationId) -> String {
+        format!("{} {operation}", self.command_on_folder("why"))
+    }
+
+    /// The command line that applies the program's command `name`, such as `observe`, to this run's folder.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn command_on_folder(&self, name: &str) -> String {
         // Start the program in the same way as the replay command, which can be `cargo run --release -- run quickstart`.
         let program = match self.replay.find(CARGO) {
             Some(end) => &self.replay[..end + CARGO.len()],
             None => self.replay.split_inclusive(' ').next().unwrap_or_default(),
         };
         let folder = shlex::try_quote(&self.folder).expect("a path has no NUL");
-        format!("{program}why {folder} {operation}")
+        format!("{program}{name} {folder}")
     }
 }
 

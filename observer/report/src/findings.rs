@@ -5,6 +5,7 @@ use crate::{failures, losses};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::figure::FigureDefinition;
 use tidemark_metrics::figures::{Convergence, Figures, HintCounts, LostWrites, Value};
+use tidemark_metrics::oracle::RUNNING;
 use tidemark_stats::rate::Rate;
 use tidemark_stats::words::{count, counted, seconds, sentence};
 
@@ -58,6 +59,7 @@ pub(crate) fn backend(figures: &Figures) -> &str {
         "real" => "real processes",
         "namespaces" => "real servers in namespaces",
         "sim" => "simulated",
+        RUNNING => "a running store",
         other => other,
     }
 }

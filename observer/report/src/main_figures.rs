@@ -10,6 +10,7 @@ mod upkeep;
 pub(crate) use causes::{failure_cause, stale_read_cause};
 
 use tidemark_metrics::figures::Figures;
+use tidemark_metrics::oracle::RUNNING;
 
 /// What a row of the table is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,12 +95,18 @@ pub(crate) fn main_figures(figures: &Figures) -> Vec<MainFigure> {
     rows.extend(service::stale_reads(figures));
     rows.extend(service::t_staleness(figures));
     rows.extend(service::t_visibility(figures));
-    rows.extend(upkeep::lost_writes(figures));
+    // A measurement of a running store never looks at what the replicas hold, so lost writes and convergence would always be unknown.
+    let sees_replicas = figures.run.backend != RUNNING;
+    if sees_replicas {
+        rows.extend(upkeep::lost_writes(figures));
+    }
     rows.extend(service::latencies(figures));
     rows.extend(service::siblings(figures));
     rows.extend(service::broken_guarantees(figures));
     rows.extend(service::effects_before_causes(figures));
-    rows.extend(upkeep::convergence(figures));
+    if sees_replicas {
+        rows.extend(upkeep::convergence(figures));
+    }
     rows.extend(upkeep::hints(figures));
     rows.extend(upkeep::membership_changes(figures));
     rows.extend(upkeep::crash_detection(figures));
@@ -137,7 +144,7 @@ mod tests {
         figures.whole.stale = rate(3, 12);
         assert_eq!(
             text(&figures, Topic::StaleReads),
-            "3 | of 12 reads missed a completed write"
+            "3 of 12 | reads missed a completed write"
         );
     }
 

@@ -118,7 +118,7 @@ fn without_concurrent_states_the_laws_are_not_judged() {
             "{SHORT} --set workload.type=adds --set fault=[] --set replication.coordinator=first"
         ),
     );
-    assert_eq!(marks(&text), "????", "{text}");
+    assert_eq!(marks(&program), "????", "{text}");
     let text = program.ends_with(NOT_JUDGED, &format!("fuzz adds --from 1 --seeds 6 {looks}"));
     assert!(text.contains("no plan had the concurrent states"), "{text}");
 }
@@ -172,7 +172,7 @@ fn a_workload_sends_commands_to_real_processes() {
     let program = program(PAPERS);
     let sets = "--set workload.type=or-set --set replication.timeout=10s";
     let text = program.serves(NOT_JUDGED, &format!("run plan.toml {sets}"));
-    assert_eq!(marks(&text), "????", "{text}");
+    assert_eq!(marks(&program), "????", "{text}");
 }
 
 #[test]

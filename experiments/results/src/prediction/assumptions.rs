@@ -221,7 +221,7 @@ fn coordinators(plan: &Plan, model: &Model) -> Option<String> {
     let is_mixed = model.coordinator == Coordinator::Replica && nodes > n;
     is_mixed.then(|| {
         format!(
-            "any of the {nodes} nodes can coordinate, but each key is stored on only {n} of them"
+            "any of the {nodes} nodes can coordinate, while each key is stored on only {n} of them"
         )
     })
 }

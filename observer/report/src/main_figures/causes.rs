@@ -28,7 +28,7 @@ pub(super) fn of_stale_reads(causes: &Causes) -> Vec<String> {
     lines(counts)
 }
 
-/// Lines like "383 failed because too many replicas were down or cut off", the most frequent cause first.
+/// Lines like "383 failed because too few replicas could be reached", the most frequent cause first.
 pub(super) fn of_failures(rows: &[FailureRow]) -> Vec<String> {
     let counts = rows.iter().map(|row| {
         let because = if row.reason.is_likely {
@@ -97,7 +97,7 @@ pub(crate) const fn failure_cause(cause: FailureCause) -> &'static str {
         FailureCause::NodeDown => "the node that the client asked was down",
         FailureCause::NodeCutOff => "the client was cut off from its node",
         FailureCause::NoCoordinator => "the coordinator or leader was down or cut off",
-        FailureCause::NoQuorum => "too many replicas were down or cut off",
+        FailureCause::NoQuorum => "too few replicas could be reached",
         FailureCause::MessageLost => "the network lost a message",
         FailureCause::CallRejected => "a fault reset or rejected the call",
         FailureCause::Refused => "the node refused the request",

@@ -2,7 +2,7 @@
 
 use super::{MainFigure, Topic, causes};
 use tidemark_core::event::{OperationKind, Outcome};
-use tidemark_metrics::figures::{Figures, Value, WHOLE};
+use tidemark_metrics::figures::{Figures, WHOLE};
 use tidemark_metrics::metric::effect_before_cause::EFFECT_BEFORE_CAUSE;
 use tidemark_stats::rate::Rate;
 use tidemark_stats::words::{count, counted, level, milliseconds, percent};
@@ -134,11 +134,11 @@ pub(super) fn broken_guarantees(figures: &Figures) -> impl Iterator<Item = MainF
             ),
             "monotonic_writes" => (
                 Topic::MonotonicWrites,
-                "had a write, but not its client's earlier ones",
+                "saw a write, but not the writer's earlier ones",
             ),
             "writes_follow_reads" => (
                 Topic::WritesFollowReads,
-                "had a write, but not what its client had read",
+                "saw a write, but not what the writer had read",
             ),
             // The same guarantees, judged as if the store kept one value per key, are only in the report.
             _ => return None,
@@ -149,14 +149,9 @@ pub(super) fn broken_guarantees(figures: &Figures) -> impl Iterator<Item = MainF
 
 /// `None` unless a read showed an effect before its cause.
 pub(super) fn effects_before_causes(figures: &Figures) -> Option<MainFigure> {
-    let Value::Share { rate, examples } = figures.value(EFFECT_BEFORE_CAUSE)? else {
-        return None;
-    };
-    let what = format!(
-        "showed an effect before its cause, such as {}",
-        examples.first()?
-    );
-    Some(violation_row(Topic::Causality, rate, &what))
+    let reads = figures.rate(EFFECT_BEFORE_CAUSE)?;
+    let what = "showed an effect before its cause";
+    (reads.count > 0).then(|| violation_row(Topic::Causality, reads, what))
 }
 
 /// A row for a guarantee that these reads broke. `what` says what they did.
@@ -173,13 +168,16 @@ fn violation_row(topic: Topic, reads: &Rate, what: &str) -> MainFigure {
 fn share_row(topic: Topic, rate: &Rate, nouns: &str, what: &str) -> MainFigure {
     let base = format!("of {} {what}", counted(rate.of, nouns));
     match rate.share {
-        _ if rate.count == 0 => MainFigure::new(topic, "none", base),
+        Some(_) if rate.count == 0 && !rate.is_thin() => MainFigure::new(topic, "none", base),
         Some(share) if !rate.is_thin() => {
             let detail = format!("{} {base}", count(rate.count));
             MainFigure::new(topic, percent(share), detail)
         }
         // A percentage of a few would suggest a precision that is not there.
-        Some(_) | None => MainFigure::new(topic, count(rate.count), base),
+        Some(_) | None => {
+            let value = format!("{} of {}", count(rate.count), count(rate.of));
+            MainFigure::new(topic, value, format!("{nouns} {what}"))
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{block, choices, claims, heading, incidents, joined, theory, warnings, wrapped};
 use crate::pages::choices::theory_tally;
-use crate::pages::overlay_text;
+use crate::pages::{overlay_assumptions, overlay_text};
 use crate::preface::PlanSummary;
 use crate::setup::SetupRow;
 use crate::style::{BOLD, COLUMNS, ColourMode, DIM};
@@ -11,7 +11,6 @@ use crate::sweep_opening::{self as opening, legend, setup};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::figure::FigureDefinition;
 use tidemark_metrics::oracle::Verdict;
-use tidemark_stats::words::counted;
 use tidemark_sweep::SweepFigures;
 use tidemark_sweep::choice::ChoiceTable;
 use tidemark_sweep::effects::{EffectTable, Layout, main_figures};
@@ -20,7 +19,7 @@ use tidemark_verdict::{ClaimEntry, Outcome};
 /// How long the summary of a sweep may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verbosity {
-    /// At most 40 lines.
+    /// At most 40 lines, unless the problems and notes need more.
     Screen,
     /// The whole summary, however long, and every cell with its intervals.
     Whole,
@@ -68,8 +67,8 @@ pub fn sweep(
         }
     }
 
-    // As a last resort, long lists lose their ends. The table of choices is made for the room that is left.
-    shorten(sections.excess(), &mut sections.open_checks, SCREEN / 5);
+    // As a last resort, the table loses its end; a table of choices is made for the room that is left. Problems and notes are never
+    // cut, even if the summary then exceeds the screen, because the table would mislead without them.
     if let Some(choices) = ChoiceTable::of(figures) {
         if sections.excess() > 0 {
             sections.table.clear();
@@ -79,8 +78,6 @@ pub fn sweep(
     } else {
         shorten(sections.excess(), &mut sections.table, SCREEN / 4);
     }
-    shorten(sections.excess(), &mut sections.notes, 1);
-    shorten(sections.excess(), &mut sections.open_checks, 3);
     sections.text()
 }
 
@@ -95,9 +92,11 @@ enum Cut {
     WideFigures,
     /// All figures but the first few.
     LaterFigures,
+    /// A long list of claims that were broken or not judged keeps only its beginning, which has the worst.
+    LaterClaims,
     /// What each named case changes.
     Cases,
-    /// The set-up keeps only the store, the rate of the load and the runs.
+    /// The set-up keeps only the store, the rate of the load, the faults and the runs.
     SetupDetails,
 }
 
@@ -162,13 +161,14 @@ impl<'a> Summary<'a> {
         } = *self;
         let mut problems = incidents(&preface.verdict, style);
         problems.extend(warnings(&opening::warnings(figures), style));
+        problems.extend(warnings(&overlay_assumptions(figures), style));
         let conclusions = opening::conclusions(figures, preface);
         let notes = conclusions.iter().chain(&preface.notes);
         let mut sections = Sections {
             question: self.question(),
             setup: self.setup(cuts),
             problems,
-            open_checks: self.checks(|outcome| outcome != Outcome::Held),
+            open_checks: self.open_checks(cuts),
             notes: notes.flat_map(|note| wrapped(note, usize::MAX)).collect(),
             paths: vec![
                 format!("report  {}/report.html", self.manifest.folder),
@@ -176,26 +176,19 @@ impl<'a> Summary<'a> {
             ],
             ..Sections::default()
         };
-        let mut hidden_figures = 0;
         if let Some(choices) = ChoiceTable::of(figures) {
             // Its own tables have the goals, and count the oracles that hold.
             sections.table = choices::within(&choices, style, usize::MAX);
         } else {
             let effects = self.effects(cuts);
-            hidden_figures = main_figures(figures).len() - effects.figures.len();
             sections.table = DrawnTable::new(&effects).lines(style);
             sections.legend = self.legend(&effects);
             sections.further_tables = self.further_tables(&effects, cuts);
             sections.held_checks = self.held_checks(cuts);
         }
-        // A table of choices says by itself what it leaves out.
-        if !cuts.is_empty() && ChoiceTable::of(figures).is_none() {
-            let more = match hidden_figures {
-                0 => "everything".to_owned(),
-                hidden => counted(hidden as u64, "more figures") + " and all intervals",
-            };
-            let hint = format!("more    `tidemark observe --verbose` shows {more}");
-            sections.paths.push(hint);
+        if !cuts.is_empty() {
+            let observe = self.manifest.command_on_folder("observe");
+            sections.paths.push(format!("more    {observe} --verbose"));
         }
         sections
     }
@@ -213,7 +206,7 @@ impl<'a> Summary<'a> {
     fn setup(&self, cuts: &[Cut]) -> Vec<String> {
         let mut rows = setup::rows(self.figures, self.preface);
         if cuts.contains(&Cut::SetupDetails) {
-            rows.retain(|row| ["store", "load", "runs"].contains(&row.label));
+            rows.retain(|row| ["store", "load", "faults", "runs"].contains(&row.label));
             // Choices are usually different stores, so their table needs the room more than the first store does.
             if ChoiceTable::of(self.figures).is_some() {
                 rows.retain(|row| row.label != "store");
@@ -224,7 +217,7 @@ impl<'a> Summary<'a> {
         }
         if !cuts.contains(&Cut::Cases) {
             let cases = setup::cases(self.figures, self.preface).into_iter();
-            let lines = cases.map(|case| format!("“{}”: {}", case.name, case.changes.join(" + ")));
+            let lines = cases.map(|case| format!("“{}”: {}", case.name, case.text()));
             rows.push(SetupRow {
                 label: "cases",
                 lines: lines.collect(),
@@ -239,7 +232,7 @@ impl<'a> Summary<'a> {
     fn effects(&self, cuts: &[Cut]) -> EffectTable<'a> {
         let mut shown = main_figures(self.figures);
         // Later figures give way only to the cases, so they return once those are cut too.
-        if cuts.last() == Some(&Cut::LaterFigures) {
+        if cuts.contains(&Cut::LaterFigures) && !cuts.contains(&Cut::Cases) {
             shown.truncate(FIRST_FIGURES);
         }
         loop {
@@ -278,24 +271,35 @@ impl<'a> Summary<'a> {
         tables.chain([legend]).collect()
     }
 
-    /// The deciding claims and the oracles whose outcome `is_shown` accepts.
-    fn checks(&self, is_shown: impl Fn(Outcome) -> bool) -> Vec<String> {
-        let mut oracles = self.figures.oracles.clone();
-        oracles.retain(|checked| {
-            is_shown(match checked.verdict {
-                Verdict::Holds => Outcome::Held,
-                Verdict::Fails => Outcome::Broken,
-                Verdict::Unknown => Outcome::NotJudged,
-            })
-        });
+    /// The lines of the deciding claims whose outcome `is_shown` accepts.
+    fn claim_lines(&self, is_shown: fn(Outcome) -> bool) -> Vec<String> {
         let is_wanted = |claim: &ClaimEntry| claim.decides && is_shown(claim.outcome());
-        let claims = claims(&self.preface.verdict, is_wanted, self.style);
-        block(&(claims + &theory(&oracles, self.style)))
+        block(&claims(&self.preface.verdict, is_wanted, self.style))
+    }
+
+    /// The lines of the oracles that held if `has_held` is true, and otherwise of all other oracles.
+    fn oracle_lines(&self, has_held: bool) -> Vec<String> {
+        let mut oracles = self.figures.oracles.clone();
+        oracles.retain(|checked| (checked.verdict == Verdict::Holds) == has_held);
+        block(&theory(&oracles, self.style))
+    }
+
+    /// The claims and oracles that were broken or not judged.
+    fn open_checks(&self, cuts: &[Cut]) -> Vec<String> {
+        let claims = self.claim_lines(|outcome| outcome != Outcome::Held);
+        let mut lists = [claims, self.oracle_lines(false)];
+        if cuts.contains(&Cut::LaterClaims) {
+            for lines in &mut lists {
+                shorten(lines.len(), lines, MIN_OPEN_LINES);
+            }
+        }
+        block(&joined(lists))
     }
 
     /// The claims and oracles that held. They are only counted if they are many, or if there is no room for them.
     fn held_checks(&self, cuts: &[Cut]) -> Vec<String> {
-        let lines = self.checks(|outcome| outcome == Outcome::Held);
+        let claims = self.claim_lines(|outcome| outcome == Outcome::Held);
+        let lines = block(&joined([claims, self.oracle_lines(true)]));
         let is_short = lines.len() <= MAX_HELD_LINES && !cuts.contains(&Cut::HeldChecks);
         if is_short || self.length == Verbosity::Whole {
             return lines;
@@ -333,16 +337,19 @@ fn shorten(excess: usize, lines: &mut Vec<String>, kept: usize) {
 }
 
 /// The parts that a summary leaves out to fit on a screen, the least important first.
-const CUTS: [Cut; 6] = [
+const CUTS: [Cut; 7] = [
     Cut::HeldChecks,
     Cut::Predictions,
     Cut::WideFigures,
     Cut::LaterFigures,
+    Cut::LaterClaims,
     Cut::Cases,
     Cut::SetupDetails,
 ];
 const SCREEN: usize = 40;
 const MAX_QUESTION_LINES: usize = 3;
+/// How many lines a list of open claims, or of open oracles, keeps however full the screen is.
+const MIN_OPEN_LINES: usize = 10;
 const MAX_HELD_LINES: usize = 10;
 /// How many figures a table keeps if that makes room for the cases.
 const FIRST_FIGURES: usize = 3;

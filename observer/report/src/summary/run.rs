@@ -36,7 +36,10 @@ pub fn text(run: RunOverview<'_>, appendix: &str, state: RunState, style: Colour
 
     let mut problems = incidents(run.verdict, style);
     problems.extend(warnings(&findings::warnings(figures), style));
-    let notes = findings::notes(figures);
+    let mut notes = findings::notes(figures);
+    if run.verdict.claims().is_empty() && figures.whole.stale.count > 0 {
+        notes.push(NOTHING_REQUIRED.to_owned());
+    }
     let notes = notes.iter().chain(run.notes);
     joined([
         head,
@@ -89,6 +92,7 @@ fn of_phases(figures: &Figures, style: ColourMode) -> Vec<String> {
         "phase",
         "from",
         "to",
+        "fault",
         "availability",
         "stale reads",
         "read latency p99",
@@ -101,7 +105,7 @@ fn of_phases(figures: &Figures, style: ColourMode) -> Vec<String> {
     lines
 }
 
-fn phase_cells(figures: &Figures, phase: &PhaseFigures) -> [String; 6] {
+fn phase_cells(figures: &Figures, phase: &PhaseFigures) -> [String; 7] {
     let reads = figures.latency.iter().find(|row| {
         row.phase == phase.name && row.kind == OperationKind::Get && row.outcome == Outcome::Ok
     });
@@ -109,6 +113,7 @@ fn phase_cells(figures: &Figures, phase: &PhaseFigures) -> [String; 6] {
         phase.name.clone(),
         seconds(phase.from_s),
         seconds(phase.until_s),
+        if phase.fault { "yes" } else { "no" }.to_owned(),
         share(&phase.availability),
         share(&phase.stale),
         reads.map_or_else(none, |reads| milliseconds(reads.ms.p99)),
@@ -175,6 +180,9 @@ fn next_steps(run: RunOverview<'_>, state: RunState) -> Vec<String> {
     lines
 }
 
+/// Explains why a run with stale reads has succeeded.
+const NOTHING_REQUIRED: &str =
+    "The plan sets no goal, so no figure counts as an error. To set one, add --goal 'stale <= 1%'.";
 const MAX_QUESTION_LINES: usize = 3;
 const MAX_PHASES: usize = 8;
 const MAX_SITES: usize = 8;

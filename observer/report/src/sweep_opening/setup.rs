@@ -2,7 +2,6 @@
 
 use crate::preface::PlanSummary;
 use crate::setup::{Setup, SetupRow};
-use crate::style::clipped;
 use tidemark_stats::words::{count, counted};
 use tidemark_sweep::SweepFigures;
 use tidemark_sweep::words::{backend, case_name};
@@ -12,6 +11,13 @@ use tidemark_sweep::words::{backend, case_name};
 pub(crate) struct CaseChanges {
     pub(crate) name: String,
     pub(crate) changes: Vec<String>,
+}
+
+impl CaseChanges {
+    /// All changes in one line.
+    pub(crate) fn text(&self) -> String {
+        self.changes.join("; ")
+    }
 }
 
 /// The set-up of the first cell whose plan is known, with a mark on whatever other cells change, and then a row for the runs.
@@ -27,7 +33,11 @@ pub(crate) fn rows(figures: &SweepFigures, preface: &PlanSummary) -> Vec<SetupRo
         let all: Vec<&Setup> = known.iter().map(|(_, setup)| *setup).collect();
         rows = with_marks(first, &all).rows();
         if all.iter().any(|other| other != first) {
-            runs += &format!("; shown: “{}”", cell.label);
+            if preface.setups.first().is_some_and(is_known) {
+                runs += "; the lines above describe the first (baseline)";
+            } else {
+                runs += &format!("; the lines above describe “{}”", cell.label);
+            }
         }
     }
     rows.push(SetupRow {
@@ -40,18 +50,20 @@ pub(crate) fn rows(figures: &SweepFigures, preface: &PlanSummary) -> Vec<SetupRo
 /// What each case changes. Left out are cases whose names say so themselves, and those that change nothing that a set-up describes.
 pub(crate) fn cases(figures: &SweepFigures, preface: &PlanSummary) -> Vec<CaseChanges> {
     let facts = &figures.facts;
-    let Some(baseline) = preface.setups.first().filter(|setup| is_known(setup)) else {
+    // A predicted cell has no plan, so the baseline is the first cell that has one.
+    let mut described = facts.cells.iter().zip(&preface.setups);
+    let Some((first_cell, baseline)) = described.find(|(_, setup)| is_known(setup)) else {
         return Vec::new();
     };
     let mut cases = Vec::new();
     for (index, axis) in facts.axes.iter().enumerate() {
         for case in 1..axis.cases.len() {
             let name = case_name(axis, case);
-            let mut alone = facts.cells[0].cases.clone();
+            let mut alone = first_cell.cases.clone();
             alone[index] = case;
             let cell = facts.cells.iter().position(|cell| cell.cases == alone);
             let setup = cell.and_then(|cell| preface.setups.get(cell));
-            if let Some(setup) = setup.filter(|setup| is_known(setup) && !name.contains(" = ")) {
+            if let Some(setup) = setup.filter(|setup| is_known(setup) && !is_one_setting(&name)) {
                 cases.push(CaseChanges {
                     name,
                     changes: changes(baseline, setup),
@@ -61,6 +73,11 @@ pub(crate) fn cases(figures: &SweepFigures, preface: &PlanSummary) -> Vec<CaseCh
     }
     cases.retain(|case| !case.changes.is_empty());
     cases
+}
+
+/// True for a name like `loss = 0.1`, which says all that its case changes.
+fn is_one_setting(name: &str) -> bool {
+    matches!(name.split(' ').collect::<Vec<_>>()[..], [_, "=", _])
 }
 
 fn is_known(setup: &Setup) -> bool {
@@ -99,7 +116,7 @@ fn with_marks(first: &Setup, all: &[&Setup]) -> Setup {
             .iter()
             .map(|phrase| {
                 let mark = if is_fixed(phrase) { "" } else { VARIED };
-                clipped(phrase, MAX_PHRASE) + mark
+                format!("{phrase}{mark}")
             })
             .collect();
 
@@ -126,30 +143,29 @@ fn with_marks(first: &Setup, all: &[&Setup]) -> Setup {
 /// The phrases in which `case` differs from `baseline`.
 fn changes(baseline: &Setup, case: &Setup) -> Vec<String> {
     let mut changes = Vec::new();
-    let mut compare = |phrases: fn(&Setup) -> Vec<&str>, prefix: &str| {
-        let [before, after] = [baseline, case].map(phrases);
-        let added = after.iter().filter(|phrase| !before.contains(phrase));
-        let added: Vec<_> = added
-            .map(|phrase| prefix.to_owned() + &clipped(phrase, MAX_PHRASE))
-            .collect();
 
-        // A phrase that is gone was usually replaced by one that was added.
-        let removed = before.iter().filter(|phrase| !after.contains(phrase));
-        let removed: Vec<_> = removed.map(|phrase| format!("without: {phrase}")).collect();
-        let is_replaced = added.len() >= removed.len();
-        if is_replaced || added.is_empty() {
-            changes.extend(if is_replaced { added } else { removed });
-        } else {
-            changes.push(format!("only {}", after.join(", ")));
+    // In these parts, a new phrase takes the place of an old one, as "W = 2" does of "W = 1". So it says all by itself.
+    for phrases in [store, load, workload] {
+        changes.extend(only_in(&phrases(case), &phrases(baseline)));
+    }
+
+    // These parts are lists. A case can add to them or replace entries, and the reader must be able to tell which.
+    for phrases in [repair_mechanisms, network, faults] {
+        let added = only_in(&phrases(case), &phrases(baseline));
+        let removed = only_in(&phrases(baseline), &phrases(case));
+        match (added.is_empty(), removed.is_empty()) {
+            (_, true) => changes.extend(added),
+            (true, false) => changes.push(format!("without {}", removed.join("; "))),
+            (false, false) => changes.push(format!("instead, {}", added.join("; "))),
         }
-    };
-    compare(store, "");
-    compare(repair, "repair: ");
-    compare(load, "");
-    compare(workload, "");
-    compare(network, "");
-    compare(faults, "");
+    }
     changes
+}
+
+/// The `phrases` that are not among the `others`.
+fn only_in(phrases: &[&str], others: &[&str]) -> Vec<String> {
+    let missing = phrases.iter().filter(|phrase| !others.contains(phrase));
+    missing.map(|phrase| (*phrase).to_owned()).collect()
 }
 
 // Each of the following returns one part of a set-up as the phrases that are compared one by one.
@@ -160,6 +176,10 @@ fn store(setup: &Setup) -> Vec<&str> {
 
 fn repair(setup: &Setup) -> Vec<&str> {
     setup.repair.lines().collect()
+}
+
+fn repair_mechanisms(setup: &Setup) -> Vec<&str> {
+    setup.repair.split_terminator(", ").collect()
 }
 
 fn load(setup: &Setup) -> Vec<&str> {
@@ -178,8 +198,6 @@ fn faults(setup: &Setup) -> Vec<&str> {
     setup.faults.iter().map(String::as_str).collect()
 }
 
-/// A longer phrase is cut off. A rule of the network may list hundreds of links.
-const MAX_PHRASE: usize = 160;
 const VARIED: &str = " (varied)";
 
 #[cfg(test)]
@@ -219,7 +237,7 @@ mod tests {
             [
                 "5 nodes, W = 1 (varied), vector clocks",
                 "none (varied)",
-                "4 configurations × 3 seeds, simulated; shown: “spread · no fault”"
+                "4 configurations × 3 seeds, simulated; the lines above describe the first (baseline)"
             ]
         );
     }
@@ -239,8 +257,21 @@ mod tests {
         figures.runs[0] = 0;
         preface.setups[0] = Setup::default();
         let lines = lines(&figures, &preface);
-        let expected = "only 9 of 12 runs are complete; shown: “spread · <crashes>”";
+        let expected =
+            "only 9 of 12 runs are complete; the lines above describe “spread · <crashes>”";
         assert!(lines[2].ends_with(expected), "{lines:?}");
-        assert_eq!(cases(&figures, &preface), []);
+    }
+
+    /// If this fails, a case that replaces a fault reads like one that adds a fault.
+    #[test]
+    fn a_case_says_whether_it_adds_removes_or_replaces() {
+        let with = |faults: &[&str]| Setup {
+            faults: faults.iter().map(|fault| (*fault).to_owned()).collect(),
+            ..Setup::default()
+        };
+        let described = |faults: &[&str]| changes(&with(&["cut"]), &with(faults)).concat();
+        assert_eq!(described(&["cut", "crash"]), "crash");
+        assert_eq!(described(&["crash"]), "instead, crash");
+        assert_eq!(described(&[]), "without cut");
     }
 }

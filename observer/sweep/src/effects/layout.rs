@@ -66,7 +66,10 @@ fn groups(comparisons: &Comparisons<'_>) -> Vec<Row> {
     let axis = (0..facts.axes.len()).rfind(varies);
 
     // Ratios of times near 0 say nothing, so a prediction is judged by its errors and not by significance.
-    let is_measured = |axis: &usize| !facts.by_backend || facts.axes[*axis].cases[0] != PREDICT;
+    let involves_prediction = |axis: usize, cell: usize| {
+        let names = &facts.axes[axis].cases;
+        facts.by_backend && (names[0] == PREDICT || names[comparisons.cases(cell)[axis]] == PREDICT)
+    };
     let row = |cell: usize| {
         let is_indented = comparisons.reference(Place { cell, axis }).is_some();
         let name = match axis.filter(|_| is_indented) {
@@ -78,7 +81,7 @@ fn groups(comparisons: &Comparisons<'_>) -> Vec<Row> {
             depth: usize::from(is_indented),
             places: vec![Place {
                 cell,
-                axis: axis.filter(is_measured),
+                axis: axis.filter(|axis| !involves_prediction(*axis, cell)),
             }],
         }
     };
