@@ -234,7 +234,7 @@ fn what_a_figure_leaves_out_is_no_evidence() {
             fault("{ at = '2s', wipe = 'all', restart_after = '1ms' }") + " --set replication.w=3",
             "fresh at 1s >= 90%",
             10,
-            "far more",
+            "far too many reads were stale",
         ),
         (
             fault("{ at = '1ms', for = '500ms', pause = 'n3' }"),
@@ -293,7 +293,7 @@ fn the_name_of_a_fault_means_that_fault() {
 
 /// If this fails, the answer leaves out that the keys are missing, or that the store never came back.
 #[test]
-fn the_first_line_says_what_spoils_the_rest() {
+fn what_spoils_the_figures_stands_before_them() {
     let place = place();
     let overloaded = "--set 'sim.service={ constant = \"3333us\" }'";
     let storm = "--set cluster.nodes=1 --set 'replication={ kind = \"strict\", n = 1, r = 1, w = 1 }' --set admission.policy=open \
@@ -308,7 +308,8 @@ fn the_first_line_says_what_spoils_the_rest() {
             &format!("run sound.toml --set warmup=500ms {overloaded} {sets}"),
             0,
         );
-        assert!(said.split("\n\n").nth(1).unwrap().contains(words), "{said}");
+        // The question and the set-up are the first two blocks.
+        assert!(said.split("\n\n").nth(2).unwrap().contains(words), "{said}");
     }
 }
 

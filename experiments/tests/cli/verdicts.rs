@@ -32,7 +32,8 @@ fn what_a_run_did_not_test_is_not_judged() {
     ] {
         // Without a claim, it is told, but decides nothing.
         let said = says(&place, &format!("run {plan}"), 0);
-        assert!(said.lines().nth(3).unwrap().starts_with(incident), "{said}");
+        let after_the_setup = said.split("\n\n").nth(2).unwrap();
+        assert!(after_the_setup.contains(incident), "{said}");
         for asked in [
             "--goal 'writes_lost <= 0'",
             "--goal 'writes_lost <= 0' --seeds 2",

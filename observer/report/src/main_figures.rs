@@ -19,6 +19,7 @@ pub(crate) enum Topic {
     StaleReads,
     TStaleness,
     TVisibility,
+    CatchUp,
     LostWrites,
     ReadLatency,
     WriteLatency,
@@ -44,6 +45,7 @@ impl Topic {
             Self::StaleReads => "stale reads",
             Self::TStaleness => "t-staleness",
             Self::TVisibility => "t-visibility",
+            Self::CatchUp => "time to catch up",
             Self::LostWrites => "lost writes",
             Self::ReadLatency => "read latency",
             Self::WriteLatency => "write latency",
@@ -95,6 +97,7 @@ pub(crate) fn main_figures(figures: &Figures) -> Vec<MainFigure> {
     rows.extend(service::stale_reads(figures));
     rows.extend(service::t_staleness(figures));
     rows.extend(service::t_visibility(figures));
+    rows.extend(service::time_to_catch_up(figures));
     // A measurement of a running store never looks at what the replicas hold, so lost writes and convergence would always be unknown.
     let sees_replicas = figures.run.backend != RUNNING;
     if sees_replicas {
@@ -158,6 +161,15 @@ mod tests {
         for topic in [Topic::StaleReads, Topic::LostWrites, Topic::Convergence] {
             assert_eq!(row(&figures, topic).unwrap().value, "unknown", "{topic:?}");
         }
+    }
+
+    /// If this fails, reads count as caught up although the load ended right after the last stale one.
+    #[test]
+    fn reads_have_caught_up_only_if_the_load_went_on() {
+        let mut figures = figures();
+        assert!(text(&figures, Topic::CatchUp).starts_with("6.2 s |"));
+        figures.phases[2].caught_up_s = Some(7.9);
+        assert_eq!(row(&figures, Topic::CatchUp).unwrap().value, "unknown");
     }
 
     /// If this fails, lost data looks like any other figure.

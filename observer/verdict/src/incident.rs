@@ -185,7 +185,7 @@ impl Incident {
             Self::NoAnswers => (
                 ReasonKind::FailedOperations,
                 "no operation succeeded".to_owned(),
-                "let some requests get an answer",
+                "find out why operations fail, and remove that cause",
             ),
             Self::UnwrittenKeys { failed, of } => (
                 ReasonKind::FailedOperations,

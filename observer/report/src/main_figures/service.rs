@@ -5,7 +5,7 @@ use tidemark_core::event::{OperationKind, Outcome};
 use tidemark_metrics::figures::{Figures, WHOLE};
 use tidemark_metrics::metric::effect_before_cause::EFFECT_BEFORE_CAUSE;
 use tidemark_stats::rate::Rate;
-use tidemark_stats::words::{count, counted, level, milliseconds, percent};
+use tidemark_stats::words::{count, counted, level, milliseconds, percent, seconds};
 
 pub(super) fn availability(figures: &Figures) -> MainFigure {
     let whole = &figures.whole;
@@ -99,6 +99,30 @@ pub(super) fn t_visibility(figures: &Figures) -> Option<MainFigure> {
     })
 }
 
+/// How long reads kept missing older writes after the last fault. `None` if no read did, or if the run cannot tell.
+pub(super) fn time_to_catch_up(figures: &Figures) -> Option<MainFigure> {
+    let last = figures.phases.last()?;
+    let follows_a_fault = !last.fault && figures.phases.iter().any(|phase| phase.fault);
+    // Reads never catch up with a write that is lost.
+    if !follows_a_fault || last.stale.is_thin() || !figures.loss_episodes.is_empty() {
+        return None;
+    }
+    let caught_up_s = last.caught_up_s?;
+
+    // A few fresh reads at the very end prove nothing.
+    if caught_up_s > LATE_IN_PHASE * (last.until_s - last.from_s) {
+        let detail =
+            "near the end of the load, reads still missed writes from before the last fault ended";
+        return Some(MainFigure::new(Topic::CatchUp, "unknown", detail));
+    }
+    let detail = "after the last fault, reads stopped missing older writes";
+    Some(MainFigure::new(
+        Topic::CatchUp,
+        seconds(caught_up_s),
+        detail,
+    ))
+}
+
 /// A row for each kind of operation, with the latency of the operations that succeeded.
 pub(super) fn latencies(figures: &Figures) -> impl Iterator<Item = MainFigure> {
     let rows = figures.latency.iter();
@@ -168,7 +192,10 @@ fn violation_row(topic: Topic, reads: &Rate, what: &str) -> MainFigure {
 fn share_row(topic: Topic, rate: &Rate, nouns: &str, what: &str) -> MainFigure {
     let base = format!("of {} {what}", counted(rate.of, nouns));
     match rate.share {
-        Some(_) if rate.count == 0 && !rate.is_thin() => MainFigure::new(topic, "none", base),
+        // "Availability: none" would read as if nothing had been measured.
+        Some(_) if rate.count == 0 && !rate.is_thin() && topic != Topic::Availability => {
+            MainFigure::new(topic, "none", base)
+        }
         Some(share) if !rate.is_thin() => {
             let detail = format!("{} {base}", count(rate.count));
             MainFigure::new(topic, percent(share), detail)
@@ -181,5 +208,7 @@ fn share_row(topic: Topic, rate: &Rate, nouns: &str, what: &str) -> MainFigure {
     }
 }
 
+/// Reads count as caught up only if they did so within this share of the last phase.
+const LATE_IN_PHASE: f64 = 0.8;
 /// The availabilities of reads and of writes are shown apart if they differ by this much.
 const NOTABLE_GAP: f64 = 0.05;

@@ -73,7 +73,7 @@ pub fn sweep(
         if sections.excess() > 0 {
             sections.table.clear();
             let room = SCREEN.saturating_sub(sections.text().lines().count() + 1);
-            sections.table = choices::within(&choices, style, room.max(SCREEN / 2));
+            sections.table = choices::within(&choices, style, room.max(MIN_CHOICE_LINES));
         }
     } else {
         shorten(sections.excess(), &mut sections.table, SCREEN / 4);
@@ -207,10 +207,6 @@ impl<'a> Summary<'a> {
         let mut rows = setup::rows(self.figures, self.preface);
         if cuts.contains(&Cut::SetupDetails) {
             rows.retain(|row| ["store", "load", "faults", "runs"].contains(&row.label));
-            // Choices are usually different stores, so their table needs the room more than the first store does.
-            if ChoiceTable::of(self.figures).is_some() {
-                rows.retain(|row| row.label != "store");
-            }
             for row in rows.iter_mut().filter(|row| row.label == "load") {
                 row.lines.truncate(1);
             }
@@ -350,6 +346,8 @@ const SCREEN: usize = 40;
 const MAX_QUESTION_LINES: usize = 3;
 /// How many lines a list of open claims, or of open oracles, keeps however full the screen is.
 const MIN_OPEN_LINES: usize = 10;
+/// A table of choices keeps this many lines, which show about ten choices under one condition.
+const MIN_CHOICE_LINES: usize = 24;
 const MAX_HELD_LINES: usize = 10;
 /// How many figures a table keeps if that makes room for the cases.
 const FIRST_FIGURES: usize = 3;

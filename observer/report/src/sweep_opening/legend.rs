@@ -150,4 +150,4 @@ const PERCENTILES: [(&str, &str); 4] = [
     ("_p99", "p99 is the 99th percentile."),
 ];
 const DOUBTFUL: &str =
-    "△ and ▽ are only just significant, and among so many comparisons may be chance.";
+    "△ and ▽ are only just significant, and may be chance, because many cases are compared.";

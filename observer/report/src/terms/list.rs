@@ -231,6 +231,10 @@ pub(super) const TERMS: &[Term] = &[
         definition: "Whether all replicas of each key came to hold the same versions after the load and the faults had ended.",
     },
     Term {
+        spellings: &["time to catch up"],
+        definition: "How long after the last fault reads still missed writes that had completed before that fault ended.",
+    },
+    Term {
         spellings: &["diverged keys"],
         definition: "The average number of keys whose replicas held different versions.",
     },
@@ -259,7 +263,7 @@ pub(super) const TERMS: &[Term] = &[
     },
     Term {
         spellings: &["effective sample size"],
-        definition: "Stale reads come in clusters, so many reads tell less than their number suggests. This is the number of independent \
+        definition: "Stale reads come in clusters, so a run tells less than its number of reads suggests. This is the number of independent \
             reads that would give an equally precise result.",
     },
     Term {

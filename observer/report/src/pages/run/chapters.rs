@@ -188,7 +188,7 @@ fn guarantees(overview: RunOverview<'_>, claims: Chapter) -> Vec<Chapter> {
         Chapter {
             anchor: "anomalies",
             title: "Anomalies",
-            tells: "Surprising answers, such as a value that disappeared or that nobody wrote.",
+            tells: "Surprising answers, such as a value that disappeared or was never written.",
             body: plain::anomalies(figures, overview.manifest),
         },
     ]
