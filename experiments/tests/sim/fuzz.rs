@@ -167,10 +167,10 @@ fn plans_that_once_failed_keep_their_promises() {
         let (plan, out) = (plan.expect("the folder can be read").path(), folder());
         let (code, text) = tidemark(&["run", &plan.to_string_lossy(), "--out"], out.path());
         // A plan that was shrunk for one promise often gives others no chance to break.
-        assert!(
-            matches!(code, Some(0 | 10)) && text.contains("every operation returns once"),
-            "{text}"
-        );
+        assert!(matches!(code, Some(0 | 10)), "{text}");
+        let verdict = fs::read_to_string(out.path().join("latest/verdict.json"));
+        let verdict = verdict.expect("it has a verdict");
+        assert!(verdict.contains("every operation returns once"), "{text}");
         let figures = fs::read_to_string(out.path().join("latest/metrics.json"));
         assert!(
             !figures.expect("it has figures").contains("too late"),
@@ -204,7 +204,7 @@ fn promises_are_checked_against_the_history_of_a_real_run() {
         "{text}"
     );
     let report = fs::read_to_string(run.join("report.html")).expect("it has a report");
-    for part in [": broken.</strong>", "c1.1 put k1", "c1.1 acknowledged"] {
+    for part in [": broken.</strong>", "c1.1 write k1", "c1.1 acknowledged"] {
         assert!(report.contains(part), "the report lacks {part:?}");
     }
 }
