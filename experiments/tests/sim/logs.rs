@@ -54,12 +54,14 @@ fn the_report_counts_leader_changes_and_blames_the_partition() {
     let expected = format!("{{\"sum\":{},\"of\":10}}", 60 * (elections - 1));
     let changes = changes.expect("it is measured").to_string();
     assert!(elections > 1 && changes.contains(&expected), "{changes}");
-    let text = text.replace('\n', " ");
+    let causes = figures["causes"]["known"]["rows"].as_array();
+    let causes = causes.expect("stale reads have causes");
+    let is_the_partition = |row: &Value| row["cause"] == "cut" && row["fault"] == "n1 is cut off";
+    assert!(causes.iter().any(is_the_partition), "{text}");
     assert!(
-        text.contains("cut by a partition (“n1 is cut off”)"),
+        causes.iter().all(|row| row["cause"] != "unmatched"),
         "{text}"
     );
-    assert!(!text.contains("unmatched"), "{text}");
 }
 
 /// If this fails, histories across splits of ranges are not linearizable, or the figures of the plan `ranges` are not what its history says.

@@ -123,7 +123,8 @@ fn a_read_is_not_judged_if_it_is_unknown_what_a_write_replaced() {
 /// If this fails, the records of a command grow with the values that it reads, although its reply is one number.
 #[test]
 fn a_long_redis_command_records_every_key_but_only_some_values() {
-    let cluster = three_nodes("--set replication.w=3");
+    // On a busy machine, a node that sheds load would refuse 2,000 reads at once.
+    let cluster = three_nodes("--set replication.w=3 --set admission.policy=open");
     let client = Client::of(&cluster, "n1");
     client.redis(&format!("SET k {}", "x".repeat(1_024)));
     assert_eq!(
