@@ -38,7 +38,10 @@ fn a_stale_read_of_a_protocol_is_explained_by_its_own_messages_even_without_the_
         0,
         "run plan.toml --cell mine-R-1 --seed 7 --set client.rate=100",
     );
-    assert!(report.contains("cut by a partition"), "{report}");
+    assert!(
+        report.contains("because a partition kept the write"),
+        "{report}"
+    );
     let traffic =
         std::fs::read_to_string(program.folder.path().join("results/latest/traffic.csv")).unwrap();
     assert!(traffic.contains("\nn1,n2,Custom.Store,"), "{traffic}");
