@@ -372,16 +372,22 @@ fn only_a_synchronous_standby_of_postgres_is_never_stale() {
         return;
     }
     let share = |cell: &str| {
-        let out = TempDir::new().unwrap();
-        let mut run = tidemark();
-        run.args(["run", "postgres", "--cell", cell, "--json", "--out"]);
-        run.arg(out.path());
-        run.args(["--set", "duration=4s", "--set", "settle=500ms"]);
-        let found = printed(&mut run);
-        let stale = &found["whole"]["stale"];
-        assert!(stale["of"].as_u64() >= Some(100), "{found}");
-        assert_eq!(found["lost_writes"]["known"]["lost"]["count"], 0);
-        stale["share"].as_f64().unwrap()
+        tidemark_testing::slow_down_until(|slowdown| {
+            let out = TempDir::new().unwrap();
+            let mut run = tidemark();
+            run.args(["run", "postgres", "--cell", cell, "--json", "--out"]);
+            run.arg(out.path());
+            run.args(["--set", "duration=4s", "--set", "settle=500ms"]);
+            run.args(["--set", &format!("time_scale={slowdown}")]);
+            let found = printed(&mut run);
+            let stale = &found["whole"]["stale"];
+            // On a busy machine, writes that wait for a standby are so slow that few reads follow one.
+            if stale["of"].as_u64() < Some(100) {
+                return Err(found.to_string());
+            }
+            assert_eq!(found["lost_writes"]["known"]["lost"]["count"], 0);
+            Ok(stale["share"].as_f64().unwrap())
+        })
     };
     assert!(share("commit-local") > 0.3);
     assert_eq!(share("commit-remote-apply"), 0.0);
