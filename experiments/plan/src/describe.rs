@@ -300,7 +300,9 @@ mod tests {
 
     fn quickstart(sets: &[&str]) -> Plan {
         let sets: Vec<_> = sets.iter().map(ToString::to_string).collect();
-        crate::load("quickstart", "sim", &sets).unwrap().1
+        crate::load("../plans/quickstart.toml", "sim", &sets)
+            .unwrap()
+            .1
     }
 
     #[test]

@@ -88,7 +88,7 @@ pub(super) fn t_visibility(figures: &Figures) -> Option<MainFigure> {
     levels.find_map(|visibility| {
         let ms = *visibility.from_reads_ms.known()?;
         let detail = format!(
-            "after a write has completed, {} of reads see it",
+            "from the end of a write until {} of reads see it",
             level(visibility.p)
         );
         Some(MainFigure::new(
@@ -115,7 +115,7 @@ pub(super) fn time_to_catch_up(figures: &Figures) -> Option<MainFigure> {
             "near the end of the load, reads still missed writes from before the last fault ended";
         return Some(MainFigure::new(Topic::CatchUp, "unknown", detail));
     }
-    let detail = "after the last fault, reads stopped missing older writes";
+    let detail = "from the last fault's end until reads saw all earlier writes";
     Some(MainFigure::new(
         Topic::CatchUp,
         seconds(caught_up_s),

@@ -156,7 +156,10 @@ fn changes(baseline: &Setup, case: &Setup) -> Vec<String> {
         match (added.is_empty(), removed.is_empty()) {
             (_, true) => changes.extend(added),
             (true, false) => changes.push(format!("without {}", removed.join("; "))),
-            (false, false) => changes.push(format!("instead, {}", added.join("; "))),
+            (false, false) => changes.push(format!(
+                "{}, in place of what the baseline has",
+                added.join("; ")
+            )),
         }
     }
     changes
@@ -271,7 +274,10 @@ mod tests {
         };
         let described = |faults: &[&str]| changes(&with(&["cut"]), &with(faults)).concat();
         assert_eq!(described(&["cut", "crash"]), "crash");
-        assert_eq!(described(&["crash"]), "instead, crash");
+        assert_eq!(
+            described(&["crash"]),
+            "crash, in place of what the baseline has"
+        );
         assert_eq!(described(&[]), "without cut");
     }
 }
