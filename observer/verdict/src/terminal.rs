@@ -26,11 +26,11 @@ pub enum LineRole {
 
 impl Verdict {
     /// Lays out the claims that `is_shown` accepts, in lines of at most `columns` characters where possible. Claims with the same source
-    /// and the same outcome form a block. If any claim did not hold, a long list of kept promises is replaced by their number.
+    /// and the same outcome form a block. If any claim is broken, a long list of kept promises is replaced by their number.
     pub fn layout(&self, is_shown: impl Fn(&ClaimEntry) -> bool, columns: usize) -> Vec<ClaimLine> {
-        let has_open_claim =
-            (self.claims.iter()).any(|entry| entry.decides && entry.outcome() != Outcome::Held);
-        let max_kept_promises = if has_open_claim {
+        let has_broken_claim =
+            (self.claims.iter()).any(|entry| entry.decides && entry.outcome() == Outcome::Broken);
+        let max_kept_promises = if has_broken_claim {
             MAX_KEPT_PROMISES
         } else {
             usize::MAX
@@ -166,7 +166,7 @@ fn last_break(text: &str) -> Option<usize> {
 }
 
 const MAX_COLUMNS: usize = 100;
-/// How many kept promises are listed beside a claim that did not hold. More would bury that claim.
+/// How many kept promises are listed beside a broken claim. More would bury that claim.
 const MAX_KEPT_PROMISES: usize = 3;
 
 #[cfg(test)]

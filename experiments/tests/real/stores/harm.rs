@@ -89,7 +89,7 @@ fn failed_reads_are_named_and_leave_the_measurement_incomplete() {
     for part in [
         &place,
         "reads failed (",
-        "not judged\n    The measurement is incomplete",
+        "not judged\n  The measurement is incomplete",
     ] {
         assert!(said.contains(part), "{said}");
     }

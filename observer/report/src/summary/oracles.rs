@@ -56,13 +56,11 @@ pub fn claims(
     is_shown: impl Fn(&ClaimEntry) -> bool,
     style: ColourMode,
 ) -> String {
-    let painted = |ClaimLine { role, text }| {
-        let text = format!("  {text}");
-        match role {
-            LineRole::Heading => style.paint(BOLD, &text),
-            LineRole::Result(Outcome::Held) | LineRole::Gap | LineRole::Detail => text,
-            LineRole::Result(_) => style.paint(YELLOW, &text),
-        }
+    // The marks ✓, ✗ and ? begin their lines, so that they stand out from the indented tables, and so that scripts can find them.
+    let painted = |ClaimLine { role, text }| match role {
+        LineRole::Heading => style.paint(BOLD, &text),
+        LineRole::Result(Outcome::Held) | LineRole::Gap | LineRole::Detail => text,
+        LineRole::Result(_) => style.paint(YELLOW, &text),
     };
     let lines = verdict.layout(is_shown, COLUMNS - 2);
     ended(&Vec::from_iter(lines.into_iter().map(painted)))
@@ -194,13 +192,13 @@ mod tests {
         let figures = SweepFigures::new(facts, &sweeps::samples());
         let text = oracles(&figures.oracles, ColourMode::Plain);
         for part in [
-            "  Missed goals\n  ✗ clustered · no fault: stale reads ≤ 0%: missed\n    The measured value is 10.0% (95% confidence interval: ",
-            "  Goals met\n  ✓ clustered · no fault: stale reads ≤ 25.0%: met\n",
-            "≤ 10.0%: not judged\n    The measured value is 10.0%, but the true value may be on either side of the goal",
-            "not judged\n    The figure has no value.\n    To decide it, ",
+            "Missed goals\n✗ clustered · no fault: stale reads ≤ 0%: missed\n  The measured value is 10.0% (95% confidence interval: ",
+            "Goals met\n✓ clustered · no fault: stale reads ≤ 25.0%: met\n",
+            "≤ 10.0%: not judged\n  The measured value is 10.0%, but the true value may be on either side of the goal",
+            "not judged\n  The figure has no value.\n  To decide it, ",
         ] {
             assert!(text.contains(part), "{part:?} is not in {text}");
         }
-        assert_eq!(text.matches("\n  ? ").count(), 3, "{text}");
+        assert_eq!(text.matches("\n? ").count(), 3, "{text}");
     }
 }
