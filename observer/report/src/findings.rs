@@ -174,7 +174,8 @@ pub(crate) fn wrong(figures: &Figures) -> impl Iterator<Item = String> {
         let figure = FigureDefinition::named(&named.name).filter(|figure| figure.is_wrong)?;
         match named.value.known()? {
             Value::Share { rate, .. } if rate.count > 0 => {
-                let (found, of) = (count(rate.count), count(rate.of));
+                let found = count(rate.count);
+                let of = count(rate.of);
                 Some(sentence(&format!("{}: {found} of {of}", figure.about())))
             }
             _ => None,

@@ -48,7 +48,8 @@ impl<'a> Change<'a> {
     /// Says in a clause how a figure has changed from the value `before` to the value `after`.
     #[must_use]
     pub fn clause(self, before: &Estimate, after: &Estimate) -> String {
-        let (from, to) = (value_of_runs(before), value_of_runs(after));
+        let from = value_of_runs(before);
+        let to = value_of_runs(after);
         let movement = match before.value.zip(after.value) {
             Some((old, new)) if new > old => format!("it rose from {from} to {to}"),
             Some((old, new)) if new < old => format!("it fell from {from} to {to}"),
@@ -128,7 +129,8 @@ pub(crate) fn value_of_runs(measured: &Estimate) -> String {
     if measured.value.is_none() || measured.seeds >= measured.runs {
         return value(measured);
     }
-    let (known, all) = (count(measured.seeds), count(measured.runs));
+    let known = count(measured.seeds);
+    let all = count(measured.runs);
     format!("{} ({known} of {all} runs)", value(measured))
 }
 

@@ -20,7 +20,8 @@ pub(super) fn availability(figures: &Figures) -> MainFigure {
     if let (Some(reads), Some(writes)) = (whole.reads_available.share, whole.writes_available.share)
         && (reads - writes).abs() >= NOTABLE_GAP
     {
-        let (reads, writes) = (percent(reads), percent(writes));
+        let reads = percent(reads);
+        let writes = percent(writes);
         row.details[0] += &format!(": {reads} of reads, {writes} of writes");
     }
     let failures = figures.failures.as_deref().unwrap_or_default();
@@ -52,7 +53,8 @@ pub(super) fn stale_reads(figures: &Figures) -> Option<MainFigure> {
         row.details.extend(causes::of_stale_reads(causes));
     }
     if !stale.is_thin() {
-        let (low, high) = (percent(stale.low), percent(stale.high));
+        let low = percent(stale.low);
+        let high = percent(stale.high);
         row.details.push(format!(
             "95% confidence interval of the share: {low} to {high}"
         ));

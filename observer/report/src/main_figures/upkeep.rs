@@ -141,7 +141,8 @@ fn describe_change(change: &MemberChange) -> String {
     let took = seconds(change.took_s());
     match change.moved.known().and_then(|moved| moved.share) {
         Some(moved) => {
-            let (moved, ideal) = (percent(moved), percent(change.ideal));
+            let moved = percent(moved);
+            let ideal = percent(change.ideal);
             format!("“{name}” took {took}, and moved {moved} of all copies (ideal: {ideal})")
         }
         None => format!("“{name}” took {took}"),
