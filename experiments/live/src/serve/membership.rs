@@ -35,7 +35,7 @@ pub(super) struct Membership {
 
 /// How a node relates to the cluster. This is independent of whether the node is up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Standing {
+pub(super) enum NodeMembership {
     Member,
     /// Still a member, but asked to leave or being replaced.
     Leaving,
@@ -123,29 +123,29 @@ impl Membership {
         &self.members
     }
 
-    pub(super) fn standing(&self, node: NodeId) -> Standing {
+    pub(super) fn standing(&self, node: NodeId) -> NodeMembership {
         if node.role() == Role::Gateway {
-            return Standing::Gateway;
+            return NodeMembership::Gateway;
         }
         let is_member = self.members.nodes().contains(&node);
         let is_removed = self.removed.contains(&node);
         let is_changing = self.under_way.is_some_and(|change| concerns(change, node));
         if is_member {
             return match (is_changing, is_removed) {
-                (false, _) => Standing::Member,
-                (true, false) => Standing::Leaving,
-                (true, true) => Standing::BeingRemoved,
+                (false, _) => NodeMembership::Member,
+                (true, false) => NodeMembership::Leaving,
+                (true, true) => NodeMembership::BeingRemoved,
             };
         }
         let mut past_changes = self.members.history().iter();
         if is_changing {
-            Standing::Joining
+            NodeMembership::Joining
         } else if is_removed {
-            Standing::Removed
+            NodeMembership::Removed
         } else if past_changes.any(|change| concerns(*change, node)) {
-            Standing::Left
+            NodeMembership::Left
         } else {
-            Standing::Spare
+            NodeMembership::Spare
         }
     }
 
@@ -220,7 +220,7 @@ impl Membership {
     }
 }
 
-impl Standing {
+impl NodeMembership {
     /// True if keys belong to the node.
     pub(super) fn is_member(self) -> bool {
         matches!(self, Self::Member | Self::Leaving | Self::BeingRemoved)
@@ -254,7 +254,7 @@ const MAX_UNEXPLAINED: usize = 64;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use Standing::{BeingRemoved, Gateway, Joining, Leaving, Left, Member, Removed, Spare};
+    use NodeMembership::{BeingRemoved, Gateway, Joining, Leaving, Left, Member, Removed, Spare};
     use tidemark_core::event::FaultTargets;
     use tidemark_core::id::OperationId;
 
@@ -357,7 +357,7 @@ mod tests {
         Membership::new(vec![NodeId::node(1), NodeId::node(2)], source)
     }
 
-    fn standings(cluster: &Membership) -> [Standing; 3] {
+    fn standings(cluster: &Membership) -> [NodeMembership; 3] {
         [1, 2, 3].map(|number| cluster.standing(NodeId::node(number)))
     }
 

@@ -4,7 +4,7 @@ use super::layout::{
     Disc, HALF_WIDTH, Layout, MemberPlace, NODE_RADIUS, Point, RING_RADIUS, ROWS_TOP, font_size,
 };
 use super::links::LinkState;
-use super::membership::{Doubt, Standing};
+use super::membership::{Doubt, NodeMembership};
 use super::shares::KeyShare;
 use super::state::{Condition, RunState};
 use maud::{Markup, html};
@@ -153,7 +153,7 @@ fn node(run: &RunState, id: NodeId, disc: Disc) -> Markup {
 
 /// Lists the nodes by their standing, each group with its symbol and its meaning.
 fn node_legend(run: &RunState) -> Markup {
-    let mut groups: BTreeMap<Standing, Vec<NodeId>> = BTreeMap::new();
+    let mut groups: BTreeMap<NodeMembership, Vec<NodeId>> = BTreeMap::new();
     for id in run.plan.members() {
         let standing = run.membership.standing(id);
         groups.entry(standing).or_default().push(id);
@@ -170,30 +170,30 @@ fn node_legend(run: &RunState) -> Markup {
     }
 }
 
-fn look_of_standing(standing: Standing) -> Look {
+fn look_of_standing(standing: NodeMembership) -> Look {
     let (class, word) = match standing {
-        Standing::Member => ("member", "member"),
-        Standing::Leaving => ("leaving", "leaving"),
-        Standing::BeingRemoved => ("being-removed", "being removed"),
-        Standing::Joining => ("joining", "joining"),
-        Standing::Spare => ("spare", "spare"),
-        Standing::Left => ("left", "has left"),
-        Standing::Removed => ("removed", "removed"),
-        Standing::Gateway => ("gateway", "gateway"),
+        NodeMembership::Member => ("member", "member"),
+        NodeMembership::Leaving => ("leaving", "leaving"),
+        NodeMembership::BeingRemoved => ("being-removed", "being removed"),
+        NodeMembership::Joining => ("joining", "joining"),
+        NodeMembership::Spare => ("spare", "spare"),
+        NodeMembership::Left => ("left", "has left"),
+        NodeMembership::Removed => ("removed", "removed"),
+        NodeMembership::Gateway => ("gateway", "gateway"),
     };
     Look { class, word }
 }
 
-fn explain_standing(standing: Standing) -> &'static str {
+fn explain_standing(standing: NodeMembership) -> &'static str {
     match standing {
-        Standing::Member => "storing the keys",
-        Standing::Leaving => "still a member, until its keys have moved",
-        Standing::BeingRemoved => "believed dead; its keys are moving away",
-        Standing::Joining => "not a member until it has its keys",
-        Standing::Spare => "no keys; can join later",
-        Standing::Left => "others have taken over the keys",
-        Standing::Removed => "believed dead; will join again on return",
-        Standing::Gateway => "no keys; passing requests on",
+        NodeMembership::Member => "storing the keys",
+        NodeMembership::Leaving => "still a member, until its keys have moved",
+        NodeMembership::BeingRemoved => "believed dead; its keys are moving away",
+        NodeMembership::Joining => "not a member until it has its keys",
+        NodeMembership::Spare => "no keys; can join later",
+        NodeMembership::Left => "others have taken over the keys",
+        NodeMembership::Removed => "believed dead; will join again on return",
+        NodeMembership::Gateway => "no keys; passing requests on",
     }
 }
 
