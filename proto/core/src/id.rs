@@ -76,6 +76,7 @@ impl NodeId {
 
     /// Returns the participant's role.
     #[must_use]
+    #[inline]
     pub const fn role(self) -> Role {
         match self.0 & !NUMBER_MASK {
             0 => Role::Node,
@@ -193,6 +194,7 @@ impl OperationId {
 
     /// Returns the participant that issued the operation.
     #[must_use]
+    #[inline]
     pub const fn issuer(self) -> NodeId {
         NodeId::from_bits((self.0 >> NODE_SHIFT) as u16)
     }

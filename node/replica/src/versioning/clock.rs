@@ -3,24 +3,23 @@
 //! A clock is a set of dots ([`crate::versioning::dot_set`]), one for each write that it has seen. It can also record when each actor last
 //! wrote (for pruning) and which operations were applied recently (to detect retries).
 //!
-//! Clocks are stored and sent as bytes, and are compared in that form. The dots come first. If the clock has dates, sorted records follow,
-//! one per dated actor or operation: its id (8 bytes) and the wall time in nanoseconds (8). The record count (8) comes last. All fields are
-//! big-endian. Only client operations are remembered, and clients are never actors, so the ids do not collide.
+//! Clocks are stored and sent as bytes, and are compared in that form. The dots come first. If the clock has dates, their records follow
+//! ([`crate::versioning::dates`]), and then the number of records (8 bytes, big-endian).
 //!
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.4 (a timestamp beside each pair, the oldest pair is removed);
 //! Riak KV, `vclock.erl`, `prune`. Operations: Lee et al., Implementing linearizability at large scale and low latency
 //! (RIFL), SOSP 2015, §3, which stores completion records with the object. Unlike in RIFL, a record expires after a set time, not when its
 //! client releases it.
 
+use crate::versioning::dates::{DateRecord, Dates, RECORD_BYTES, find_date, id_of, is_operation};
 use crate::versioning::dot_set::{self, Dot};
 use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::id::{Actor, OperationId, Role};
+use tidemark_core::id::{Actor, OperationId};
 use tidemark_core::span::Span;
 use tidemark_core::time::{Timestamp, nanoseconds};
 
@@ -62,7 +61,7 @@ impl<'a> VectorClock<'a> {
         let Some(DatedParts { dots, records }) = self.split_dates() else {
             return dot_set::is_valid(&self.bytes);
         };
-        let ids = || records.iter().map(|record| DateRecord::decode(record).id);
+        let ids = || records.iter().map(id_of);
         let is_known = |id| is_operation(id) || dot_set::last(dots, Actor::from_bits(id)) > 0;
         dot_set::is_valid(dots)
             && !records.is_empty()
@@ -87,9 +86,7 @@ impl<'a> VectorClock<'a> {
 
     /// True if the clock remembers that `operation` was applied.
     pub(crate) fn remembers(&self, operation: OperationId) -> bool {
-        self.date_records()
-            .binary_search_by_key(&operation.bits(), |record| DateRecord::decode(record).id)
-            .is_ok()
+        find_date(self.date_records(), operation.bits()).is_some()
     }
 
     /// The least clock that is `>=` both clocks. Each actor and operation keeps its later date, and `memory` limits the operations.
@@ -103,13 +100,9 @@ impl<'a> VectorClock<'a> {
             let bytes = Cow::Owned(dot_set::join(&self.bytes, &other.bytes));
             return VectorClock { bytes };
         }
-        let mut dates = self.dates();
-        for (id, date) in other.dates() {
-            let latest = dates.entry(id).or_default();
-            *latest = date.max(*latest);
-        }
-        let dots = dot_set::join(self.dots(), other.dots());
-        encode(dots, &forget_old_operations(dates, memory))
+        let mut dates = Dates::merged(self.date_records(), other.date_records());
+        memory.limit(&mut dates);
+        encode(dot_set::join(self.dots(), other.dots()), &dates)
     }
 
     /// A copy of the clock with one more dot. If `written_at` is given, it becomes the date of the dot's actor.
@@ -135,7 +128,8 @@ impl<'a> VectorClock<'a> {
         if is_operation(operation.bits()) {
             dates.insert(operation.bits(), date);
         }
-        encode(self.dots().to_vec(), &forget_old_operations(dates, memory))
+        memory.limit(&mut dates);
+        encode(self.dots().to_vec(), &dates)
     }
 
     /// Prunes the actors that exceed the size or age limit, oldest first, except those in `keep`. An actor without a date counts as oldest.
@@ -147,10 +141,9 @@ impl<'a> VectorClock<'a> {
         now: Timestamp,
         keep: &[Actor],
     ) -> Option<VectorClock<'static>> {
-        let mut dates = self.dates();
         let counters = self.counters();
         let mut actor_count = counters.len();
-        let date_of = |actor: Actor| dates.get(&actor.bits()).copied().unwrap_or(0);
+        let date_of = |actor: Actor| find_date(self.date_records(), actor.bits()).unwrap_or(0);
         let mut oldest_first: Vec<(u64, Actor)> = counters
             .into_iter()
             .map(|(actor, _)| (date_of(actor), actor))
@@ -167,12 +160,15 @@ impl<'a> VectorClock<'a> {
             if is_protected || is_within_limits {
                 break;
             }
-            dates.remove(&actor.bits());
             pruned_actors.push(actor);
             actor_count -= 1;
         }
         if pruned_actors.is_empty() {
             return None;
+        }
+        let mut dates = self.dates();
+        for actor in &pruned_actors {
+            dates.remove(actor.bits());
         }
         Some(encode(
             dot_set::without(self.dots(), &pruned_actors),
@@ -184,26 +180,25 @@ impl<'a> VectorClock<'a> {
     fn split_dates(&self) -> Option<DatedParts<'_>> {
         let (body, footer) = self.bytes.split_last_chunk::<FOOTER_BYTES>()?;
         // Runs of dots have the same size as date records. So the length leaves room for a footer only if the clock has dates.
-        if !body.len().is_multiple_of(DATE_BYTES) {
+        if !body.len().is_multiple_of(RECORD_BYTES) {
             return None;
         }
         let record_count = usize::try_from(u64::from_be_bytes(*footer)).ok()?;
         let dots_length = body
             .len()
-            .checked_sub(record_count.checked_mul(DATE_BYTES)?)?;
+            .checked_sub(record_count.checked_mul(RECORD_BYTES)?)?;
         let (dots, dates) = body.split_at(dots_length);
         let (records, _) = dates.as_chunks();
         Some(DatedParts { dots, records })
     }
 
     /// The encoded date records, sorted by id.
-    fn date_records(&self) -> &[[u8; DATE_BYTES]] {
+    fn date_records(&self) -> &[DateRecord] {
         self.split_dates().map_or(&[], |parts| parts.records)
     }
 
     fn dates(&self) -> Dates {
-        let records = self.date_records().iter().map(DateRecord::decode);
-        records.map(|record| (record.id, record.date)).collect()
+        Dates::copy_of(self.date_records())
     }
 }
 
@@ -247,6 +242,13 @@ pub(crate) struct RetryMemory {
     pub(crate) most: u32,
 }
 
+impl RetryMemory {
+    /// Drops the operations that exceed the age or count limit.
+    fn limit(self, dates: &mut Dates) {
+        dates.forget_old_operations(nanoseconds(self.within.0), self.most as usize);
+    }
+}
+
 impl Default for RetryMemory {
     fn default() -> Self {
         Self {
@@ -272,71 +274,23 @@ pub(crate) struct PruningLimits {
 /// The two parts of an encoded clock that has dates.
 struct DatedParts<'a> {
     dots: &'a [u8],
-    records: &'a [[u8; DATE_BYTES]],
+    records: &'a [DateRecord],
 }
-
-/// When an actor last wrote, or when an operation was applied.
-struct DateRecord {
-    /// The bits of the actor or of the operation's id.
-    id: u64,
-    /// The wall time in nanoseconds.
-    date: u64,
-}
-
-impl DateRecord {
-    fn decode(record: &[u8; DATE_BYTES]) -> Self {
-        let bits = u128::from_be_bytes(*record);
-        Self {
-            id: (bits >> 64) as u64,
-            date: bits as u64,
-        }
-    }
-}
-
-/// A clock's wall times in nanoseconds, by the id of the actor or operation.
-type Dates = BTreeMap<u64, u64>;
 
 /// Builds a clock from an encoded set of dots and their dates.
 fn encode(dots: Vec<u8>, dates: &Dates) -> VectorClock<'static> {
     let mut bytes = dots;
-    if !dates.is_empty() {
-        for (id, date) in dates {
-            bytes.extend_from_slice(&id.to_be_bytes());
-            bytes.extend_from_slice(&date.to_be_bytes());
-        }
-        bytes.extend_from_slice(&(dates.len() as u64).to_be_bytes());
+    let records = dates.records();
+    if !records.is_empty() {
+        bytes.reserve_exact(records.len() * RECORD_BYTES + FOOTER_BYTES);
+        bytes.extend_from_slice(records.as_flattened());
+        bytes.extend_from_slice(&(records.len() as u64).to_be_bytes());
     }
     VectorClock {
         bytes: Cow::Owned(bytes),
     }
 }
 
-/// Drops the operations that exceed the age or count limit. The result does not depend on the order in which clocks are merged.
-fn forget_old_operations(mut dates: Dates, memory: RetryMemory) -> Dates {
-    let operations = dates.iter().filter(|(id, _)| is_operation(**id));
-    let mut operations: Vec<_> = operations.map(|(id, date)| (*date, *id)).collect();
-    // Ages count from the newest operation, not from this node's time, so that every replica forgets the same operations.
-    let Some((newest_date, _)) = operations.iter().max().copied() else {
-        return dates;
-    };
-    operations.sort_unstable();
-    let cutoff = newest_date.saturating_sub(nanoseconds(memory.within.0));
-    let excess = operations.len().saturating_sub(memory.most as usize);
-    for (index, (date, id)) in operations.into_iter().enumerate() {
-        if date < cutoff || index < excess {
-            dates.remove(&id);
-        }
-    }
-    dates
-}
-
-/// True if the id of a date record belongs to an operation rather than an actor.
-fn is_operation(id: u64) -> bool {
-    OperationId::from_bits(id).issuer().role() == Role::Client
-}
-
-/// The size of an encoded date record.
-const DATE_BYTES: usize = 16;
 /// The size of the record count that ends a clock with dates.
 const FOOTER_BYTES: usize = 8;
 
@@ -528,14 +482,14 @@ mod tests {
         let sound = clock(&[(1, 5), (2, 9)]).into_bytes();
         let length = sound.len();
         let undated = VectorClock::from_bytes(&sound).dots().to_vec();
-        let date_of_nobody = encode(undated.clone(), &BTreeMap::from([(actor(3).bits(), 1)]))
-            .as_bytes()
-            .to_vec();
+        let mut stranger = Dates::copy_of(&[]);
+        stranger.insert(actor(3).bits(), 1);
+        let date_of_nobody = encode(undated.clone(), &stranger).as_bytes().to_vec();
         let no_date = [&undated[..], &[0; FOOTER_BYTES]].concat();
         let backwards = [
             &undated[..],
-            &sound[length - FOOTER_BYTES - DATE_BYTES..length - FOOTER_BYTES],
-            &sound[length - FOOTER_BYTES - 2 * DATE_BYTES..length - FOOTER_BYTES - DATE_BYTES],
+            &sound[length - FOOTER_BYTES - RECORD_BYTES..length - FOOTER_BYTES],
+            &sound[length - FOOTER_BYTES - 2 * RECORD_BYTES..length - FOOTER_BYTES - RECORD_BYTES],
             &sound[length - FOOTER_BYTES..],
         ]
         .concat();

@@ -9,6 +9,7 @@
 mod clock;
 mod clocked;
 mod context_check;
+mod dates;
 pub mod dot_set;
 mod dotted;
 mod last_write;
