@@ -245,6 +245,7 @@ impl World {
     }
 
     /// Records that message number `k` of a lane was sent, if its method is reported.
+    #[inline]
     fn record_sent(
         &mut self,
         operation: OperationId,
@@ -253,7 +254,7 @@ impl World {
         method: Method,
         k: u64,
     ) {
-        if self.is_method_reported(method) {
+        if self.detail >= DetailLevel::All && self.is_method_reported(method) {
             self.record(Event::Sent {
                 at: self.now,
                 operation,

@@ -16,7 +16,7 @@ use super::event::SimEvent;
 use super::machine::{MessageOrigin, QueuedInput, operation_of};
 use super::world::World;
 use std::time::Duration;
-use tidemark_core::event::Event;
+use tidemark_core::event::{DetailLevel, Event};
 use tidemark_replica::input::{Input, Output};
 
 impl World {
@@ -101,6 +101,7 @@ impl World {
         }
         self.collect_plugin_notes(id, operation);
         if let Some(MessageOrigin { from, method }) = origin
+            && self.detail >= DetailLevel::Arrivals
             && self.is_method_reported(method)
         {
             self.record(Event::Received {

@@ -31,7 +31,7 @@ use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event};
 use tidemark_core::id::NodeId;
 use tidemark_core::skew::SteadyClock;
-use tidemark_core::time::Now;
+use tidemark_core::time::{Now, earlier};
 
 /// The state and strategies of one node or gateway.
 ///
@@ -120,6 +120,7 @@ impl Replica {
     }
 
     /// Records an input's queueing delay. Do not call this for alarms.
+    #[inline]
     pub fn on_queue_delay(&mut self, now: Duration, waited: Duration) {
         self.queue_delay = waited;
         self.admission.hear(self.clock.read(now), waited);
@@ -219,8 +220,9 @@ impl Replica {
 
     /// Returns when `Input::Timeout` is due. The shell sets this one alarm and no other.
     #[must_use]
+    #[inline]
     pub fn next_timeout(&self) -> Option<Duration> {
-        let earliest = self.alarm.into_iter().chain(self.sync_due).min()?;
+        let earliest = earlier(self.alarm, self.sync_due)?;
         Some(self.clock.when(earliest))
     }
 
@@ -232,17 +234,12 @@ impl Replica {
     /// The earliest timeout of any component, on the node's clock.
     fn next_alarm(&self) -> Option<Duration> {
         let mut earliest = self.replication.next_timeout();
-        let mut consider = |due: Option<Duration>| {
-            if let Some(due) = due {
-                earliest = Some(earliest.map_or(due, |earliest| earliest.min(due)));
-            }
-        };
-        consider(self.membership.next_timeout());
-        consider(self.deletion.next_timeout());
-        consider(self.handover.next_timeout());
-        consider(self.feed.next_timeout(&self.local_store));
+        earliest = earlier(earliest, self.membership.next_timeout());
+        earliest = earlier(earliest, self.deletion.next_timeout());
+        earliest = earlier(earliest, self.handover.next_timeout());
+        earliest = earlier(earliest, self.feed.next_timeout(&self.local_store));
         for repair in &self.repairs {
-            consider(repair.next_timeout(&self.local_store));
+            earliest = earlier(earliest, repair.next_timeout(&self.local_store));
         }
         earliest
     }
@@ -262,6 +259,12 @@ impl Replica {
     pub fn power_loss(mut self) -> (Box<dyn Storage>, CrashSurvival) {
         let survival = self.local_store.storage.power_loss();
         (self.local_store.storage, survival)
+    }
+
+    /// The number of the membership configuration that this node has adopted.
+    #[must_use]
+    pub fn config_number(&self) -> u64 {
+        self.view.members_config().number
     }
 
     /// Mutable access to the storage, for injecting disk faults.

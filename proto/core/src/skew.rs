@@ -51,7 +51,11 @@ impl Skew {
 
     /// Returns `now` with this error added to its wall clock.
     #[must_use]
+    #[inline]
     pub fn apply(self, now: Now) -> Now {
+        if matches!(self, Self::None) {
+            return now;
+        }
         let wall = now.wall.0.saturating_add_signed(self.ahead(now.elapsed));
         Now {
             wall: Timestamp(wall),
@@ -82,6 +86,8 @@ impl Skew {
 /// A clock that never jumps, but may run too fast or too slowly for a while.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct SteadyClock {
+    /// False as long as the clock has always shown the true time. Most clocks do, and nodes read them for every input.
+    has_drifted: bool,
     /// The true time at which the clock last changed its speed.
     since: Duration,
     /// The time that the clock showed at `since`.
@@ -98,6 +104,7 @@ impl SteadyClock {
         }
         // The new speed applies from the current reading on, so that the clock does not jump.
         *self = Self {
+            has_drifted: true,
             since: now,
             shown: self.read(now),
             drift,
@@ -109,6 +116,25 @@ impl SteadyClock {
     #[must_use]
     #[inline]
     pub fn read(&self, now: Duration) -> Duration {
+        if self.has_drifted {
+            self.read_after_drift(now)
+        } else {
+            now
+        }
+    }
+
+    /// Returns the true time at which the clock will first show `time` or more.
+    #[must_use]
+    #[inline]
+    pub fn when(&self, time: Duration) -> Duration {
+        if self.has_drifted {
+            self.when_after_drift(time)
+        } else {
+            time
+        }
+    }
+
+    fn read_after_drift(&self, now: Duration) -> Duration {
         let passed = now.saturating_sub(self.since);
         if self.drift == 0.0 {
             return self.shown.saturating_add(passed);
@@ -117,10 +143,7 @@ impl SteadyClock {
         self.shown.saturating_add(saturating_duration(counted_ns))
     }
 
-    /// Returns the true time at which the clock will first show `time` or more.
-    #[must_use]
-    #[inline]
-    pub fn when(&self, time: Duration) -> Duration {
+    fn when_after_drift(&self, time: Duration) -> Duration {
         let remaining = time.saturating_sub(self.shown);
         if self.drift == 0.0 {
             return self.since.saturating_add(remaining);

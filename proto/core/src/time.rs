@@ -26,6 +26,17 @@ impl Now {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Timestamp(pub u64);
 
+/// Returns the earlier of two deadlines, where `None` means never.
+#[doc(hidden)]
+#[must_use]
+#[inline]
+pub fn earlier(one: Option<Duration>, other: Option<Duration>) -> Option<Duration> {
+    match (one, other) {
+        (Some(one), Some(other)) => Some(one.min(other)),
+        (one, other) => one.or(other),
+    }
+}
+
 /// Converts a duration to whole nanoseconds, at most 584 years.
 #[must_use]
 #[inline]

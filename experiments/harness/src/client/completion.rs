@@ -31,7 +31,7 @@ impl Clients {
         self.update_failover(now, &pending, &reply);
         match reply {
             Reply::Got(answer) | Reply::Written(answer) => {
-                self.succeed(now, *pending, answer, actions);
+                self.succeed(now, pending, answer, actions);
             }
             Reply::Updated(reply) => actions.push(returned(record_update(now, *pending, &reply))),
             Reply::Scanned(page) => self.on_scan_page(now, &pending, page, actions),
@@ -77,13 +77,13 @@ impl Clients {
         }
     }
 
-    /// Builds the history's record of a successful read or write, and the context that a later write can be based on.
+    /// Completes the history's record of a successful read or write. Returns the context that a later write can be based on.
     fn record_answer(
         &self,
         now: Duration,
-        pending: PendingOperation,
+        pending: &mut PendingOperation,
         answer: Answer,
-    ) -> (Operation, LastRead) {
+    ) -> LastRead {
         let reads_total = pending.operation.kind == OperationKind::Get && self.workload.counts();
         let needs_value = reads_total
             || matches!(pending.then, FollowUp::Change(_))
@@ -107,26 +107,28 @@ impl Clients {
             siblings.extend(answer.versions.iter().map(|version| version.operation));
         }
 
-        let (mut operation, mut last_read) = record_success(pending.operation, now, answer);
+        let operation = &mut pending.operation;
+        let mut last_read = record_success(operation, now, answer);
         operation.versions.extend(siblings);
         if reads_total {
             operation.count = value.as_deref().map_or(Some(0), total_of);
         }
         last_read.value = value;
-        (operation, last_read)
+        last_read
     }
 
     /// Records a successful read or write, and begins or schedules whatever follows it.
     fn succeed(
         &mut self,
         now: Duration,
-        pending: PendingOperation,
+        mut pending: Box<PendingOperation>,
         answer: Answer,
         actions: &mut Vec<ClientAction>,
     ) {
         let then = pending.then;
         let value_bytes = pending.value_bytes;
-        let (operation, last_read) = self.record_answer(now, pending, answer);
+        let last_read = self.record_answer(now, &mut pending, answer);
+        let operation = pending.operation;
         if let Some(trace) = &mut self.trace {
             trace.remember(&last_read);
         }

@@ -22,6 +22,7 @@ mod trace;
 mod value;
 
 pub use initial_keys::InitialKey;
+use tidemark_core::time::earlier;
 use tidemark_plan::client::ClientOptions;
 pub use value::{is_intact, writer_of};
 
@@ -252,10 +253,7 @@ impl Clients {
             .in_flight
             .first_key_value()
             .map(|(_, pending)| pending.deadline);
-        [self.next_arrival, next_task, next_timeout]
-            .into_iter()
-            .flatten()
-            .min()
+        earlier(self.next_arrival, earlier(next_task, next_timeout))
     }
 
     /// Puts the clients on hold, or releases them. While on hold, they skip the writes of probes, and the reads that would follow those

@@ -262,12 +262,8 @@ impl PendingOperation {
     }
 }
 
-/// Completes an operation's record with its answer. Also returns the answer's context, for later writes.
-pub(super) fn record_success(
-    mut operation: Operation,
-    now: Duration,
-    answer: Answer,
-) -> (Operation, LastRead) {
+/// Completes an operation's record with its answer. Returns the answer's context, for later writes.
+pub(super) fn record_success(operation: &mut Operation, now: Duration, answer: Answer) -> LastRead {
     operation.returned = now;
     operation.outcome = Outcome::Ok;
     operation.status = Cow::Borrowed(answer.status());
@@ -291,12 +287,11 @@ pub(super) fn record_success(
     } else {
         operation.versions = answer.covered_writes;
     }
-    let last_read = LastRead {
+    LastRead {
         context: answer.context,
         from: operation.id,
         value: None,
-    };
-    (operation, last_read)
+    }
 }
 
 /// The write that should have followed a failed read. It counts as failed, though it was never sent.

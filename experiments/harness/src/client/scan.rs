@@ -86,7 +86,7 @@ impl Clients {
         let is_on_later_page =
             |key: &Bytes| matches!(&page.next, Some(ScanFrom::Key { from, .. }) if key >= from);
         let mut remaining_reads = Vec::new();
-        for operation in pending.operations(pending.operation.clone()) {
+        for mut operation in pending.operations(pending.operation.clone()) {
             if is_on_later_page(&operation.key) {
                 remaining_reads.push(OperationStart::of(&operation));
                 continue;
@@ -96,7 +96,7 @@ impl Clients {
                 coordinator: Some(operation.asked),
                 ..answers.remove(&operation.key).unwrap_or_default()
             };
-            let (operation, _) = record_success(operation, now, answer);
+            record_success(&mut operation, now, answer);
             actions.push(returned(operation));
         }
         self.scan(remaining_reads, actions);

@@ -19,6 +19,7 @@ use scan::Scans;
 use std::time::Duration;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Message;
+use tidemark_core::time::earlier;
 use tidemark_core::wire::{Interest, Notice};
 use watch::Watches;
 
@@ -91,7 +92,12 @@ impl Feed {
     }
 
     /// Reports the writes of the current input to the watches that are interested in them.
+    #[inline]
     pub(crate) fn report(&mut self, context: &mut Context<'_>) {
+        // The store collects its writes only while a watch is interested in them.
+        if context.local_store.written.is_none() {
+            return;
+        }
         for (to, notice) in self.interests.notices(context) {
             self.notify(context, to, notice);
         }
@@ -105,10 +111,16 @@ impl Feed {
     }
 
     /// When [`Self::timeout`] must be called next. That is at once while the key index is being built.
+    #[inline]
     pub(crate) fn next_timeout(&self, local_store: &LocalStore) -> Option<Duration> {
-        let building = local_store.index.is_building().then_some(Duration::ZERO);
-        let alarms = [self.scans.next_timeout(), self.watches.next_timeout()];
-        alarms.into_iter().flatten().chain(building).min()
+        if local_store.index.is_building() {
+            return Some(Duration::ZERO);
+        }
+        // This is asked after every input, and most nodes never see a scan or a watch.
+        if self.scans.is_empty() && self.watches.is_empty() {
+            return None;
+        }
+        earlier(self.scans.next_timeout(), self.watches.next_timeout())
     }
 
     /// Handles the timers of this node's watches, and sends their interests to all members if they are due for renewal.

@@ -128,6 +128,11 @@ impl Scans {
         });
     }
 
+    /// True if no scan is in flight.
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_number.is_empty()
+    }
+
     pub(super) fn next_timeout(&self) -> Option<Duration> {
         self.by_number.values().map(PendingScan::due).min()
     }

@@ -162,6 +162,11 @@ impl Watches {
         renewed
     }
 
+    /// True if this node has no watch.
+    pub(super) fn is_empty(&self) -> bool {
+        self.by_number.is_empty()
+    }
+
     pub(super) fn next_timeout(&self) -> Option<Duration> {
         let due = |watch: &Watch| watch.due.min(watch.renew_at);
         self.by_number.values().map(due).min()

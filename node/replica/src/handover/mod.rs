@@ -36,6 +36,7 @@ use healing::HealingState;
 use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_core::message::Message;
+use tidemark_core::time::earlier;
 use tidemark_core::wire;
 use transfer::KeyTransfer;
 
@@ -252,6 +253,7 @@ impl Handover {
     }
 
     /// When [`Handover::timeout`] must be called next.
+    #[inline]
     pub(crate) fn next_timeout(&self) -> Option<Duration> {
         if !self.has_recovered {
             return Some(Duration::ZERO);
@@ -263,7 +265,7 @@ impl Handover {
             self.remind_at,
             self.healing.as_ref().and_then(HealingState::next_timeout),
         ];
-        timeouts.into_iter().flatten().min()
+        timeouts.into_iter().fold(None, earlier)
     }
 
     /// After a restart, resumes the step or the cleanup that the node may have left unfinished.

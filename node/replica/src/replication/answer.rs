@@ -5,6 +5,7 @@ use crate::datatype::{lapsed, visible};
 use crate::request::{Answer, Refusal, ReturnedVersion, StatusCode};
 use crate::versioning::Versions;
 use bytes::Bytes;
+use smallvec::SmallVec;
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::wire::StoredVersion;
 
@@ -23,7 +24,7 @@ pub(crate) fn answer(
     let versions = visible(versions, context.now.wall);
 
     // A retried write may have been stamped twice. The client must not see it as two siblings.
-    let mut listed: Vec<&StoredVersion> = Vec::with_capacity(versions.len());
+    let mut listed: SmallVec<[&StoredVersion; 4]> = SmallVec::new();
     for version in versions.iter().filter(|version| version.value.is_some()) {
         if listed
             .iter()
