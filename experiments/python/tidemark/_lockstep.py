@@ -1,26 +1,45 @@
 """Runs the nodes of a protocol for the program `tidemark`, one input at a time.
 
-The other side is `experiments/adapters/src/replication/python/`.
+The other side is `experiments/adapters/src/replication/python/`. Its `node.rs` describes
+the inputs and the commands.
 """
 
 from __future__ import annotations
 
+import copyreg
+import functools
 import json
+import marshal
 import os
+import pickle
 import random
 import signal
 import sys
 import traceback
+from collections import deque
 from collections.abc import Callable
 from datetime import timedelta
 from importlib import import_module
 from typing import Any, NoReturn
 
 from ._modules import MAIN, Collector, Modules
-from .protocol import Protocol, Request, Version
+from ._packing import new_request, new_version, pack, pack_all, unpack_all
+from .protocol import Protocol, Version
 
 CPU_SECONDS = 10
 """The most that one input may take."""
+LENGTH_BYTES = 8
+"""The size of the length that precedes an answer."""
+HEADER_BYTES = 9
+"""A pickle from the program begins with one opcode and the length of the rest."""
+READ_BYTES = 65536
+"""The most to read at once, which is what a pipe holds."""
+MARSHAL_VERSION = 2
+"""The format that `marshal.rs` reads."""
+NEW_VERSION_CODE = 240
+"""What `pickle.rs` calls `new_version`. Pickle keeps this code for private use."""
+MAX_COMMANDS_AHEAD = 1000
+"""With more waiting commands, a node's message to itself waits for the program."""
 TYPE_NAMES: dict[type, str] = {
     bool: "true or false",
     int: "a whole number",
@@ -35,103 +54,126 @@ class OptionError(Exception):
 
 
 class Pipes:
-    """The lines from and to the program."""
+    """The pickles from the program, and the answers to it."""
 
     def __init__(self) -> None:
-        self.input = os.fdopen(os.dup(0), "rb")
+        self.input = os.dup(0)
         self.output = os.dup(1)
         # What a protocol prints goes to standard error, and it has nothing to read.
         os.dup2(2, 1)
         os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
         sys.stdout = sys.stderr
         self.commands: list[Any] = []
-        self.decode = json.JSONDecoder(object_hook=unpack).decode
-        self.encode = json.JSONEncoder(separators=(",", ":")).encode
+        # How many of the commands are carried out even if the handler fails: those
+        # before its latest `load`, and those of earlier handlers.
+        self.committed = 0
 
     def exchange(self) -> Any:
-        """Sends the commands so far, and returns the next line."""
-        line = (self.encode(self.commands) + "\n").encode()
-        self.commands = []
+        """Sends the commands so far, and returns the next value from the program."""
+        content = marshal.dumps(self.commands, MARSHAL_VERSION)
+        unsent = len(content).to_bytes(LENGTH_BYTES, "big") + content
+        self.commands.clear()
+        self.committed = 0
         try:
-            while line:
-                line = line[os.write(self.output, line) :]
+            while unsent:
+                unsent = unsent[os.write(self.output, unsent) :]
         except BrokenPipeError:
             os._exit(0)
-        line = self.input.readline()
-        if not line.endswith(b"\n"):
-            os._exit(0)
-        return self.decode(line.decode())
+
+        # The first read nearly always brings the whole pickle.
+        frame = os.read(self.input, READ_BYTES)
+        try:
+            return pickle.loads(frame)
+        except (EOFError, pickle.UnpicklingError):
+            return pickle.loads(self.read_rest(frame))
+
+    def read_rest(self, beginning: bytes) -> bytearray:
+        """Completes a pickle. Ends the process if the program has closed the pipe."""
+        frame = bytearray(beginning)
+        while True:
+            length = int.from_bytes(frame[1:HEADER_BYTES], "little")
+            if len(frame) >= HEADER_BYTES + length:
+                return frame
+            part = os.read(self.input, READ_BYTES)
+            if not part:
+                os._exit(0)
+            frame += part
+
+
+class Watchdog:
+    """Ends an input that takes too long.
+
+    It ticks after each second of CPU time, so an input needs no system call to set a timer.
+    """
+
+    def __init__(self) -> None:
+        # The ticks since the current input began.
+        self.ticks = 0
+        signal.signal(signal.SIGVTALRM, self.on_tick)
+        signal.setitimer(signal.ITIMER_VIRTUAL, 1, 1)
+
+    def on_tick(self, *_: object) -> None:
+        self.ticks += 1
+        # The first tick may come right after the input has begun.
+        if self.ticks > CPU_SECONDS:
+            self.ticks = 0
+            raise SystemExit(
+                f"one input took {CPU_SECONDS} s of CPU time; is there an endless loop?"
+            )
 
 
 class Link:
     """What connects one node's `Protocol` to the program."""
 
-    def __init__(self, pipes: Pipes, sites: dict[str, str], has_siblings: bool) -> None:
+    def __init__(
+        self,
+        pipes: Pipes,
+        modules: Modules,
+        name: str,
+        sites: dict[str, str],
+        has_siblings: bool,
+    ) -> None:
         self.pipes = pipes
+        self.modules = modules
+        self.name = name
         self.sites = sites
         self.has_siblings = has_siblings
         self.replicas: dict[bytes, list[str]] = {}
         self.timers: dict[int, tuple[Callable[..., object], tuple[Any, ...]]] = {}
         self.timers_set = 0
+        # The types of message that are known to have a handler.
+        self.checked_kinds: set[str] = set()
+        # The stored versions that came with the current input.
+        self.stored: dict[bytes, list[Version]] = {}
+        # The commands that send a message to this node itself, until it is handled.
+        self.own_messages: deque[tuple[str, str, str, list[Any]]] = deque()
+        self.command = pipes.commands.append
         self.pack = pack
-
-    def command(self, *command: Any) -> None:
-        self.pipes.commands.append(command)
+        self.pack_all = pack_all
 
     def query(self, *command: Any) -> Any:
-        self.pipes.commands.append(command)
+        self.command(command)
         return self.pipes.exchange()
+
+    def load(self, key: bytes) -> list[Version]:
+        # The caller may change the list or its clocks, so it is handed out only once.
+        versions = self.stored.pop(key, None)
+        if versions is None:
+            return list(self.query("load", key))
+        self.pipes.committed = len(self.pipes.commands)
+        return versions
+
+    def store(self, key: bytes, packed_versions: list[Any]) -> None:
+        # The versions that came with the input are out of date now.
+        self.stored.pop(key, None)
+        self.command(("store", key, packed_versions))
 
     def set_timer(
         self, seconds: float, call: Callable[..., object], values: tuple[Any, ...]
     ) -> None:
         self.timers_set += 1
         self.timers[self.timers_set] = (call, values)
-        self.command("timer", seconds, self.timers_set)
-
-
-def pack(value: Any) -> Any:
-    """Turns a value into JSON that keeps its type."""
-    kind = type(value)
-    if kind is str or kind is bool or value is None:
-        return value
-    if kind is int:
-        if not -(2**63) <= value < 2**64:
-            raise OverflowError(f"{value} does not fit into 64 bits")
-        return value
-    if kind is list:
-        return [pack(it) for it in value]
-    if kind is Version:
-        text = None if value.value is None else value.value.decode("latin-1")
-        return {"version": [text, value.write, pack(value.clock)]}
-    if kind is bytes:
-        return {"bytes": value.decode("latin-1")}
-    if kind is tuple:
-        return {"tuple": [pack(it) for it in value]}
-    if isinstance(value, float):
-        return {"float": repr(float(value))}
-    if isinstance(value, dict):
-        return {"dict": [pack(it) for pair in value.items() for it in pair]}
-    if kind is set or kind is frozenset:
-        return {kind.__name__: sorted(map(pack, value), key=repr)}
-    raise TypeError(
-        f"a {kind.__name__} cannot be sent or stored; use None, bool, int, float, str, "
-        "bytes, Version, or a list, tuple, set or dict of these"
-    )
-
-
-def unpack(tagged: dict[str, Any]) -> Any:
-    ((name, inner),) = tagged.items()
-    if name == "version":
-        text, write, clock = inner
-        return Version(None if text is None else text.encode("latin-1"), write, clock)
-    if name == "bytes":
-        return inner.encode("latin-1")
-    if name == "dict":
-        return dict(zip(inner[::2], inner[1::2], strict=True))
-    return {"tuple": tuple, "float": float, "set": set, "frozenset": frozenset}[name](
-        inner
-    )
+        self.command(("timer", seconds, self.timers_set))
 
 
 def instance(modules: Modules, given: list[Any]) -> tuple[Protocol, dict[str, Any]]:
@@ -145,7 +187,9 @@ def instance(modules: Modules, given: list[Any]) -> tuple[Protocol, dict[str, An
         raise TypeError(f"it has {len(classes)} subclasses of Protocol, but needs one")
     protocol: Protocol = classes.pop()()
     options = options_of(type(protocol), given)
-    vars(protocol).update(options)
+    # Using `vars` here would slow down every later access to an attribute.
+    for name, value in options.items():
+        object.__setattr__(protocol, name, value)
     return protocol, options
 
 
@@ -201,36 +245,74 @@ def describe(sources: list[list[str]], given: list[Any]) -> dict[str, Any]:
     }
 
 
+def new_node(pipes: Pipes, setup: str) -> Protocol:
+    """Creates a node from the JSON in its first input."""
+    sources, given, name, sites, incarnation, seed = json.loads(setup)
+    random.seed(seed ^ 1)
+    modules = Modules(sources)
+    node = instance(modules, given)[0]
+    has_siblings = "keeps-concurrent" in declared(node, "promises")
+    node._link = Link(pipes, modules, name, dict(sites), has_siblings)
+    node.id, node.nodes, node.incarnation = name, list(dict(sites)), incarnation
+    node.random = random.Random(seed)
+    return node
+
+
 def handle(
-    pipes: Pipes, nodes: dict[int, tuple[Protocol, Modules]], line: list[Any]
+    pipes: Pipes, watchdog: Watchdog, nodes: dict[int, Protocol], node_input: Any
 ) -> None:
-    kind, number, now, wall_clock, *rest = line
+    """Lets a node handle an input, and then the messages that it has sent to itself."""
+    kind, number, now, wall_clock, stored, arguments = node_input
     if kind == "start":
-        (sources, given), name, sites, incarnation, seed = rest
-        random.seed(seed ^ 1)
-        modules = Modules(sources)
-        node = instance(modules, given)[0]
-        nodes[number] = node, modules
-        has_siblings = "keeps-concurrent" in declared(node, "promises")
-        node._link = Link(pipes, dict(sites), has_siblings)
-        node.id, node.nodes, node.incarnation = name, list(dict(sites)), incarnation
-        node.random = random.Random(seed)
-    node, modules = nodes[number]
-    modules.activate()
+        nodes[number] = new_node(pipes, *arguments)
+    node = nodes[number]
+    link = node._link
+    link.modules.activate()
+    link.stored = stored
     node.now, node.wall_clock = now, wall_clock
     if kind == "message":
-        sender, name, values = rest
-        getattr(node, f"on_{name}")(sender, *values)
+        sender, message_type, values = arguments
+        getattr(node, handler_name(message_type))(sender, *values)
     elif kind == "request":
-        count, operation, key, is_read, text, context, tokens = rest
-        value = None if text is None else text.encode("latin-1")
-        key = key.encode("latin-1")
-        node.on_request(Request(operation, key, is_read, context, tokens, value, count))
+        node.on_request(new_request(*arguments))
     elif kind == "timer":
-        call, values = node._link.timers.pop(rest[0])
+        call, values = link.timers.pop(arguments[0])
         call(*values)
     else:
         node.start()
+
+    while link.own_messages:
+        _, sender, message_type, packed_values = link.own_messages.popleft()
+        link.command(("own message",))
+        # Only the program can stop a node that sends itself messages without end.
+        if len(pipes.commands) > MAX_COMMANDS_AHEAD:
+            link.query("catch up")
+        pipes.committed = len(pipes.commands)
+        watchdog.ticks = 0
+        node.now, node.wall_clock = now, wall_clock
+        getattr(node, handler_name(message_type))(sender, *unpack_all(packed_values))
+
+
+@functools.cache
+def handler_name(message_type: str) -> str:
+    """The name of a message's method. Python finds an interned name faster."""
+    return sys.intern(f"on_{message_type}")
+
+
+def answer(nodes: dict[int, Protocol], question: str) -> str:
+    """Answers a question that is not a node's input. Both are JSON."""
+    kind, *arguments = json.loads(question)
+    try:
+        if kind == "describe":
+            return json.dumps(["class", describe(*arguments)])
+        if kind == "collect":
+            return json.dumps(["sources", Collector([[MAIN, *arguments]]).collect()])
+        nodes.pop(arguments[0], None)
+        return json.dumps(["stopped"])
+    except OptionError as error:
+        return json.dumps(["bad option", *error.args])
+    except BaseException as error:  # noqa: BLE001
+        return json.dumps(["error", report(error)])
 
 
 def report(error: BaseException) -> str:
@@ -241,35 +323,23 @@ def report(error: BaseException) -> str:
     return "".join(told.format()).rstrip().encode(errors="replace").decode()
 
 
-def on_overrun(*_: object) -> NoReturn:
-    raise SystemExit(
-        f"one input took {CPU_SECONDS} s of CPU time; is there an endless loop?"
-    )
-
-
 def serve() -> NoReturn:
     """Handles inputs until the program closes the pipe."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
-    signal.signal(signal.SIGVTALRM, on_overrun)
     sys.dont_write_bytecode = True
+    copyreg.add_extension(
+        new_version.__module__, new_version.__name__, NEW_VERSION_CODE
+    )
     pipes = Pipes()
-    nodes: dict[int, tuple[Protocol, Modules]] = {}
+    watchdog = Watchdog()
+    nodes: dict[int, Protocol] = {}
     while True:
-        line = pipes.exchange()
-        signal.setitimer(signal.ITIMER_VIRTUAL, CPU_SECONDS)
+        received = pipes.exchange()
+        watchdog.ticks = 0
+        if type(received) is str:
+            pipes.commands.append(answer(nodes, received))
+            continue
         try:
-            if line[0] == "describe":
-                pipes.commands = ["class", describe(*line[1:])]
-            elif line[0] == "collect":
-                pipes.commands = ["sources", Collector([[MAIN, *line[1:]]]).collect()]
-            elif line[0] == "stop":
-                nodes.pop(line[1], None)
-            else:
-                handle(pipes, nodes, line)
+            handle(pipes, watchdog, nodes, received)
         except BaseException as error:  # noqa: BLE001
-            if line[0] not in ("describe", "collect"):
-                pipes.commands = [["error", report(error)]]
-            elif isinstance(error, OptionError):
-                pipes.commands = ["bad option", *error.args]
-            else:
-                pipes.commands = ["error", report(error)]
+            pipes.commands[pipes.committed :] = [("error", report(error))]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import functools
 import linecache
+import marshal
 import os
 import pkgutil
 import sys
@@ -14,8 +15,8 @@ from importlib import import_module
 from importlib.machinery import ModuleSpec
 from importlib.util import decode_source, resolve_name
 from pathlib import Path
-from types import CodeType, ModuleType
-from typing import Any, ClassVar
+from types import ModuleType
+from typing import Any
 
 MAIN = "__protocol__"
 FINDERS, PATH = list(sys.meta_path), list(sys.path)
@@ -24,28 +25,42 @@ FINDERS, PATH = list(sys.meta_path), list(sys.path)
 class Modules:
     """One node's modules. It imports them from their texts, whatever is on disk."""
 
-    active: ClassVar[Modules | None] = None
-
     def __init__(self, sources: list[list[str]]) -> None:
         self.sources = {name: (file, text) for name, file, text in sources}
         self.folder = os.path.dirname(self.sources[MAIN][0])
         self.path = [self.folder, *PATH]
+        # The protocol's own module, while another node is active.
+        self.main: ModuleType | None = None
+        # The user's other modules while another node is active, and otherwise those
+        # that they hide.
         self.aside: dict[str, ModuleType] = {}
 
     def activate(self) -> None:
         """Takes the place of the previous node's modules."""
-        if Modules.active is None:
-            sys.meta_path.insert(0, self)
+        previous, FINDER.active = FINDER.active, self
+        if previous is self:
+            return
+        # This runs for most inputs. Most protocols are a single file, and need no `swap`.
+        if previous is None:
+            sys.meta_path.insert(0, FINDER)
         else:
-            Modules.active.swap()
-            sys.meta_path[sys.meta_path.index(Modules.active)] = self
-        Modules.active = self
-        self.swap()
+            previous.path, previous.main = sys.path, sys.modules.pop(MAIN, None)
+            if len(previous.sources) > 1:
+                previous.swap()
+        sys.path = self.path
+        if self.main is not None:
+            sys.modules[MAIN] = self.main
+        if len(self.sources) > 1:
+            self.swap()
 
     def swap(self) -> None:
-        taken = {it: sys.modules.pop(it) for it in self.sources if it in sys.modules}
+        """Exchanges the modules that are set aside with the loaded ones of their names."""
+        taken = {}
+        for name in self.sources:
+            if name != MAIN and name in sys.modules:
+                taken[name] = sys.modules.pop(name)
         sys.modules.update(self.aside)
-        self.aside, self.path, sys.path = taken, sys.path, self.path
+        self.aside = taken
 
     def find_spec(
         self, name: str, path: Sequence[str] | None, target: object = None
@@ -63,7 +78,10 @@ class Modules:
         return None
 
     def exec_module(self, module: ModuleType) -> None:
-        exec(compiled(*self.sources[module.__name__]), vars(module))  # noqa: S102
+        # Python tunes code to the globals and classes that it meets. Those differ from node
+        # to node, so each node gets a copy of the code.
+        code = marshal.loads(compiled(*self.sources[module.__name__]))
+        exec(code, vars(module))  # noqa: S102
 
     def add(self, name: str, file: Path) -> None:
         raise ModuleNotFoundError(
@@ -87,6 +105,21 @@ class Modules:
         root = file.parent.parent if folder else file.parent
         is_installed = str(root) != self.folder and is_library(root)
         return file if file.suffix == ".py" and not is_installed else None
+
+
+class ActiveFinder:
+    """Passes each import on to the modules of the node that is running."""
+
+    def __init__(self) -> None:
+        self.active: Modules | None = None
+
+    def find_spec(
+        self, name: str, path: Sequence[str] | None, target: object = None
+    ) -> ModuleSpec | None:
+        return self.active.find_spec(name, path) if self.active else None
+
+
+FINDER = ActiveFinder()
 
 
 class Collector(Modules):
@@ -151,7 +184,8 @@ def is_library(folder: Path) -> bool:
 
 
 @functools.cache
-def compiled(file: str, source: str) -> CodeType:
+def compiled(file: str, source: str) -> bytes:
+    """The code of a module, as `marshal` writes it."""
     text = decode_source(source.encode("latin-1"))
     linecache.cache[file] = (len(text), None, text.splitlines(True), file)
-    return compile(text, file, "exec", dont_inherit=True)
+    return marshal.dumps(compile(text, file, "exec", dont_inherit=True))

@@ -95,9 +95,18 @@ class Protocol:
 
     def send(self, to: str, kind: str, /, *values: Any) -> None:
         """Calls `on_KIND(sender, *values)` on a node, unless the network loses the message."""
-        if kind == "request" or not callable(getattr(self, f"on_{kind}", None)):
-            raise ValueError(f"a message {kind!r} needs a method on_{kind} of its own")
-        self._link.command("send", self._node(to), kind, self._link.pack([*values]))
+        link = self._link
+        if type(kind) is not str or kind not in link.checked_kinds:
+            if kind == "request" or not callable(getattr(self, f"on_{kind}", None)):
+                raise ValueError(
+                    f"a message {kind!r} needs a method on_{kind} of its own"
+                )
+            kind = _name(kind)
+            link.checked_kinds.add(kind)
+        command = ("send", self._node(to), kind, link.pack_all(values))
+        link.command(command)
+        if to == link.name:
+            link.own_messages.append(command)
 
     def set_timer(
         self, after: timedelta | float, call: Callable[..., object], /, *values: Any
@@ -108,36 +117,36 @@ class Protocol:
             raise ValueError(
                 f"a timer needs a time and a function, not {after!r}, {call!r}"
             )
-        self._link.set_timer(seconds, call, values)
+        self._link.set_timer(float(seconds), call, values)
 
     def note(self, text: str) -> None:
         """Adds a line to the explanation of a broken promise."""
-        self._link.command("note", str(text))
+        self._link.command(("note", _name(str(text))))
 
     def add_count(self, name: str, amount: int = 1) -> None:
         """Adds to the figures `counter.NAME` and `counter.NAME.per_second`."""
         if not isinstance(amount, int) or not 0 <= amount < 2**63:
             raise ValueError(f"a counter takes whole numbers from 0, not {amount!r}")
-        self._link.command("count", self._figure_name(name), int(amount))
+        self._link.command(("count", self._figure_name(name), int(amount)))
 
     def add_timing(self, name: str, time: timedelta | float) -> None:
         """Adds this time or these seconds to `timing.NAME_p99_ms` and so on."""
         seconds = time.total_seconds() if isinstance(time, timedelta) else time
         if not 0 <= seconds < 2**32:
             raise ValueError(f"a timing takes times from 0, not {time!r}")
-        self._link.command("timing", self._figure_name(name), seconds)
+        self._link.command(("timing", self._figure_name(name), float(seconds)))
 
     @staticmethod
     def _figure_name(name: str) -> str:
         if len(name) > 40 or not (name.isascii() and name.replace("_", "a").isalnum()):
             raise ValueError(f"{name!r} is not 1 to 40 letters, digits and underscores")
-        return name
+        return _name(name)
 
     def replicas(self, key: bytes) -> list[str]:
         """The nodes that should hold a key, in the order of its preference list."""
         known = self._link.replicas
         if key not in known:
-            known[key] = self._link.query("replicas", _text(key))
+            known[key] = self._link.query("replicas", _key(key))
         return list(known[key])
 
     def site(self, node: str) -> str:
@@ -150,23 +159,23 @@ class Protocol:
 
     def load(self, key: bytes) -> list[Version]:
         """The versions that this node has stored. A damaged copy counts as missing."""
-        return list(self._link.query("load", _text(key)))
+        return self._link.load(_key(key))
 
     def store(self, key: bytes, versions: Sequence[Version]) -> None:
         """Replaces the versions of a key. They count as what this node shows to readers."""
-        self._link.command("store", _text(key), self._versions(versions))
+        self._link.store(_key(key), self._versions(versions))
 
     def keys(self) -> list[bytes]:
         """Every key that this node has stored."""
-        return [key.encode("latin-1") for key in self._link.query("keys")]
+        return list(self._link.query("keys"))
 
     def save(self, name: str, value: Any) -> None:
         """Keeps any other state under a name, so that it survives a crash."""
-        self._link.command("save", _name(name), self._link.pack(value))
+        self._link.command(("save", _name(name), self._link.pack(value)))
 
     def forget(self, name: str) -> None:
         """Removes what was saved under a name."""
-        self._link.command("forget", _name(name))
+        self._link.command(("forget", _name(name)))
 
     def saved(self, prefix: str = "") -> dict[str, Any]:
         """What was saved under names that begin with `prefix`, in their order."""
@@ -179,44 +188,47 @@ class Protocol:
 
         A token replaces those that the request had. Only the first reply counts.
         """
-        packed = self._versions(versions), self._link.pack(token)
-        self._link.command("reply", request._number, *packed)
+        packed_versions = self._versions(versions)
+        packed_token = None if token is None else self._link.pack(token)
+        self._link.command(("reply", request._number, packed_versions, packed_token))
 
     def refuse(self, request: Request, reason: str) -> None:
         """Tells the client that its request has failed, and will never take effect."""
-        self._link.command("refuse", request._number, str(reason))
+        self._link.command(("refuse", request._number, _name(str(reason))))
 
     def forward(self, request: Request, to: str) -> None:
         """Hands a request to another node, whose reply goes back through this one."""
         if self._node(to) == self.id:
             raise ValueError(f"{to} forwards a request to itself")
-        self._link.command("forward", request._number, to)
+        self._link.command(("forward", request._number, self._node(to)))
 
     def _node(self, node: str) -> str:
         if node not in self._link.sites:
             raise ValueError(f"{node!r} is not a node; choose among {self.nodes}")
-        return node
+        return node if type(node) is str else _name(node)
 
     def _versions(self, versions: Sequence[Version]) -> Any:
-        if not isinstance(versions, (list, tuple)) or not all(
-            isinstance(it, Version) for it in versions
-        ):
+        if not isinstance(versions, (list, tuple)):
             raise TypeError(f"expected a list of Version, not {versions!r}")
+        for version in versions:
+            if not isinstance(version, Version):
+                raise TypeError(f"expected a list of Version, not {versions!r}")
         if len(versions) > 1 and not self._link.has_siblings:
             raise ValueError(
                 f"a key has {len(versions)} versions, but the protocol does not promise "
                 "keeps-concurrent; keep only one, or make that promise"
             )
-        return self._link.pack(list(versions))
+        return self._link.pack_all(versions)
 
 
-def _text(key: bytes) -> str:
+def _key(key: bytes) -> bytes:
     if not isinstance(key, bytes):
         raise TypeError(f"a key is bytes, not {key!r}")
-    return key.decode("latin-1")
+    return key
 
 
 def _name(name: str) -> str:
     if not isinstance(name, str):
         raise TypeError(f"a name is a str, not {name!r}")
-    return name
+    # A subclass, such as a member of an enum, cannot be passed to the program.
+    return str.__str__(name)

@@ -53,6 +53,54 @@ fn a_protocol_has_siblings_deletes_tokens_and_saved_state() {
     assert!(folder.figure("whole", "siblings") > 0.0);
 }
 
+/// If this fails, the versions that travel to Python with an input are stale or shared, or reading them ahead leaves events of its own.
+#[test]
+fn reading_a_key_ahead_changes_no_event_whatever_happens_to_the_disk() {
+    let folder = Folder::with_starter();
+    folder.write("idea.py", include_str!("../nodes/loading_protocol.py"));
+    folder.write("disks.toml", DISK_FAULTS);
+    let replay_file = |hides_keys: bool| {
+        let option = format!("--set replication.options.hides_keys={hides_keys}");
+        folder.ends_with(0, &format!("run disks.toml --no-history {option}"));
+        fs::read_to_string(folder.0.path().join("results/latest/replay.json")).unwrap()
+    };
+    assert_eq!(replay_file(false), replay_file(true));
+}
+
+/// If this fails, a value changes on its way, or a node's messages to itself are shared with the sender, reordered or lost.
+#[test]
+fn messages_arrive_as_copies_and_those_to_the_node_itself_in_order() {
+    let folder = Folder::with_starter();
+    folder.write("idea.py", include_str!("../nodes/echo_protocol.py"));
+    folder.ends_with(0, "run short.toml --backend sim --set client.rate=5");
+}
+
+/// If this fails, Python handles a node's messages to itself forever, and the limit on messages never stops it.
+#[test]
+fn a_node_that_sends_itself_messages_without_end_is_stopped() {
+    let folder = Folder::with_starter();
+    folder.edit(
+        "self.send(sender, \"answer\", read, self.load(key))",
+        "self.send(self.id, \"fetch\", key, read)",
+    );
+    let text = folder.ends_with(5, "run short.toml --backend sim");
+    assert!(text.contains("raise limits.queue"), "{text}");
+}
+
+/// If this fails, an endless loop in a handler hangs the run.
+#[test]
+fn an_endless_loop_is_stopped() {
+    let folder = Folder::with_starter();
+
+    // The protocol lowers the limit, so that the test need not spin for long.
+    folder.edit(
+        "self.forget_old_requests()",
+        "__import__('sys').modules['tidemark._lockstep'].CPU_SECONDS = 0\n        while True: pass",
+    );
+    let text = folder.ends_with(5, "run short.toml --backend sim");
+    assert!(text.contains("is there an endless loop?"), "{text}");
+}
+
 #[test]
 fn a_file_as_windows_saves_it_gives_the_same_run() {
     let folder = Folder::with_starter();
@@ -150,6 +198,18 @@ fn mistakes_are_named() {
             "request.key, request)",
             5,
             "a Request cannot be sent",
+        ),
+        (
+            "request.key, request.id)",
+            "request.key, 2**64)",
+            5,
+            "does not fit into 64 bits",
+        ),
+        (
+            "request.key, request.id)",
+            "request.key, bytearray(1))",
+            5,
+            "a bytearray cannot be sent",
         ),
         (
             "self.send(sender, \"answer\", read",
@@ -329,6 +389,17 @@ fault = [{ at = "1s", for = "3s", links = "peers", loss = 0.3 }]
 replication.file = "q1/idea.py"
 vary.seed = { count = 2 }
 vary.code = { one = {}, two = { "replication.file" = "q2/idea.py" } }
+"#;
+const DISK_FAULTS: &str = r#"
+extends = "short.toml"
+backend = "sim"
+storage.kind = "lsm"
+workload = { keys = 10, deletes = 0.1 }
+fault = [
+    { at = "1200ms", every = "300ms", for = "100ms", bit_rot = "all" },
+    { at = "2s", for = "400ms", disk_full = "n2" },
+    { at = "2600ms", power_loss = "n3", restart_after = "200ms" },
+]
 "#;
 const SHORT: &str = r#"
 extends = "quickstart"

@@ -1,10 +1,13 @@
-//! A Python process that runs the nodes of one thread in lockstep: it gets a line of JSON, and answers with one.
+//! A Python process that runs the nodes of one thread in lockstep: it gets a value, and answers with a list of values.
 
+use super::marshal;
+use super::pickle;
+use super::value::PythonValue;
 use serde_json::{Value, json};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{self, BufReader, Read as _, Write as _};
 use std::path::PathBuf;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,6 +26,25 @@ struct Process {
     answers: BufReader<ChildStdout>,
 }
 
+impl Process {
+    /// Writes `bytes` to the process, and returns its answer, without the length that precedes it.
+    fn write_and_read(&mut self, bytes: &[u8]) -> io::Result<Vec<u8>> {
+        let stdin = self.child.stdin.as_mut().ok_or(io::ErrorKind::BrokenPipe)?;
+        stdin.write_all(bytes)?;
+        let mut length = [0; 8];
+        self.answers.read_exact(&mut length)?;
+
+        // Whatever Python prints before it runs Tidemark's code arrives here too. The length is big-endian, so any text gives a huge one.
+        let length = u64::from_be_bytes(length);
+        if length > MAX_ANSWER_BYTES {
+            return Err(io::ErrorKind::InvalidData.into());
+        }
+        let mut answer = vec![0; length as usize];
+        self.answers.read_exact(&mut answer)?;
+        Ok(answer)
+    }
+}
+
 impl Interpreter {
     /// Returns this thread's interpreter, and starts one if there is none that is usable. It is kept because starting Python takes longer
     /// than a short run.
@@ -36,29 +58,17 @@ impl Interpreter {
         })
     }
 
-    /// Sends `question` as a line of JSON, and returns the list that Python answers with.
+    /// Sends an input or the result of a query, and returns the commands that Python answers with.
+    pub(super) fn exchange(&self, value: &PythonValue) -> Result<Vec<PythonValue>, String> {
+        self.round_trip(&pickle::frame(value))
+    }
+
+    /// Asks a question that is not a node's input, and returns the list that Python answers with. Such questions are rare and hold parts
+    /// of plans, so they and their answers are JSON.
     pub(super) fn ask(&self, question: &Value) -> Result<Vec<Value>, String> {
-        let Process { child, answers } =
-            &mut *self.process.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut line = serde_json::to_vec(question).expect("a value can be written");
-        line.push(b'\n');
-        let is_sent = child
-            .stdin
-            .as_mut()
-            .is_some_and(|stdin| stdin.write_all(&line).is_ok());
-        line.clear();
-        if !is_sent
-            || !answers
-                .read_until(b'\n', &mut line)
-                .is_ok_and(|bytes| bytes > 0)
-        {
-            self.set_busy(true);
-            let status = child
-                .wait()
-                .map_or_else(|error| error.to_string(), |status| status.to_string());
-            return Err(format!("{PROGRAM} has ended ({status})"));
-        }
-        serde_json::from_slice(&line).map_err(|error| {
+        let answer = self.exchange(&PythonValue::Text(question.to_string()))?;
+        let text = answer.first().and_then(PythonValue::as_text);
+        serde_json::from_str(text.unwrap_or_default()).map_err(|error| {
             self.set_busy(true);
             format!("the answer of {PROGRAM} cannot be read: {error}")
         })
@@ -77,6 +87,29 @@ impl Interpreter {
         self.is_busy.store(is_busy, Ordering::Relaxed);
     }
 
+    /// Writes `bytes` to Python, and decodes its answer. After an error, the interpreter stays busy, so that it is not reused.
+    fn round_trip(&self, bytes: &[u8]) -> Result<Vec<PythonValue>, String> {
+        let mut process = self.process.lock().unwrap_or_else(PoisonError::into_inner);
+        let answer = match process.write_and_read(bytes) {
+            Ok(answer) => marshal::read_list(&answer),
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => None,
+            Err(_) => {
+                self.set_busy(true);
+                let status = process
+                    .child
+                    .wait()
+                    .map_or_else(|error| error.to_string(), |status| status.to_string());
+                return Err(format!("{PROGRAM} has ended ({status})"));
+            }
+        };
+        answer.ok_or_else(|| {
+            self.set_busy(true);
+            format!(
+                "the answer of {PROGRAM} cannot be read; is a value nested too deeply, or is a text not valid Unicode?"
+            )
+        })
+    }
+
     fn start() -> Result<Self, String> {
         let mut command = Command::new(PROGRAM);
         // The order of a set of strings must not differ between runs.
@@ -90,7 +123,7 @@ impl Interpreter {
             process: Mutex::new(Process { child, answers }),
             is_busy: AtomicBool::new(false),
         };
-        interpreter.ask(&json!(MODULES))?;
+        interpreter.round_trip(format!("{}\n", json!(MODULES)).as_bytes())?;
         Ok(interpreter)
     }
 }
@@ -132,7 +165,8 @@ pub(super) fn sources_of(file: &str) -> Result<Sources, String> {
         path.to_string_lossy(),
         super::value::latin1(&bytes)
     ]);
-    let sources: Sources = match Interpreter::start()?.ask(&question)?.pop() {
+    let collector = Interpreter::start()?;
+    let sources: Sources = match collector.ask(&question)?.pop() {
         Some(Value::String(reason)) => return Err(format!("it cannot be used:\n{reason}")),
         answer => {
             serde_json::from_value(answer.unwrap_or_default()).map_err(|error| error.to_string())?
@@ -144,6 +178,11 @@ pub(super) fn sources_of(file: &str) -> Result<Sources, String> {
             "its modules have more than {MAX_TOTAL_BYTES} bytes, which is the limit; install the large ones with pip"
         ));
     }
+
+    // The caller is about to need an interpreter, and starting another one takes longer than a short run.
+    CURRENT.with_borrow_mut(|current| {
+        current.get_or_insert_with(|| Arc::new(collector));
+    });
     Ok(known.entry(path).or_insert(sources).clone())
 }
 
@@ -151,15 +190,18 @@ thread_local! {
     static CURRENT: RefCell<Option<Arc<Interpreter>>> = const { RefCell::new(None) };
 }
 
+/// The most that the commands of one input may take together.
+const MAX_ANSWER_BYTES: u64 = 1 << 32;
 const MAX_BYTES: u64 = 1_000_000;
 const MAX_TOTAL_BYTES: usize = 8_000_000;
 const PROGRAM: &str = "python3";
 /// Tidemark's own Python modules, each with its source. They are embedded, so nothing needs to be installed and their version always
 /// matches.
-const MODULES: [(&str, &str); 4] = [
+const MODULES: [(&str, &str); 5] = [
     ("tidemark", ""),
     ("tidemark.protocol", include_str!("protocol.py")),
     ("tidemark._modules", include_str!("modules.py")),
+    ("tidemark._packing", include_str!("packing.py")),
     ("tidemark._lockstep", include_str!("lockstep.py")),
 ];
 const BOOTSTRAP: &str = r#"

@@ -1,7 +1,10 @@
 //! A whole protocol in Python. Its node is a built-in one, which hands each input to an interpreter and carries out what comes back.
 
 mod interpreter;
+mod key_guesser;
+mod marshal;
 mod node;
+mod pickle;
 mod value;
 
 use interpreter::{Interpreter, Sources, sources_of};

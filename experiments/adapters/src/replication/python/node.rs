@@ -1,20 +1,29 @@
 //! One node of a protocol in Python.
 //!
-//! An input goes to the interpreter as `[kind, node, time, wall clock, …]`. The answer is a list of commands, each `[name, …]`. If the last
-//! one is a query, its result is the next line, and more commands follow.
+//! An input goes to the interpreter as `(kind, node, time, wall clock, stored versions, arguments)`. The answer is a list of commands, each
+//! `(name, …)`. If the last one is a query, Python waits for its result, and then answers with more commands.
+//!
+//! A round trip costs more than most handlers do, so two kinds are avoided:
+//!
+//! - The input brings along the stored versions of the key that the handler will probably load. They are valid only for this input, so
+//!   Python has no cache that a fault could make stale.
+//! - Python handles the messages that a node sends to itself at once, in the order in which the node delivers them. In the answer, the
+//!   command `own message` comes before the commands of each. These wait here until the node delivers that message, so that the history
+//!   attributes them to it.
 
 use super::PythonOptions;
 use super::interpreter::Interpreter;
-use super::value::{self, PythonValue, latin1};
-use serde_json::{Value, json};
+use super::key_guesser::KeyGuesser;
+use super::value::PythonValue;
+use bytes::Bytes;
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_core::span::Span;
-use tidemark_replica::plugin::{Protocol, ProtocolNode, Request, received_type, send_as};
+use tidemark_replica::plugin::{Protocol, ProtocolNode, Request, peek, received_type, send_as};
 
 /// The Rust side of one node whose protocol is written in Python.
 pub(super) struct PythonProtocol {
@@ -25,6 +34,9 @@ pub(super) struct PythonProtocol {
     requests: BTreeMap<u64, Request<Self>>,
     /// The number of requests received so far, which is also the serial number of the latest.
     received: u64,
+    /// The commands from Python that have not been carried out yet.
+    commands: std::vec::IntoIter<PythonValue>,
+    key_guesser: KeyGuesser,
 }
 
 type Node<'a> = ProtocolNode<'a, PythonProtocol>;
@@ -46,6 +58,8 @@ impl Protocol for PythonProtocol {
             number: NODES.fetch_add(1, Ordering::Relaxed),
             requests: BTreeMap::new(),
             received: 0,
+            commands: Vec::new().into_iter(),
+            key_guesser: KeyGuesser::default(),
         };
         let sites: Vec<_> = node
             .nodes()
@@ -53,143 +67,191 @@ impl Protocol for PythonProtocol {
             .map(|id| json!([id, node.site(id)]))
             .collect();
         let seed = node.random().to_bits();
-        let arguments = [
-            json!([sources, options.with_seconds()]),
-            json!(node.id()),
-            sites.into(),
-            node.incarnation().into(),
-            seed.into(),
-        ];
-        protocol.input(node, "start", arguments);
+        let setup = json!([
+            sources,
+            options.with_seconds(),
+            node.id(),
+            sites,
+            node.incarnation(),
+            seed
+        ]);
+        let arguments = vec![PythonValue::Text(setup.to_string())];
+        protocol.input(node, "start", Vec::new(), arguments);
         protocol
     }
 
-    fn on_request(&mut self, node: &mut Node<'_>, request: Request<Self>) {
+    fn on_request(&mut self, node: &mut Node<'_>, mut request: Request<Self>) {
         self.received += 1;
         let value = if request.is_read() {
             None
         } else {
             request.version(()).value
         };
-        let arguments = [
-            self.received.into(),
-            request.id.bits().into(),
-            latin1(&request.key).into(),
-            request.is_read().into(),
-            value.as_deref().map(latin1).into(),
-            value::list(&request.context),
-            value::list(&request.tokens),
+
+        // These are the fields of Python's `Request`, in their order. Only Python needs the context and the tokens from here on.
+        let arguments = vec![
+            PythonValue::Natural(request.id.bits()),
+            PythonValue::Bytes(request.key.clone()),
+            PythonValue::from(request.is_read()),
+            PythonValue::List(std::mem::take(&mut request.context)),
+            PythonValue::List(std::mem::take(&mut request.tokens)),
+            value.map_or(PythonValue::None, PythonValue::Bytes),
+            PythonValue::Natural(self.received),
         ];
+        let possible_keys = vec![request.key.clone()];
         self.requests.insert(self.received, request);
-        self.input(node, "request", arguments);
+        self.input(node, "request", possible_keys, arguments);
     }
 
     fn on_message(&mut self, node: &mut Node<'_>, from: NodeId, message: Self::Message) {
-        self.input(
-            node,
-            "message",
-            [
-                json!(from),
-                received_type(node).into(),
-                value::list(&message),
-            ],
-        );
+        // Python has already handled a message from the node itself.
+        if from == node.id() {
+            return self.carry_out_commands(node);
+        }
+        let mut possible_keys = Vec::new();
+        for value in &message {
+            if let PythonValue::Bytes(bytes) = value {
+                possible_keys.push(bytes.clone());
+            }
+        }
+        let message_type = received_type(node).expect("the input is a message");
+        let arguments = vec![
+            PythonValue::from(from),
+            PythonValue::from(message_type),
+            PythonValue::Tuple(message),
+        ];
+        self.input(node, "message", possible_keys, arguments);
     }
 
     fn on_timer(&mut self, node: &mut Node<'_>, timer: u64) {
-        self.input(node, "timer", [timer.into()]);
+        self.input(node, "timer", Vec::new(), vec![PythonValue::Natural(timer)]);
     }
 }
 
 impl PythonProtocol {
-    /// Sends an input to Python, and carries out the commands that come back, until Python has no more queries.
-    fn input<const N: usize>(&mut self, node: &mut Node<'_>, kind: &str, arguments: [Value; N]) {
-        let head = [
-            kind.into(),
-            self.number.into(),
-            node.now().as_secs_f64().into(),
-            node.wall_clock().into(),
-        ];
-        let mut line = Some(head.into_iter().chain(arguments).collect());
+    /// Sends an input to Python, and carries out its commands. `possible_keys` are the values of the input that the handler might load.
+    fn input(
+        &mut self,
+        node: &mut Node<'_>,
+        kind: &str,
+        possible_keys: Vec<Bytes>,
+        arguments: Vec<PythonValue>,
+    ) {
+        // A damaged copy is not sent along. If the handler does load it, Python asks, and the damage is recorded at that point.
+        let mut stored = Vec::new();
+        if let Some(key) = self.key_guesser.guess(received_type(node), possible_keys)
+            && let Some(versions) = peek(node, &key)
+        {
+            stored = vec![PythonValue::Bytes(key), PythonValue::list_of(versions)];
+        }
+        let input = PythonValue::Tuple(vec![
+            PythonValue::from(kind),
+            PythonValue::Natural(self.number),
+            PythonValue::Float(node.now().as_secs_f64()),
+            PythonValue::Natural(node.wall_clock()),
+            PythonValue::Dict(stored),
+            PythonValue::Tuple(arguments),
+        ]);
         self.interpreter.set_busy(true);
-        while let Some(question) = line.take() {
-            let commands = self.interpreter.ask(&question);
-            for command in commands.unwrap_or_else(|reason| fail(node, &reason)) {
-                let result = self.carry_out(node, command);
-                line = result
-                    .unwrap_or_else(|| fail(node, "Python gave a command that cannot be read"));
+        self.exchange(node, &input);
+        self.carry_out_commands(node);
+    }
+
+    /// Sends an input or the result of a query to Python, and keeps the commands that come back.
+    fn exchange(&mut self, node: &Node<'_>, value: &PythonValue) {
+        match self.interpreter.exchange(value) {
+            Ok(commands) => self.commands = commands.into_iter(),
+            Err(reason) => fail(node, &reason),
+        }
+    }
+
+    /// Carries out all commands of the current input, and answers its queries.
+    fn carry_out_commands(&mut self, node: &mut Node<'_>) {
+        while let Some(command) = self.commands.next() {
+            match self.carry_out(node, command) {
+                Some(NextStep::Continue) => {}
+                Some(NextStep::Answer(result)) => self.exchange(node, &result),
+                // The interpreter stays busy, because the remaining commands may end with a query.
+                Some(NextStep::AwaitOwnMessage) => return,
+                None => fail(node, "Python gave a command that cannot be read"),
             }
         }
         self.interpreter.set_busy(false);
     }
 
-    /// Carries out one command from Python. Returns `None` if the command is malformed, `Some(Some(result))` if it is a query whose
-    /// result Python waits for, and `Some(None)` for any other command.
-    fn carry_out(&mut self, node: &mut Node<'_>, command: Value) -> Option<Option<Value>> {
-        let mut parts = value::items(command)?.into_iter();
+    /// Carries out one command from Python. Returns `None` if the command is malformed.
+    fn carry_out(&mut self, node: &mut Node<'_>, command: PythonValue) -> Option<NextStep> {
+        let mut parts = command.into_items()?.into_iter();
         let name = parts.next()?;
-        let mut next = || parts.next().unwrap_or_default();
-        let id = |name: Value| name.as_str()?.parse::<NodeId>().ok();
-        match name.as_str()? {
-            "send" => send_as(
+        let mut next = || parts.next().unwrap_or(PythonValue::None);
+        match name.as_text()? {
+            "send" => send(
                 node,
-                id(next())?,
-                next().as_str()?,
-                &PythonValue::all(next())?,
+                next().as_node()?,
+                next().as_text()?,
+                next().into_items()?,
             ),
-            "timer" => node.set_timer(
-                Duration::try_from_secs_f64(next().as_f64()?).ok()?,
-                next().as_u64()?,
-            ),
-            "store" => node.store(&value::bytes(&next())?, &PythonValue::versions(next())?),
-            "save" => node.save(next().as_str()?, &PythonValue::from_json(next())?),
-            "note" => node.note(next().as_str()?),
-            "count" => node.add_count(next().as_str()?, next().as_u64()?),
-            "timing" => node.add_timing(
-                next().as_str()?,
-                Duration::try_from_secs_f64(next().as_f64()?).ok()?,
-            ),
-            "forget" => node.forget(next().as_str()?),
+            "own message" => return Some(NextStep::AwaitOwnMessage),
+            "timer" => node.set_timer(next().as_duration()?, next().as_natural()?),
+            "store" => node.store(&next().into_bytes()?, &next().into_versions()?),
+            "save" => node.save(next().as_text()?, &next()),
+            "note" => node.note(next().as_text()?),
+            "count" => node.add_count(next().as_text()?, next().as_natural()?),
+            "timing" => node.add_timing(next().as_text()?, next().as_duration()?),
+            "forget" => node.forget(next().as_text()?),
             "error" => {
                 self.interpreter.set_busy(false);
-                fail(node, next().as_str()?)
+                fail(node, next().as_text()?)
             }
-            "reply" | "refuse" | "forward" => {
-                match (self.requests.remove(&next().as_u64()?), name.as_str()?) {
-                    (None, _) => {}
-                    (Some(request), "refuse") => node.refuse(&request, next().as_str()?),
-                    (Some(request), "forward") => node.forward(request, id(next())?),
-                    (Some(request), _) => match (
-                        PythonValue::versions(next())?,
-                        PythonValue::from_json(next())?,
-                    ) {
-                        (versions, PythonValue::None) => node.reply(&request, &versions),
-                        (versions, token) => node.reply_with_token(&request, &versions, &token),
-                    },
+            "reply" => {
+                if let Some(request) = self.requests.remove(&next().as_natural()?) {
+                    let versions = next().into_versions()?;
+                    match next() {
+                        PythonValue::None => node.reply(&request, &versions),
+                        token => node.reply_with_token(&request, &versions, &token),
+                    }
                 }
             }
-            query => {
-                return Some(Some(match query {
-                    "load" => node
-                        .load(&value::bytes(&next())?)
-                        .iter()
-                        .map(value::version)
-                        .collect(),
-                    "keys" => node.keys().iter().map(|key| latin1(key)).collect(),
-                    "replicas" => json!(node.replicas(&value::bytes(&next())?)),
-                    "is_up" => node.is_up(id(next())?).into(),
-                    "saved" => {
-                        let records = node.saved::<PythonValue>(next().as_str()?);
-                        records
-                            .iter()
-                            .map(|(name, record)| json!([name, record.to_json()]))
-                            .collect()
-                    }
-                    _ => return None,
-                }));
+            "refuse" => {
+                if let Some(request) = self.requests.remove(&next().as_natural()?) {
+                    node.refuse(&request, next().as_text()?);
+                }
             }
+            "forward" => {
+                if let Some(request) = self.requests.remove(&next().as_natural()?) {
+                    node.forward(request, next().as_node()?);
+                }
+            }
+            query => return self.result_of(node, query, next()).map(NextStep::Answer),
         }
-        Some(None)
+        Some(NextStep::Continue)
+    }
+
+    /// The result of a query. Returns `None` if the query is malformed.
+    fn result_of(
+        &mut self,
+        node: &mut Node<'_>,
+        query: &str,
+        argument: PythonValue,
+    ) -> Option<PythonValue> {
+        Some(match query {
+            "load" => {
+                let key = argument.into_bytes()?;
+                self.key_guesser.learn(&key);
+                PythonValue::list_of(node.load(&key))
+            }
+            "keys" => PythonValue::list_of(node.keys()),
+            "replicas" => PythonValue::list_of(node.replicas(&argument.into_bytes()?)),
+            "is_up" => PythonValue::from(node.is_up(argument.as_node()?)),
+            "saved" => {
+                let records = node.saved::<PythonValue>(argument.as_text()?).into_iter();
+                let entries = records.flat_map(|(name, record)| [PythonValue::Text(name), record]);
+                PythonValue::Dict(entries.collect())
+            }
+            // Python only wants the commands so far to be carried out.
+            "catch up" => PythonValue::None,
+            _ => return None,
+        })
     }
 }
 
@@ -197,6 +259,28 @@ impl Drop for PythonProtocol {
     fn drop(&mut self) {
         self.interpreter.stop(self.number);
     }
+}
+
+/// What follows a command.
+enum NextStep {
+    /// The next command, if there is one.
+    Continue,
+    /// Python waits for this result of its query.
+    Answer(PythonValue),
+    /// The remaining commands belong to a message that the node has sent to itself, and delivers next.
+    AwaitOwnMessage,
+}
+
+/// Sends a message with these values.
+fn send(node: &mut Node<'_>, to: NodeId, message_type: &str, values: Vec<PythonValue>) {
+    // The node would drop a message that it cannot decode. Python has already handled it, so the two would no longer be in step.
+    if to == node.id() && !values.iter().all(PythonValue::is_decodable) {
+        let reason = format!(
+            "a message {message_type:?} holds a Version that no request has made; use Request.version"
+        );
+        fail(node, &reason);
+    }
+    send_as(node, to, message_type, &values);
 }
 
 /// Stops the node by unwinding, as a panic does. It skips Rust's panic message, which would name this line and not the Python code.

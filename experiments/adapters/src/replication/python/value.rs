@@ -1,9 +1,10 @@
-//! A Python value. It is JSON on the way to and from the interpreter, and has a compact binary form in messages and on disk.
+//! A Python value. It has a compact binary form in messages and on disk. `pickle.rs` writes it for the interpreter, and `marshal.rs` reads
+//! it from there.
 
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use serde_json::{Value, json};
-use tidemark_core::id::OperationId;
+use std::time::Duration;
+use tidemark_core::id::NodeId;
 use tidemark_replica::plugin::Version;
 
 /// A value of a Python protocol. In the binary form, its type takes one byte.
@@ -28,73 +29,108 @@ pub(super) enum PythonValue {
 }
 
 impl PythonValue {
-    /// Parses the JSON made by `pack` in `lockstep.py`. A type that JSON lacks is an object whose only key names the type.
-    pub(super) fn from_json(value: Value) -> Option<Self> {
-        Some(match value {
-            Value::Null => Self::None,
-            Value::Bool(false) => Self::False,
-            Value::Bool(true) => Self::True,
-            Value::Number(number) => number
-                .as_u64()
-                .map(Self::Natural)
-                .or(number.as_i64().map(Self::Negative))?,
-            Value::String(text) => Self::Text(text),
-            Value::Array(_) => Self::List(Self::all(value)?),
-            Value::Object(object) => {
-                let (name, inner) = object.into_iter().next()?;
-                match &*name {
-                    "float" => Self::Float(inner.as_str()?.parse().ok()?),
-                    "bytes" => Self::Bytes(bytes(&inner)?),
-                    "tuple" => Self::Tuple(Self::all(inner)?),
-                    "set" => Self::Set(Self::all(inner)?),
-                    "frozenset" => Self::FrozenSet(Self::all(inner)?),
-                    "dict" => Self::Dict(Self::all(inner)?),
-                    "version" => {
-                        let [value, write, clock] = items(inner)?.try_into().ok()?;
-                        let write = OperationId::from_bits(write.as_u64()?);
-                        Self::Version(Box::new(Version::new(
-                            bytes(&value),
-                            write,
-                            Self::from_json(clock)?,
-                        )))
-                    }
-                    _ => return None,
-                }
-            }
-        })
+    /// A list of anything that converts into values.
+    pub(super) fn list_of(items: Vec<impl Into<Self>>) -> Self {
+        Self::List(items.into_iter().map(Into::into).collect())
     }
 
-    /// Parses a JSON list of packed values; `None` if it is malformed.
-    pub(super) fn all(list: Value) -> Option<Vec<Self>> {
-        items(list)?.into_iter().map(Self::from_json).collect()
+    pub(super) fn as_natural(&self) -> Option<u64> {
+        let Self::Natural(number) = self else {
+            return None;
+        };
+        Some(*number)
     }
 
-    /// Parses a JSON list of packed versions; `None` if it holds anything else.
-    pub(super) fn versions(list: Value) -> Option<Vec<Version<Self>>> {
+    pub(super) fn as_text(&self) -> Option<&str> {
+        let Self::Text(text) = self else { return None };
+        Some(text)
+    }
+
+    /// The node with this name.
+    pub(super) fn as_node(&self) -> Option<NodeId> {
+        self.as_text()?.parse().ok()
+    }
+
+    /// The duration that a float gives in seconds.
+    pub(super) fn as_duration(&self) -> Option<Duration> {
+        let Self::Float(seconds) = self else {
+            return None;
+        };
+        Duration::try_from_secs_f64(*seconds).ok()
+    }
+
+    pub(super) fn into_bytes(self) -> Option<Bytes> {
+        let Self::Bytes(bytes) = self else {
+            return None;
+        };
+        Some(bytes)
+    }
+
+    /// The items of a list or a tuple.
+    pub(super) fn into_items(self) -> Option<Vec<Self>> {
+        let (Self::List(items) | Self::Tuple(items)) = self else {
+            return None;
+        };
+        Some(items)
+    }
+
+    /// The items of a list of versions; `None` if it holds anything else.
+    pub(super) fn into_versions(self) -> Option<Vec<Version<Self>>> {
         let version = |value| match value {
             Self::Version(version) => Some(*version),
             _ => None,
         };
-        Self::all(list)?.into_iter().map(version).collect()
+        self.into_items()?.into_iter().map(version).collect()
     }
 
-    pub(super) fn to_json(&self) -> Value {
+    /// False if the value holds a version whose write no participant can have issued. The binary form of such a value cannot be decoded.
+    pub(super) fn is_decodable(&self) -> bool {
         match self {
-            Self::None => Value::Null,
-            Self::False => false.into(),
-            Self::True => true.into(),
-            Self::Natural(number) => (*number).into(),
-            Self::Negative(number) => (*number).into(),
-            Self::Float(number) => tagged("float", format!("{number:?}").into()),
-            Self::Text(text) => text.clone().into(),
-            Self::Bytes(bytes) => tagged("bytes", latin1(bytes).into()),
-            Self::List(items) => list(items),
-            Self::Tuple(items) => tagged("tuple", list(items)),
-            Self::Set(items) => tagged("set", list(items)),
-            Self::FrozenSet(items) => tagged("frozenset", list(items)),
-            Self::Dict(items) => tagged("dict", list(items)),
-            Self::Version(stored) => version(stored),
+            Self::Version(version) => version.write.is_known() && version.clock.is_decodable(),
+            Self::List(items)
+            | Self::Tuple(items)
+            | Self::Set(items)
+            | Self::FrozenSet(items)
+            | Self::Dict(items) => items.iter().all(Self::is_decodable),
+            Self::None
+            | Self::False
+            | Self::True
+            | Self::Natural(_)
+            | Self::Negative(_)
+            | Self::Float(_)
+            | Self::Text(_)
+            | Self::Bytes(_) => true,
         }
+    }
+}
+
+impl From<bool> for PythonValue {
+    fn from(is_true: bool) -> Self {
+        if is_true { Self::True } else { Self::False }
+    }
+}
+
+impl From<&str> for PythonValue {
+    fn from(text: &str) -> Self {
+        Self::Text(text.to_owned())
+    }
+}
+
+impl From<Bytes> for PythonValue {
+    fn from(bytes: Bytes) -> Self {
+        Self::Bytes(bytes)
+    }
+}
+
+impl From<NodeId> for PythonValue {
+    fn from(node: NodeId) -> Self {
+        Self::Text(node.to_string())
+    }
+}
+
+impl From<Version<PythonValue>> for PythonValue {
+    fn from(version: Version<Self>) -> Self {
+        Self::Version(Box::new(version))
     }
 }
 
@@ -126,42 +162,7 @@ impl<'de> Deserialize<'de> for PythonValue {
     }
 }
 
-pub(super) fn list(items: &[PythonValue]) -> Value {
-    items.iter().map(PythonValue::to_json).collect()
-}
-
-/// Converts a version to the JSON that Python unpacks.
-pub(super) fn version(version: &Version<PythonValue>) -> Value {
-    tagged(
-        "version",
-        json!([
-            version.value.as_deref().map(latin1),
-            version.write.bits(),
-            version.clock.to_json()
-        ]),
-    )
-}
-
 /// Encodes bytes as text with one character for each byte, so that JSON can carry them.
 pub(super) fn latin1(bytes: &[u8]) -> String {
     bytes.iter().copied().map(char::from).collect()
-}
-
-/// Decodes text made by [`latin1`] back into bytes.
-pub(super) fn bytes(text: &Value) -> Option<Bytes> {
-    text.as_str()?
-        .chars()
-        .map(|letter| u8::try_from(letter).ok())
-        .collect()
-}
-
-pub(super) fn items(list: Value) -> Option<Vec<Value>> {
-    match list {
-        Value::Array(items) => Some(items),
-        _ => None,
-    }
-}
-
-fn tagged(name: &str, value: Value) -> Value {
-    Value::Object([(name.to_owned(), value)].into_iter().collect())
 }

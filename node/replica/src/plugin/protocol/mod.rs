@@ -5,7 +5,7 @@ mod state;
 
 pub use adapter::build;
 
-use super::encoding::{Data, decode_own, encode};
+use super::encoding::{Data, decode, decode_own, encode};
 use super::entry::Options;
 use super::node::Node;
 use super::trace::{describe, note};
@@ -253,6 +253,22 @@ impl<P: Protocol> ProtocolNode<'_, P> {
         };
         versions.iter().map(convert).collect()
     }
+}
+
+/// The versions that [`ProtocolNode::load`] would return, but read without a trace in the history. This is for a plugin that reads ahead
+/// of its protocol, such as one in Python. Returns `None` if only `load` can answer: the copy is damaged, or writes wait for the disk.
+pub fn peek<P: Protocol>(node: &ProtocolNode<'_, P>, key: &[u8]) -> Option<Vec<Version<P::Clock>>> {
+    if node.state.is_stuck() {
+        return None;
+    }
+    let stored = node.node.context.local_store.storage.load(key).ok()?;
+    let mut versions = Vec::with_capacity(stored.len());
+    for version in stored {
+        let write = OperationId::from_bits(version.operation);
+        let clock = decode(&version.clock)?;
+        versions.push(Version::new(version.value, write, clock));
+    }
+    Some(versions)
 }
 
 impl<'a, P: Protocol> Deref for ProtocolNode<'a, P> {
