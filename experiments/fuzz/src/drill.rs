@@ -26,7 +26,7 @@ use tidemark_plan::members::steps;
 use tidemark_replica::membership_config::ChangePhase;
 use tidemark_replica::membership_order::{MembershipOrder, OrderAction};
 use tidemark_replica::partitioner::{MemberList, MembershipChange};
-use tidemark_sim::Simulation;
+use tidemark_sim::{ReadAndWrite, Simulation};
 use writes::TrackedWrites;
 
 /// Runs the drill on a simulation whose run has ended. `operations` are the operations of that run.
@@ -38,14 +38,11 @@ pub(super) fn run<'a>(
     simulation: &mut Simulation,
     operations: impl Iterator<Item = &'a Operation>,
 ) -> Option<Result<(), String>> {
-    let planned = steps(plan);
-    // A ring that heals itself has no operator.
-    let heals_itself = plan.membership.remove_after().is_some();
-    if planned.is_empty() || heals_itself || plan.members().len() > MAX_NODES {
+    if !suits(plan) {
         return None;
     }
     let mut member_list = MemberList::of(plan.nodes());
-    member_list.extend(planned.iter().map(|step| step.change));
+    member_list.extend(steps(plan).iter().map(|step| step.change));
     let is_at_rest = |status: &RollReply| {
         status.change.is_empty()
             && status.down.is_empty()
@@ -85,6 +82,13 @@ pub(super) fn run<'a>(
     Some(result.map_err(|failure| format!("after the run, {scenario}: {failure}")))
 }
 
+/// True if the runs of this plan get a drill, provided that their cluster has settled.
+pub(super) fn suits(plan: &Plan) -> bool {
+    // A ring that heals itself has no operator.
+    let heals_itself = plan.membership.remove_after().is_some();
+    !steps(plan).is_empty() && !heals_itself && plan.members().len() <= MAX_NODES
+}
+
 /// Writes some keys of the run once more, and returns these new operations.
 ///
 /// `deaf_node` misses half of the writes. That tests whether a membership change also keeps a write that only a write quorum of its
@@ -102,7 +106,8 @@ fn write_again<'a>(
     let write = |simulation: &mut Simulation, targets: &[(&Bytes, NodeId)]| {
         let mut operations = Vec::new();
         for &(key, client) in targets {
-            operations.extend(simulation.read_and_write(client, key.clone()));
+            let key = key.clone();
+            operations.extend(simulation.read_and_write(&[ReadAndWrite { client, key }]));
         }
         // The last write is still on its way to the replicas that its quorum did not need.
         simulation.wait(poll_interval(plan));
@@ -209,17 +214,22 @@ impl Drill<'_> {
         let announced = overview(&self.simulation.answers())
             .unwrap_or_default()
             .number;
-        for _ in 0..MAX_EVENTS {
-            let mut answers = self.simulation.answers();
+        let has_reached_step = |simulation: &mut Simulation| {
+            let mut answers = simulation.answers();
             answers.retain(|node, _| {
                 !victims.contains(node) && self.member_list.nodes().contains(node)
             });
             let status = overview(&answers).unwrap_or_default();
-            if status.number >= announced
-                && (status.change.is_empty() || status.step == step.name())
-            {
+            status.number >= announced && (status.change.is_empty() || status.step == step.name())
+        };
+        let mut numbers_at_last_poll = Vec::new();
+        for _ in 0..MAX_EVENTS {
+            // A poll costs far more than an event, and can show another step only after some node has adopted a new configuration.
+            let numbers = self.simulation.config_numbers();
+            if numbers != numbers_at_last_poll && has_reached_step(self.simulation) {
                 break;
             }
+            numbers_at_last_poll = numbers;
             self.simulation.handle_events(1);
         }
         self.simulation.handle_events(self.rng.up_to(12) - 1);

@@ -232,7 +232,7 @@ fn run_once(
     let mut promises = check_promises(&trial);
     promises.insert(Guarantee::NoPanic, CheckResult::held());
     if repeat.is_some_and(|repeat| repeat == DeterminismCheck::Always || trial.is_thorough()) {
-        let again = TrialRun::run(plan, mutation)?;
+        let again = TrialRun::run_unexamined(plan, mutation)?;
         let mut result = CheckResult::default();
         result.add_check(|| first_difference(&trial.events, &again.events));
         promises.insert(Guarantee::Deterministic, result);

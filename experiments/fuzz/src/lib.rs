@@ -32,6 +32,7 @@ mod drill;
 mod exclusions;
 mod faults;
 mod features;
+mod final_requests;
 mod findings;
 pub mod folder;
 mod guarantee;
@@ -148,7 +149,7 @@ impl RandomPlan {
     /// Simulates the plan, and counts the operations of its clients. Returns 0 if the run does not reach its end.
     #[must_use]
     pub fn operations(&self) -> usize {
-        let trial = TrialRun::run(&self.plan, &|_| {});
+        let trial = TrialRun::run_unexamined(&self.plan, &|_| {});
         trial.map_or(0, |trial| trial.operations().count())
     }
 

@@ -1,8 +1,7 @@
 //! Simulates a plan for the checks, and keeps its events and the state of its cluster after the run.
 
-use super::{PlanMutation, drill};
+use super::{PlanMutation, drill, final_requests};
 use bytes::Bytes;
-use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,14 +52,17 @@ impl<'a> TrialRun<'a> {
 
     /// Simulates a plan to its end, and then examines its cluster. The error says why the run did not reach its end.
     pub(super) fn run(plan: &'a Plan, mutation: PlanMutation) -> Result<Self, String> {
-        let run = run_context(plan, mutation);
         let mut trial = Self::of(plan, Vec::new());
-        let ended = trial.simulate(&run);
-        match ended {
-            Ok(Milestone::Ended) => Ok(trial),
-            Ok(milestone) => Err(format!("it ended as {milestone:?}")),
-            Err(error) => Err(format!("{error:#}")),
-        }
+        let mut simulation = trial.simulate(mutation)?;
+        trial.final_state = Some(trial.examine(&mut simulation));
+        Ok(trial)
+    }
+
+    /// Like [`Self::run`], but does not examine the cluster afterwards. The events are the same.
+    pub(super) fn run_unexamined(plan: &'a Plan, mutation: PlanMutation) -> Result<Self, String> {
+        let mut trial = Self::of(plan, Vec::new());
+        trial.simulate(mutation)?;
+        Ok(trial)
     }
 
     /// Simulates a plan as far as it goes, and keeps every event, even if a node panics. The cluster is not examined afterwards.
@@ -70,15 +72,36 @@ impl<'a> TrialRun<'a> {
         mutation: PlanMutation,
         remarks: Option<&mut Remarks>,
     ) -> Self {
+        Self::trace_until(plan, mutation, remarks, MessageFilter::All, |_| false)
+    }
+
+    /// Like [`Self::trace`], but to find out when things happen: it leaves out the fates of most messages, and stops soon after the first
+    /// event for which `is_awaited` is true.
+    pub(super) fn probe(plan: &'a Plan, is_awaited: fn(&Event) -> bool) -> Self {
+        let messages = MessageFilter::Few {
+            is_reported: |_| true,
+            late: Duration::MAX,
+        };
+        Self::trace_until(plan, &|_| {}, None, messages, is_awaited)
+    }
+
+    /// The common part of [`Self::trace`] and [`Self::probe`].
+    fn trace_until(
+        plan: &'a Plan,
+        mutation: PlanMutation,
+        remarks: Option<&mut Remarks>,
+        messages: MessageFilter,
+        is_awaited: fn(&Event) -> bool,
+    ) -> Self {
         let mut trial = Self::of(plan, Vec::new());
         let mut run = run_context(plan, mutation);
         run.plan.events = DetailLevel::All;
-        if let Ok(Ok(mut simulation)) = catch_panic(|| Simulation::new(&run, MessageFilter::All)) {
+        if let Ok(Ok(mut simulation)) = catch_panic(|| Simulation::new(&run, messages)) {
             if remarks.is_some() {
                 simulation.collect_remarks();
             }
             // An error or a panic only ends the trace. Reporting it is left to the checks.
-            let _ = catch_panic(|| trial.advance(&mut simulation, MAX_TRACED));
+            let _ = catch_panic(|| trial.advance(&mut simulation, MAX_TRACED, is_awaited));
             let (collected, remaining_events) = simulation.into_remarks();
             trial.events.extend(remaining_events);
             if let Some(remarks) = remarks {
@@ -88,8 +111,8 @@ impl<'a> TrialRun<'a> {
         trial
     }
 
-    /// Runs the simulation, and returns how it ended. If it reached its planned end, this also fills in `final_state`.
-    fn simulate(&mut self, run: &RunContext) -> anyhow::Result<Milestone> {
+    /// Simulates the plan to its end, appends its events, and returns the simulation. The error says why the run did not reach its end.
+    fn simulate(&mut self, mutation: PlanMutation) -> Result<Simulation, String> {
         let messages = if self.is_thorough() {
             MessageFilter::All
         } else {
@@ -98,31 +121,33 @@ impl<'a> TrialRun<'a> {
                 late: LONG_DELAY,
             }
         };
-        let mut simulation = Simulation::new(run, messages)?;
+        let run = run_context(self.plan, mutation);
+        let mut simulation =
+            Simulation::new(&run, messages).map_err(|error| format!("{error:#}"))?;
         if workload::data_type(&self.plan.workload).is_some() {
             simulation.collect_states();
         }
-        let ended = self.advance(&mut simulation, usize::MAX)?;
-        if ended == Milestone::Ended {
-            let plan = self.plan.clone().scaled();
-            let mut final_state = self.examine(&mut simulation);
-            // The drill destroys nodes, so it comes last.
-            final_state.drill = drill::run(&plan, &mut simulation, self.operations());
-            self.final_state = Some(final_state);
+        match self.advance(&mut simulation, usize::MAX, |_| false) {
+            Ok(Milestone::Ended) => Ok(simulation),
+            Ok(milestone) => Err(format!("it ended as {milestone:?}")),
+            Err(error) => Err(format!("{error:#}")),
         }
-        Ok(ended)
     }
 
-    /// Advances the simulation until it ends, and appends its events. Returns [`Milestone::Aborted`] once there are `max_events` events.
+    /// Advances the simulation until it ends, and appends its events. Returns [`Milestone::Aborted`] once there are `max_events` events, or
+    /// one for which `is_awaited` is true.
     fn advance(
         &mut self,
         simulation: &mut Simulation,
         max_events: usize,
+        is_awaited: fn(&Event) -> bool,
     ) -> anyhow::Result<Milestone> {
         let mut event_count = EventCount::default();
         let mut events = Vec::new();
-        while self.events.len() < max_events {
+        let mut has_awaited_event = false;
+        while self.events.len() < max_events && !has_awaited_event {
             let ended = simulation.advance(&mut event_count, &mut events)?;
+            has_awaited_event = events.iter().any(is_awaited);
             self.events.append(&mut events);
             if let Some(ended) = ended {
                 return Ok(ended);
@@ -131,68 +156,23 @@ impl<'a> TrialRun<'a> {
         Ok(Milestone::Aborted)
     }
 
-    /// Inspects the disks after the run, and then makes the final requests, which show whether the store has recovered from its faults.
+    /// Examines the cluster after the run: inspects the disks, makes the [final requests](final_requests), and runs the drill.
     fn examine(&self, simulation: &mut Simulation) -> FinalState {
-        let mut final_state = FinalState {
-            damaged: simulation.damaged_copies(),
-            first_damage: simulation.first_damage(),
-            concurrent_states: simulation.take_states(),
-            ..FinalState::default()
-        };
-        // Damaged keys go first, so that the limit on requests does not leave them out.
-        let damaged_keys: BTreeSet<_> = final_state.damaged.iter().map(|(_, key)| key).collect();
-        let mut requests = self.final_requests();
-        requests.sort_by_key(|(_, key)| !damaged_keys.contains(key));
-        for (client, key) in requests.into_iter().take(MAX_FINAL_REQUESTS) {
-            final_state.failure = self.persistent_failure(simulation, client, key);
-            if final_state.failure.is_some() {
-                break;
-            }
-            final_state.successes += 1;
+        let damaged = simulation.damaged_copies();
+        let first_damage = simulation.first_damage();
+        let concurrent_states = simulation.take_states();
+        let requests = final_requests::choose(self.plan, self.operations(), &damaged);
+        let outcome = final_requests::make(self.plan, simulation, &requests);
+        // The drill destroys nodes, so it comes last.
+        let drill = drill::run(&self.plan.clone().scaled(), simulation, self.operations());
+        FinalState {
+            damaged,
+            first_damage,
+            concurrent_states,
+            successes: outcome.successes,
+            failure: outcome.failure,
+            drill,
         }
-        final_state
-    }
-
-    /// Chooses the client and the key of each final request, so that every client and every key of the run occurs at least once.
-    /// A session can be stuck on a single key, so with sessions each client gets all the keys that it has used.
-    fn final_requests(&self) -> Vec<(NodeId, &Bytes)> {
-        let has_sessions = self.plan.replication.has_sessions();
-        let mut clients = BTreeSet::new();
-        let mut keys = BTreeSet::new();
-        let mut pairs = BTreeSet::new();
-        let mut requests = Vec::new();
-        for operation in self.operations() {
-            let client = operation.id.issuer();
-            let key = &operation.key;
-            let is_new_client = clients.insert(client);
-            let is_new_key = keys.insert(key);
-            let is_new_in_session = has_sessions && pairs.insert((client, key));
-            if is_new_client || is_new_key || is_new_in_session {
-                requests.push((client, key));
-            }
-        }
-        requests
-    }
-
-    /// Has a client read a key and write it back, with up to [`MAX_TRIES`] attempts.
-    /// If all fail, returns the failed operation of the last one.
-    fn persistent_failure(
-        &self,
-        simulation: &mut Simulation,
-        client: NodeId,
-        key: &Bytes,
-    ) -> Option<Operation> {
-        let mut failure = None;
-        for _ in 0..MAX_TRIES {
-            // The workload may add operations on other keys after the read and the write.
-            let mut operations = simulation.read_and_write(client, key.clone()).into_iter();
-            failure = operations.find(|operation| operation.key == key && !operation.is_served());
-            if failure.is_none() {
-                break;
-            }
-            simulation.wait(self.plan.settle.0 / 20);
-        }
-        failure
     }
 
     /// The operations of the run, in the order in which they ended.
@@ -266,11 +246,6 @@ fn is_followed(method: Method) -> bool {
 /// A shorter delay ends long before the middle of a one-minute quiet phase.
 const LONG_DELAY: Duration = Duration::from_secs(1);
 
-/// The largest number of requests that are made after a run to see whether the store has recovered.
-const MAX_FINAL_REQUESTS: usize = 2_000;
-/// How often a request after the run is tried before it counts as failed.
-const MAX_TRIES: usize = 10;
-
 /// One plan in this many is checked thoroughly.
 const THOROUGH_EVERY: u64 = 16;
 
@@ -280,3 +255,35 @@ const MAX_TRACED: usize = 3_000_000;
 /// The number of simulator events after which a run counts as endless, unless its plan is estimated to need more.
 /// Drawn plans need far fewer.
 const MAX_EVENTS: u64 = 2_000_000;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    /// If this fails, faults are aimed at other moments than those of the full run, or a probe goes on after it has its answer.
+    #[test]
+    fn a_probe_is_the_start_of_the_trace_without_fates() {
+        let plan = Plan::simulated(json!({
+            "question": "When do things happen?", "seed": 1, "duration": "3s",
+            "cluster": { "nodes": 3 },
+            "replication": { "kind": "strict", "n": 3, "r": 2, "w": 2 },
+            "workload": { "kind": "uniform", "keys": 3, "reads": 0.5, "value_bytes": 1 },
+            "client": { "count": 1, "rate": 100.0 },
+            "network": [{ "links": "peers", "loss": 0.1 }],
+        }));
+        let plan = plan.unwrap();
+        let without_fates = |trial: TrialRun<'_>| {
+            let mut events = trial.events;
+            events.retain(|event| !matches!(event, Event::Fate(_)));
+            events
+        };
+        let trace = without_fates(TrialRun::trace(&plan, &|_| {}, None));
+        assert_eq!(without_fates(TrialRun::probe(&plan, |_| false)), trace);
+
+        let is_return = |event: &Event| matches!(event, Event::Returned(_));
+        let start = without_fates(TrialRun::probe(&plan, is_return));
+        assert!(start.iter().any(is_return));
+        assert!(trace.starts_with(&start) && start.len() < trace.len());
+    }
+}

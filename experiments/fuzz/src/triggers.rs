@@ -53,7 +53,9 @@ pub(super) fn startup_time(plan: &Plan) -> Duration {
         let step = json!({ "at": "0s", "client": "c1", "do": "put", "times": run_ms / 50, "every": "50ms" });
         let mut probe = with_script(&calm, &[step], Duration::from_millis(run_ms));
         probe.client.retries = calm.client.retries;
-        let trial = TrialRun::trace(&probe, &|_| {}, None);
+        let is_served =
+            |event: &Event| matches!(event, Event::Returned(write) if write.is_served());
+        let trial = TrialRun::probe(&probe, is_served);
         if let Some(write) = trial.operations().find(|write| write.is_served()) {
             return write.returned;
         }
@@ -93,7 +95,8 @@ pub(super) fn failover_time(plan: &Plan, startup: Duration) -> Duration {
     let steps = Vec::from_iter(writes.map(|(delay, node)| put(cut_at + *delay, node)));
     let length = Duration::from_millis(2_200);
     let cut = json!({ "at": Span(cut_at), "for": Span(length), "partition": { "groups": [[busiest], others] } });
-    let moments = find_moments(&with_script(plan, &steps, cut_at + length), &[cut]);
+    let scripted = with_script(plan, &steps, cut_at + length);
+    let moments = find_moments_until(&scripted, &[cut], is_acknowledgement);
     let first_acknowledgement = moments
         .get(&Trigger::Acknowledgement)
         .and_then(|moments| moments.first());
@@ -122,6 +125,15 @@ pub(super) fn with_script(plan: &Plan, steps: &[Value], duration: Duration) -> P
 
 /// Simulates the load of a plan with `faults` in place of the plan's own, and returns when and where each kind of trigger happened.
 pub(super) fn find_moments(plan: &Plan, faults: &[Value]) -> TriggerTimes {
+    find_moments_until(plan, faults, |_| false)
+}
+
+/// Like [`find_moments`], but stops soon after the first event for which `is_awaited` is true.
+fn find_moments_until(
+    plan: &Plan,
+    faults: &[Value],
+    is_awaited: fn(&Event) -> bool,
+) -> TriggerTimes {
     let fault = faults
         .iter()
         .filter_map(|fault| serde_json::from_value(fault.clone()).ok())
@@ -132,12 +144,10 @@ pub(super) fn find_moments(plan: &Plan, faults: &[Value]) -> TriggerTimes {
         ..plan.clone()
     };
     let mut moments = BTreeMap::<_, Vec<_>>::new();
-    for event in TrialRun::trace(&plan, &|_| {}, None).events {
+    for event in TrialRun::probe(&plan, is_awaited).events {
         let (trigger, node) = match &event {
             Event::Stored(stored) => (Trigger::Store, stored.node),
-            Event::Returned(operation)
-                if operation.kind != OperationKind::Get && operation.is_served() =>
-            {
+            Event::Returned(operation) if is_acknowledgement(&event) => {
                 (Trigger::Acknowledgement, operation.asked)
             }
             Event::Sent { from, method, .. } if from.role() == Role::Node => {
@@ -156,6 +166,14 @@ pub(super) fn find_moments(plan: &Plan, faults: &[Value]) -> TriggerTimes {
         });
     }
     moments
+}
+
+/// True if a client gets the acknowledgement of a write in this event.
+fn is_acknowledgement(event: &Event) -> bool {
+    let Event::Returned(operation) = event else {
+        return false;
+    };
+    operation.kind != OperationKind::Get && operation.is_served()
 }
 
 /// The length of a very short crash. Messages that were sent to the node before the crash still arrive after its restart.

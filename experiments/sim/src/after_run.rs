@@ -4,8 +4,17 @@ use super::event::SimEvent;
 use super::world::World;
 use bytes::Bytes;
 use std::time::Duration;
-use tidemark_core::event::{Event, Operation};
+use tidemark_core::event::{DetailLevel, Event, Operation};
 use tidemark_core::id::NodeId;
+
+/// A request after the end of a run, in which a client reads a key and writes it back.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReadAndWrite {
+    /// The client that asks.
+    pub client: NodeId,
+    /// The key to read and write.
+    pub key: Bytes,
+}
 
 impl World {
     /// After the end of the run, goes on simulating for another `time`.
@@ -22,11 +31,13 @@ impl World {
         self.run_while(|_| remaining.next().is_some());
     }
 
-    /// After the end of the run, has a client read a key and write it back. Returns the operations in the order in which they ended.
-    pub(super) fn read_and_write(&mut self, client: NodeId, key: Bytes) -> Vec<Operation> {
+    /// After the end of the run, begins all `requests` at once. Returns their operations in the order in which they ended.
+    pub(super) fn read_and_write(&mut self, requests: &[ReadAndWrite]) -> Vec<Operation> {
         let mut actions = std::mem::take(&mut self.actions);
-        self.clients
-            .read_and_write(self.now, client, key, &mut actions);
+        for ReadAndWrite { client, key } in requests {
+            self.clients
+                .read_and_write(self.now, *client, key.clone(), &mut actions);
+        }
         self.apply_client_actions(actions);
         self.run_while(|world| world.clients.next_due().is_some())
     }
@@ -34,6 +45,8 @@ impl World {
     /// Handles events while `should_continue` is true, but no more than the plan's limit for a run. Returns the operations that end
     /// meanwhile, and drops all other recorded events.
     fn run_while(&mut self, mut should_continue: impl FnMut(&Self) -> bool) -> Vec<Operation> {
+        // The history has ended, so nothing but operations needs an event.
+        self.detail = DetailLevel::None;
         let mut operations = Vec::new();
         for _ in 0..self.options.happenings {
             if !should_continue(self) {

@@ -21,6 +21,8 @@ mod operator;
 mod remarks;
 mod world;
 
+pub use after_run::ReadAndWrite;
+
 use anyhow::ensure;
 use bytes::Bytes;
 use machine::Machine;
@@ -33,6 +35,7 @@ use tidemark_harness::backend::RunContext;
 use tidemark_plan::cost::{preloaded, size};
 use tidemark_plan::{Plan, workload};
 use tidemark_replica::plugin::PluginTrace;
+use tidemark_replica::replica::Replica;
 use world::{RemarkCollector, World};
 
 /// Carries out a run in virtual time, and returns the milestone with which it ended. `sink` gets every event that the plan keeps, in
@@ -158,6 +161,12 @@ impl Simulation {
         machines.flat_map(Machine::damaged_copies).collect()
     }
 
+    /// True until every membership change of the plan has ended.
+    #[must_use]
+    pub fn has_pending_membership_changes(&self) -> bool {
+        self.world.administrator.next_due().is_some()
+    }
+
     /// The time since the start of the run.
     #[must_use]
     pub fn now(&self) -> Duration {
@@ -175,9 +184,17 @@ impl Simulation {
         self.world.handle_events(count);
     }
 
-    /// After the end of the run, has a client read a key and write it back. Returns its operations in the order in which they ended.
-    pub fn read_and_write(&mut self, client: NodeId, key: Bytes) -> Vec<Operation> {
-        self.world.read_and_write(client, key)
+    /// After the end of the run, begins all `requests` at once. Returns their operations in the order in which they ended.
+    pub fn read_and_write(&mut self, requests: &[ReadAndWrite]) -> Vec<Operation> {
+        self.world.read_and_write(requests)
+    }
+
+    /// The number of the membership configuration on each node and gateway that is up. This is much cheaper than [`Self::answers`].
+    #[must_use]
+    pub fn config_numbers(&self) -> Vec<u64> {
+        let machines = self.world.machines.iter();
+        let replicas = machines.filter_map(|machine| machine.replica.as_ref());
+        replicas.map(Replica::config_number).collect()
     }
 }
 
