@@ -3,7 +3,7 @@
 use super::client::{MoveAfter, RoutingPolicy};
 use super::{
     Plan, cost, durability, foreign, foreign_faults, load_check, machine, members, phase, plugins,
-    repairs, schema, sessions, sites, text, validation,
+    repairs, schema_check, sessions, sites, text,
 };
 use crate::Fault;
 use crate::errors::{at, option_error};
@@ -154,7 +154,7 @@ fn check_time_scale(plan: &Plan) -> Vec<PlanError> {
         path: path.clone(),
         ..error
     };
-    let errors = validation::check(schema::whole(), &value).into_iter();
+    let errors = schema_check::check(&value).into_iter();
     errors.map(blame_time_scale).collect()
 }
 

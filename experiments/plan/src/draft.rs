@@ -5,7 +5,7 @@ use super::builtin::{is_built_in, read, stored_sources};
 use super::layers::{Layers, PlanOverride, error_in_source, parse, parse_set};
 use super::samples::{LatencyColumn, columns, place_files, read_files};
 use super::{
-    Plan, check, cost, foreign, machine, oracle, plan_folder, plugins, roles, schema, validation,
+    Plan, check, cost, foreign, machine, oracle, plan_folder, plugins, roles, schema_check,
 };
 use crate::backends::backends;
 use crate::keys::{DEFAULT_KINDS, MAX, ORACLE, PRECISION, SEED, SWEEP_KEYS, VARY};
@@ -338,10 +338,7 @@ fn resolve(table: &Table, stored: Option<&ProtocolSources>) -> Result<Plan, Vec<
         errors.extend(site_errors);
         return Err(errors);
     }
-    errors.extend(validation::check(
-        schema::whole(),
-        &roles::with_stand_ins(&value),
-    ));
+    errors.extend(schema_check::check(&roles::with_stand_ins(&value)));
     if !errors.is_empty() {
         return Err(errors);
     }

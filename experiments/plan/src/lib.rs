@@ -37,6 +37,7 @@ pub mod request;
 pub mod roles;
 pub mod samples;
 pub mod schema;
+mod schema_check;
 mod script_check;
 mod sessions;
 pub mod setting;

@@ -56,9 +56,13 @@ fn listed(
     cells: &[&str],
     faults: Option<&BTreeSet<String>>,
 ) -> Result<Vec<Oracle>, Vec<PlanError>> {
-    let mut schema = if list == GOAL { goals() } else { schema() };
     // There are too many figures for the schema's error, so they are checked below.
-    schema["items"]["properties"]["metric"] = json!({ "type": "string" });
+    let any_name = json!({ "type": "string" });
+    let schema = if list == GOAL {
+        goals(any_name)
+    } else {
+        schema(any_name)
+    };
     let mut oracles: Vec<Oracle> = checked(draft, list, &schema)?;
     for oracle in &mut oracles {
         oracle.goal = list == GOAL;

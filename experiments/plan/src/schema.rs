@@ -1,4 +1,7 @@
 //! The JSON Schema of a plan, which is also the source of error messages, of comments in `plan show` and of completion in editors.
+//!
+//! The `whole` schema is slow to build, because it has every kind of strategy, rule and fault. So it is also offered in parts: an
+//! `outline` without those, and the schema of each `table` that the outline leaves out.
 
 use super::Plan;
 use super::backends::BACKENDS;
@@ -10,8 +13,7 @@ use schemars::generate::SchemaSettings;
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 use std::sync::LazyLock;
-use tidemark_core::registry::Entry;
-use tidemark_core::registry::former_name;
+use tidemark_core::registry::{Entry, current_name, former_name};
 use tidemark_network::{PlanSection, RuleSpec};
 use tidemark_replica::{
     deletion, membership, partitioner, repair, replication, selection, storage, versioning,
@@ -20,18 +22,52 @@ use tidemark_store::system;
 
 /// The schema of a complete plan, after the plans that it extends have been merged into it.
 pub(super) fn whole() -> &'static Value {
-    static WHOLE: LazyLock<Value> = LazyLock::new(|| {
-        let settings = SchemaSettings::draft2020_12().with(|settings| {
-            settings.inline_subschemas = true;
-        });
-        let mut schema = settings
-            .into_generator()
-            .into_root_schema_for::<Plan>()
-            .to_value();
-        remove_nulls(&mut schema);
-        schema
-    });
+    static WHOLE: LazyLock<Value> = LazyLock::new(|| plan_schema(new_generator()));
     &WHOLE
+}
+
+/// Like [`whole`], but the keys for strategies, network rules and faults accept any value. See [`is_left_out`].
+pub(super) fn outline() -> &'static Value {
+    static OUTLINE: LazyLock<Value> = LazyLock::new(|| {
+        // The functions that describe those keys get no other argument than the generator, so it carries the mark.
+        let mut generator = new_generator();
+        let definitions = generator.definitions_mut();
+        definitions.insert(LEFT_OUT.to_owned(), true.into());
+        plan_schema(generator)
+    });
+    &OUTLINE
+}
+
+/// True if the [`outline`] does not describe the value of this top-level key.
+pub(super) fn is_left_out(key: &str) -> bool {
+    outline()["properties"][key].get(LEFT_OUT).is_some()
+}
+
+/// The schema of one table under a top-level `key` that the [`outline`] leaves out. `kind` is the value of the table's `kind`, which rules
+/// and faults lack. Returns `None` if the key has no such tables.
+pub(super) fn table(key: &str, kind: Option<&str>) -> Option<Value> {
+    let generator = &mut new_generator();
+    let mut schema = match (key, kind) {
+        ("system", Some(kind)) => one_kind(system::entries(), kind, generator)?,
+        ("replication", Some(kind)) => one_kind(replication::SEAM.entries(), kind, generator)?,
+        ("selection", Some(kind)) => one_kind(selection::SEAM.entries(), kind, generator)?,
+        ("partitioner", Some(kind)) => one_kind(partitioner::ENTRIES, kind, generator)?,
+        ("versioning", Some(kind)) => one_kind(versioning::SEAM.entries(), kind, generator)?,
+        ("membership", Some(kind)) => one_kind(membership::ENTRIES, kind, generator)?,
+        ("deletion", Some(kind)) => one_kind(deletion::ENTRIES, kind, generator)?,
+        ("storage", Some(kind)) => one_kind(storage::ENTRIES, kind, generator)?,
+        ("workload", Some(kind)) => one_kind(workload::ENTRIES, kind, generator)?,
+        ("repair", Some(kind)) => one_kind(repair::SEAM.entries(), kind, generator)?,
+        ("network", None) => one_of(rule_branches(generator)),
+        ("fault", None) => one_of(fault_branches(generator)),
+        _ => return None,
+    };
+    // Rules refer to a definition that `sim` brings into the plan's schema, so the table needs the outline's definitions besides its own.
+    let mut definitions = outline()["$defs"].as_object()?.clone();
+    definitions.extend(std::mem::take(generator.definitions_mut()));
+    schema["$defs"] = definitions.into();
+    remove_nulls(&mut schema);
+    Some(schema)
 }
 
 /// The schema of a plan file, which may extend another plan and only say what differs.
@@ -70,9 +106,12 @@ pub fn file() -> Value {
     keys.insert("vary".to_owned(), vary());
     keys.insert(
         crate::keys::ORACLE.to_owned(),
-        crate::sweep_schema::oracles(),
+        crate::sweep_schema::oracles(crate::sweep_schema::figures()),
     );
-    keys.insert(crate::keys::GOAL.to_owned(), crate::sweep_schema::goals());
+    keys.insert(
+        crate::keys::GOAL.to_owned(),
+        crate::sweep_schema::goals(crate::sweep_schema::figures()),
+    );
     keys.insert(
         crate::keys::REPORT.to_owned(),
         crate::sweep_schema::reports(),
@@ -81,8 +120,37 @@ pub fn file() -> Value {
     schema
 }
 
+fn new_generator() -> SchemaGenerator {
+    let settings = SchemaSettings::draft2020_12().with(|settings| {
+        settings.inline_subschemas = true;
+    });
+    settings.into_generator()
+}
+
+fn plan_schema(generator: SchemaGenerator) -> Value {
+    let mut schema = generator.into_root_schema_for::<Plan>().to_value();
+    remove_nulls(&mut schema);
+    schema
+}
+
+/// The schema that stands in for a key's own if `generator` is building the [`outline`]; `None` if it is not.
+fn placeholder(generator: &SchemaGenerator) -> Option<Schema> {
+    let is_for_outline = generator.definitions().contains_key(LEFT_OUT);
+    is_for_outline.then(|| json_schema!({ LEFT_OUT: true }))
+}
+
+/// Like [`seam`], but only for the strategy with this `kind`; `None` if there is none.
+fn one_kind<B>(entries: &[Entry<B>], kind: &str, generator: &mut SchemaGenerator) -> Option<Value> {
+    let name = current_name(kind);
+    let entry = entries.iter().find(|entry| entry.name == name)?;
+    Some(seam(std::slice::from_ref(entry), generator).to_value())
+}
+
 /// The schema of a strategy's table: its `kind`, and the options of that kind.
 fn seam<B>(entries: &[Entry<B>], generator: &mut SchemaGenerator) -> Schema {
+    if let Some(placeholder) = placeholder(generator) {
+        return placeholder;
+    }
     let mut branch = |entry: &Entry<B>, name: &str| {
         let mut options = embed((entry.schema)(), generator);
         let kind = json!({ "const": name, "description": entry.about });
@@ -160,19 +228,36 @@ pub(super) fn workload(generator: &mut SchemaGenerator) -> Schema {
 }
 
 pub(super) fn repair(generator: &mut SchemaGenerator) -> Schema {
-    list(vec![seam(repair::SEAM.entries(), generator)])
+    placeholder(generator).unwrap_or_else(|| list(vec![seam(repair::SEAM.entries(), generator)]))
 }
 
 pub(super) fn network(generator: &mut SchemaGenerator) -> Schema {
-    let rules = RuleSpec::schemas(PlanSection::Network).into_iter();
-    list(rules.map(|rule| embed(rule, generator)).collect())
+    placeholder(generator).unwrap_or_else(|| list(rule_branches(generator)))
 }
 
 pub(super) fn fault(generator: &mut SchemaGenerator) -> Schema {
+    placeholder(generator).unwrap_or_else(|| list(fault_branches(generator)))
+}
+
+/// The schema of each kind of `[[network]]` table.
+fn rule_branches(generator: &mut SchemaGenerator) -> Vec<Schema> {
+    let rules = RuleSpec::schemas(PlanSection::Network).into_iter();
+    rules.map(|rule| embed(rule, generator)).collect()
+}
+
+/// The schema of each kind of `[[fault]]` table.
+fn fault_branches(generator: &mut SchemaGenerator) -> Vec<Schema> {
     let rules = RuleSpec::schemas(PlanSection::Fault).into_iter();
     let faults = rules.chain(MachineFault::schemas());
     let faults = faults.chain(MemberChange::schemas());
-    list(faults.map(|fault| embed(fault, generator)).collect())
+    faults.map(|fault| embed(fault, generator)).collect()
+}
+
+/// The schema of a value that matches one of `branches`.
+fn one_of(branches: Vec<Schema>) -> Value {
+    // The macro `json!` would copy the branches.
+    let branches: Value = branches.into_iter().map(Schema::to_value).collect();
+    Value::Object(Map::from_iter([("oneOf".to_owned(), branches)]))
 }
 
 /// The schema of a list in which each item matches one of `branches`.
@@ -297,3 +382,6 @@ fn remove_nulls(schema: &mut Value) {
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }
+
+/// Marks the keys that the [`outline`] leaves out, and the generator that builds it.
+const LEFT_OUT: &str = "x-left-out";

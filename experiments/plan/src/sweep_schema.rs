@@ -34,9 +34,9 @@ pub(crate) fn backend() -> Value {
     })
 }
 
-/// The schema of the `[[oracle]]` tables, which have the keys of a goal and some more.
-pub(crate) fn oracles() -> Value {
-    let mut schema = goals();
+/// The schema of the `[[oracle]]` tables, which have the keys of a goal and some more. `metric` is as for [`goals`].
+pub(crate) fn oracles(metric: Value) -> Value {
+    let mut schema = goals(metric);
     schema["description"] =
         json!("What theory predicts for a metric. The report says whether it holds.");
     let keys = &mut schema["items"]["properties"];
@@ -53,8 +53,8 @@ pub(crate) fn oracles() -> Value {
     schema
 }
 
-/// The schema of the `[[goal]]` tables.
-pub(crate) fn goals() -> Value {
+/// The schema of the `[[goal]]` tables. `metric` is the schema of a figure's name.
+pub(crate) fn goals(metric: Value) -> Value {
     json!({
         "type": "array",
         "description": "A goal for a metric. A run that misses it ends with exit code 9.",
@@ -62,7 +62,7 @@ pub(crate) fn goals() -> Value {
             "type": "object",
             "properties": {
                 "cell": text("The label of a cell, or some of its cases for all cells that have them. If absent, the goal applies to every cell."),
-                "metric": figures(),
+                "metric": metric,
                 "at_least": number("The metric's whole interval must be at or above this value."),
                 "at_most": number("The metric's whole interval must be at or below this value."),
             },

@@ -14,20 +14,26 @@ use tidemark_support::diagnostic::path::{Path, PathSegment};
 
 /// Checks a value against a schema, and returns every mistake.
 pub(super) fn check(schema: &Value, value: &Value) -> Vec<PlanError> {
-    validate(schema, value).errors
+    validate(schema, value, None).errors
 }
 
 /// The description of each key in `value`, by its path. If a key takes one of several words, the description lists them.
 pub(super) fn meanings(schema: &Value, value: &Value) -> BTreeMap<String, String> {
-    validate(schema, value).meanings
+    let validator = validate(schema, value, Some(BTreeMap::new()));
+    validator.meanings.unwrap_or_default()
 }
 
-/// Walks over the whole value, and returns the validator with what it has collected.
-fn validate<'a>(schema: &'a Value, value: &Value) -> SchemaValidator<'a> {
+/// Walks over the whole value, and returns the validator with what it has collected. Descriptions are collected only if there is a map
+/// for them in `meanings`.
+fn validate<'a>(
+    schema: &'a Value,
+    value: &Value,
+    meanings: Option<BTreeMap<String, String>>,
+) -> SchemaValidator<'a> {
     let mut validator = SchemaValidator {
         root: schema,
         errors: Vec::new(),
-        meanings: BTreeMap::new(),
+        meanings,
     };
     validator.visit(schema, value, &Path::default());
     validator
@@ -38,8 +44,8 @@ struct SchemaValidator<'a> {
     /// The whole schema, against which `$ref` is resolved.
     root: &'a Value,
     errors: Vec<PlanError>,
-    /// The description of each visited key, by its path.
-    meanings: BTreeMap<String, String>,
+    /// The description of each visited key, by its path; `None` if only the errors are wanted.
+    meanings: Option<BTreeMap<String, String>>,
 }
 
 impl<'a> SchemaValidator<'a> {
@@ -144,7 +150,9 @@ impl<'a> SchemaValidator<'a> {
         for (key, value) in fields {
             if let Some(schema) = keys.get(key.as_str()) {
                 let path = path.key(key);
-                self.record_meaning(schema, &path);
+                if self.meanings.is_some() {
+                    self.record_meaning(schema, &path);
+                }
                 self.visit(schema, value, &path);
             }
         }
@@ -161,7 +169,8 @@ impl<'a> SchemaValidator<'a> {
         } else {
             meaning
         };
-        self.meanings.insert(path.to_string(), meaning);
+        let meanings = self.meanings.get_or_insert_default();
+        meanings.insert(path.to_string(), meaning);
     }
 
     /// Picks the form that a table is meant to match: by its `kind`, or by a key that only one form requires. Reports an error if that is
