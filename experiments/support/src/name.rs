@@ -42,31 +42,44 @@ pub fn short(operation: OperationId) -> String {
 /// Replaces the name of every operation in a text by its short name. Text in curly quotes is the user's own, and stays unchanged.
 #[must_use]
 pub fn shortened(text: &str) -> String {
-    let is_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '.';
-    let shorten = |word: &str| {
-        let name = word.trim_end_matches(|letter: char| !letter.is_ascii_digit());
-        let operation = if name.contains('.') {
-            name.parse::<OperationId>().ok()
-        } else {
-            None
-        };
-        operation.map_or_else(|| name.to_owned(), short) + &word[name.len()..]
-    };
-    let words = text.split_inclusive(|letter: char| !is_name(letter));
+    let is_in_name = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'.';
+    let mut shortened = String::with_capacity(text.len());
     let mut is_quoted = false;
-    let mut shortened = String::new();
-    for word in words {
-        if is_quoted {
-            shortened += word;
-        } else {
-            shortened += &shorten(word);
+    let mut rest = text;
+    // A report has megabytes of text, so this works on bytes. Names are ASCII, so no run of bytes ends within a character.
+    for run in text
+        .as_bytes()
+        .chunk_by(|byte, next| is_in_name(byte) == is_in_name(next))
+    {
+        let part;
+        (part, rest) = rest.split_at(run.len());
+        if !is_in_name(&run[0]) {
+            // A quote also ends with its line.
+            if let Some(mark) = part
+                .chars()
+                .rfind(|letter| ['“', '”', '\n'].contains(letter))
+            {
+                is_quoted = mark == '“';
+            }
+        } else if !is_quoted && let Some((operation, end)) = operation_in(part) {
+            shortened += &short(operation);
+            shortened += end;
+            continue;
         }
-        // Each word ends with the character that separates it from the next. A quote also ends with its line.
-        let opens_quote = word.ends_with('“');
-        let closes_quote = word.ends_with(['”', '\n']);
-        is_quoted = opens_quote || (is_quoted && !closes_quote);
+        shortened += part;
     }
     shortened
+}
+
+/// If a word begins with the name of an operation: that operation, and the rest of the word, such as a full stop.
+fn operation_in(word: &str) -> Option<(OperationId, &str)> {
+    // Most words are numbers or have no dot, and are quickly ruled out.
+    if !word.as_bytes()[0].is_ascii_alphabetic() || !word.as_bytes().contains(&b'.') {
+        return None;
+    }
+    let name = word.trim_end_matches(|letter: char| !letter.is_ascii_digit());
+    let operation = name.parse().ok().filter(|_| name.contains('.'))?;
+    Some((operation, &word[name.len()..]))
 }
 
 /// Returns the operation that a context came from. The node that answered appended the operation's id and a checksum to the context;

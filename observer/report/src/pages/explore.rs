@@ -2,7 +2,8 @@
 
 use crate::timeline::{SCRIPT, Timeline};
 use maud::{Markup, PreEscaped, html};
-use serde_json::json;
+use serde::Serialize;
+use serde_json::{Value, json};
 use tidemark_metrics::figures::Figures;
 
 /// The "Explore" section: the timeline's data, controls and script. Empty if the timeline is.
@@ -16,10 +17,16 @@ pub(super) fn section(figures: &Figures, timeline: &Timeline) -> Markup {
     let spans = faults
         .iter()
         .map(|phase| json!({ "name": phase.name, "from": phase.from_s, "until": phase.until_s }));
-    let data = json!({ "timeline": timeline, "faults": spans.collect::<Vec<_>>(), "from": from, "until": until });
+    let data = ScriptData {
+        timeline,
+        faults: spans.collect(),
+        from,
+        until,
+    };
+    let data = serde_json::to_string(&data).expect("its keys are text or numbers");
     html! {
         // A key or a name must not end the script.
-        script type="application/json" { (PreEscaped(data.to_string().replace('<', "\\u003c"))) }
+        script type="application/json" { (PreEscaped(data.replace('<', "\\u003c"))) }
         div.controls {
             button aria-pressed="true" { "Whole run" }
             @for (place, fault) in faults.iter().enumerate().take(MAX_BUTTONS) {
@@ -43,6 +50,15 @@ pub(super) fn section(figures: &Figures, timeline: &Timeline) -> Markup {
         }
         script { (PreEscaped(SCRIPT)) (PreEscaped(include_str!("explore.js"))) }
     }
+}
+
+/// What the script draws. Times are in seconds.
+#[derive(Serialize)]
+struct ScriptData<'a> {
+    timeline: &'a Timeline,
+    faults: Vec<Value>,
+    from: f64,
+    until: f64,
 }
 
 /// How many faults get a button that zooms to them.

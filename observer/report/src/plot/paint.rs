@@ -14,8 +14,10 @@ pub(super) fn svg(sheet: &Drawing) -> String {
     let shown = sheet.size;
     let fine = (shown.0 * SVG_SCALE, shown.1 * SVG_SCALE);
     let mut svg = String::new();
+    let area = SVGBackend::with_string(&mut svg, fine).into_drawing_area();
+    area.fill(&PAPER).expect(IN_MEMORY);
     Canvas {
-        area: SVGBackend::with_string(&mut svg, fine).into_drawing_area(),
+        area,
         scale: f64::from(SVG_SCALE),
         cuts_dashes: false,
     }
@@ -79,7 +81,8 @@ fn cut(points: &[Point], dashes: &[f64]) -> Vec<Vec<Point>> {
 pub(super) fn png(sheet: &Drawing) -> Vec<u8> {
     let width = sheet.size.0 * PNG_SCALE;
     let height = sheet.size.1 * PNG_SCALE;
-    let mut pixels = vec![0; (width * height * 3) as usize];
+    // The paper is white, so its three channels are equal. Starting with it is much quicker than painting it.
+    let mut pixels = vec![PAPER.0; (width * height * 3) as usize];
     Canvas {
         area: BitMapBackend::with_buffer(&mut pixels, (width, height)).into_drawing_area(),
         scale: f64::from(PNG_SCALE),
@@ -105,12 +108,11 @@ struct Canvas<DB: DrawingBackend> {
 }
 
 impl<DB: DrawingBackend> Canvas<DB> {
-    /// Fills the background, and draws all shapes of a drawing in order.
+    /// Draws all shapes of a drawing in order.
     fn paint(&self, sheet: &Drawing) {
         // Fails only for bytes that are not a font, which drawing would report.
         let _ = register_font(FONT, FontStyle::Normal, notosans::REGULAR_TTF);
         let _ = register_font(FONT, FontStyle::Bold, notosans::BOLD_TTF);
-        self.area.fill(&PAPER).expect(IN_MEMORY);
         for mark in sheet.marks() {
             self.mark(mark);
         }
