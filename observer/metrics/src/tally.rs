@@ -153,35 +153,62 @@ struct Resampled {
 /// from the run's seed and the metric's name.
 pub(crate) fn shares(parts: &[BlockCounts], seed: u64, metric: &str) -> RatesByPhase {
     let seed = xxh3_64_with_seed(metric.as_bytes(), seed);
-    let per_part: Vec<_> = parts
-        .iter()
-        .map(|part| resampled(std::slice::from_ref(part), seed))
-        .collect();
+    let per_part = resample_each(parts, seed);
     let together = match per_part[..] {
         [only] => only,
         _ => resampled(parts, seed),
     };
+    let design_effect = mean_design_effect(&per_part);
+    RatesByPhase {
+        parts: rates_of_parts(parts, &per_part),
+        whole: rate(together, parts, design_effect),
+        design_effect,
+    }
+}
 
+/// Like [`shares`], but only the share of all parts together.
+pub(crate) fn whole_share(parts: &[BlockCounts], seed: u64, metric: &str) -> Rate {
+    let seed = xxh3_64_with_seed(metric.as_bytes(), seed);
+    // If the parts cannot be resampled together, then none can alone, so nothing is known of their design effect.
+    rate(resampled(parts, seed), parts, 1.0)
+}
+
+/// Like [`shares`], but without the share of all parts together, which takes as long to compute as all the others.
+pub(crate) fn shares_of_parts(parts: &[BlockCounts], seed: u64, metric: &str) -> Vec<Rate> {
+    let seed = xxh3_64_with_seed(metric.as_bytes(), seed);
+    rates_of_parts(parts, &resample_each(parts, seed))
+}
+
+fn resample_each(parts: &[BlockCounts], seed: u64) -> Vec<Option<Resampled>> {
+    let resample = |part| resampled(std::slice::from_ref(part), seed);
+    parts.iter().map(resample).collect()
+}
+
+fn rates_of_parts(parts: &[BlockCounts], per_part: &[Option<Resampled>]) -> Vec<Rate> {
     // A part that cannot be resampled is assumed to cluster like the others.
+    let design_effect = mean_design_effect(per_part);
+    per_part
+        .iter()
+        .zip(parts)
+        .map(|(resampled, part)| rate(*resampled, std::slice::from_ref(part), design_effect))
+        .collect()
+}
+
+/// The design effect of the parts that could be resampled, weighted by their sizes; 1 if there are none.
+fn mean_design_effect(per_part: &[Option<Resampled>]) -> f64 {
     let known = || per_part.iter().flatten();
     let weight: f64 = known().map(|part| part.rate.of as f64).sum();
     let weighted: f64 = known()
         .map(|part| part.rate.of as f64 * part.design_effect)
         .sum();
-    let design_effect = if weight > 0.0 { weighted / weight } else { 1.0 };
-    let rate = |resampled: Option<Resampled>, parts: &[BlockCounts]| match resampled {
+    if weight > 0.0 { weighted / weight } else { 1.0 }
+}
+
+/// The share over `parts` with its resampled interval, or else with Wilson's interval for this design effect.
+fn rate(resampled: Option<Resampled>, parts: &[BlockCounts], design_effect: f64) -> Rate {
+    match resampled {
         Some(resampled) => resampled.rate,
         None => deflated(total(parts).pair(), design_effect),
-    };
-
-    RatesByPhase {
-        parts: per_part
-            .iter()
-            .zip(parts)
-            .map(|(resampled, part)| rate(*resampled, std::slice::from_ref(part)))
-            .collect(),
-        whole: rate(together, parts),
-        design_effect,
     }
 }
 

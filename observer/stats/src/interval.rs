@@ -60,7 +60,8 @@ pub fn bootstrap(strata: &[Vec<(u64, u64)>], seed: u64) -> Option<Bootstrap> {
     if shares.is_empty() {
         return None;
     }
-    shares.sort_unstable_by(f64::total_cmp);
+    // Shares are never negative, so their bits have the same order, and are quicker to compare.
+    shares.sort_unstable_by_key(|share| share.to_bits());
     let total = shares.len() as f64;
     let mean = shares.iter().sum::<f64>() / total;
     let squares = shares.iter().map(|share| (share - mean) * (share - mean));

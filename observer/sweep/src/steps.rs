@@ -19,7 +19,8 @@ impl CumulativeBuckets {
     /// Merges several distributions into one.
     pub(super) fn merged<'a>(distributions: impl Iterator<Item = &'a Self>) -> Self {
         let mut counts: Vec<_> = distributions.flat_map(Self::counts).collect();
-        counts.sort_unstable();
+        // The stable sort finds the runs that are sorted already, and only merges them.
+        counts.sort();
         let buckets = counts.chunk_by(|(end, _), (next_end, _)| end == next_end);
         Self::summed(buckets.map(|bucket| {
             let (end, _) = bucket[0];

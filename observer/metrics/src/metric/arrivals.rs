@@ -12,7 +12,7 @@ use super::freshness::{EDGES, PROBABILITIES};
 use super::{Metric, ObservedEvent, RunContext};
 use crate::figures::{Arrivals as Figures, MaybeMeasured};
 use crate::judge::Verdict;
-use crate::tally::{BlockCounts, shares};
+use crate::tally::{BlockCounts, whole_share};
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -189,7 +189,7 @@ impl Metric for Arrivals {
             for pair in &pairs {
                 fresh.add(pair.block, pair.ns <= nanoseconds(age.0));
             }
-            shares(&[fresh], run.seed, "t* = 0").whole
+            whole_share(&[fresh], run.seed, "t* = 0")
         };
         let share =
             |edge: u64| sorted_ns.partition_point(|t| *t <= edge) as f64 / sorted_ns.len() as f64;

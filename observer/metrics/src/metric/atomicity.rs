@@ -15,7 +15,7 @@
 
 use super::{Metric, ObservedEvent, RunContext};
 use crate::figures::Atomicity as Figures;
-use crate::tally::{BlockCounts, shares};
+use crate::tally::{BlockCounts, whole_share};
 use bytes::Bytes;
 use std::time::Duration;
 use tidemark_checker::{Budget, OnlineScorer, Score, Scores, SmallestK, UnknownReason};
@@ -183,7 +183,7 @@ impl Metric for Atomicity {
             keys: keys.k.count(),
             linearizable: keys.linearizable,
             two_atomic: keys.two_atomic,
-            positive: shares(&[values.positive], run.seed, "atomicity").whole,
+            positive: whole_share(&[values.positive], run.seed, "atomicity"),
             gamma_ms: values.gamma.spread(MS),
             delta_ms: keys.delta.spread(MS),
             k: keys.k.spread(ONE),

@@ -8,7 +8,7 @@ use super::{Definition, EventClass, Metric, ObservedEvent, PerPhase, ReportSecti
 use crate::chains::{CausalityResult, DependencyTracker};
 use crate::figure::{FigureDefinition, Unit};
 use crate::figures::{EXAMPLES, Value};
-use crate::tally::{BlockCounts, shares};
+use crate::tally::{BlockCounts, whole_share};
 use tidemark_core::event::DetailLevel;
 use tidemark_core::id::OperationId;
 
@@ -62,7 +62,7 @@ impl Metric for EffectBeforeCause {
 
     fn report(&self, run: &RunContext<'_>) -> Vec<Value> {
         vec![Value::Share {
-            rate: shares(&self.reads.all(run), run.seed, EFFECT_BEFORE_CAUSE).whole,
+            rate: whole_share(&self.reads.all(run), run.seed, EFFECT_BEFORE_CAUSE),
             examples: self.examples.iter().map(OperationId::to_string).collect(),
         }]
     }

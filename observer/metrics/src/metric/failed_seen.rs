@@ -11,7 +11,7 @@ use crate::figure::{FigureDefinition, Unit};
 use crate::figures::{EXAMPLES, Value};
 use crate::judge::WriteStatus;
 use crate::phases::PhaseAndBlock;
-use crate::tally::{BlockCounts, shares};
+use crate::tally::{BlockCounts, whole_share};
 use std::collections::BTreeSet;
 use tidemark_core::event::{DetailLevel, Event, Operation, OperationKind, Outcome};
 use tidemark_core::id::OperationId;
@@ -62,7 +62,7 @@ impl Metric for FailedWritesRead {
 
     fn report(&self, run: &RunContext<'_>) -> Vec<Value> {
         vec![Value::Share {
-            rate: shares(&self.reads.all(run), run.seed, "failed_seen").whole,
+            rate: whole_share(&self.reads.all(run), run.seed, "failed_seen"),
             examples: self.examples.clone(),
         }]
     }

@@ -7,7 +7,7 @@
 use super::{Definition, EventClass, Metric, ObservedEvent, PerPhase, ReportSection, RunContext};
 use crate::figure::{FigureDefinition, Unit};
 use crate::figures::{EXAMPLES, Value};
-use crate::tally::{BlockCounts, shares};
+use crate::tally::{BlockCounts, whole_share};
 use tidemark_core::event::DetailLevel;
 
 pub(super) const DEFINITION: Definition = Definition {
@@ -58,7 +58,7 @@ impl Metric for FalseConcurrency {
 
     fn report(&self, run: &RunContext<'_>) -> Vec<Value> {
         vec![Value::Share {
-            rate: shares(&self.reads.all(run), run.seed, "false concurrency").whole,
+            rate: whole_share(&self.reads.all(run), run.seed, "false concurrency"),
             examples: self.examples.clone(),
         }]
     }

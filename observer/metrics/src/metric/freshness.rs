@@ -10,7 +10,7 @@
 use super::{Metric, ObservedEvent, RunContext};
 use crate::figures::{MaybeMeasured, ZERO_AGE_MS};
 use crate::judge::Verdict;
-use crate::tally::{BlockCounts, RatesByPhase, shares};
+use crate::tally::{BlockCounts, shares_of_parts, whole_share};
 use std::collections::BTreeMap;
 use tidemark_core::span::Span;
 use tidemark_core::time::nanoseconds;
@@ -76,17 +76,17 @@ impl Metric for Freshness {
         let bins = age_bins(&reads, &steps, run.seed);
         let at_zero = match bins.first() {
             Some(first) if first.until_ms <= ZERO_AGE_MS => first.fresh,
-            _ => shares(&[], run.seed, "fresh").whole,
+            _ => whole_share(&[], run.seed, "fresh"),
         };
         let fresh_near = |age: Span| {
             let [from, until] = NEAR.map(|factor| (nanoseconds(age.0) as f64 * factor) as u64);
             let [first, end] =
                 [from, until + 1].map(|edge| reads.partition_point(|read| read.age_ns < edge));
-            shares(&[tally(&reads[first..end])], run.seed, "fresh").whole
+            whole_share(&[tally(&reads[first..end])], run.seed, "fresh")
         };
         let after = |age: Span| {
             let first = reads.partition_point(|read| read.age_ns < nanoseconds(age.0));
-            shares(&[tally(&reads[first..])], run.seed, "fresh").whole
+            whole_share(&[tally(&reads[first..])], run.seed, "fresh")
         };
         let ages = self.ages.iter();
         Curve {
@@ -130,10 +130,7 @@ fn age_bins(reads: &[Read], steps: &[IsotonicStep], seed: u64) -> Vec<AgeBin> {
         .chunk_by(|read, next| bin(read.age_ns) == bin(next.age_ns))
         .collect();
     let tallies: Vec<BlockCounts> = groups.iter().map(|group| tally(group)).collect();
-    let RatesByPhase {
-        parts: shares_of_fresh,
-        ..
-    } = shares(&tallies, seed, "fresh");
+    let shares_of_fresh = shares_of_parts(&tallies, seed, "fresh");
 
     let mut bins = Vec::new();
     for (reads, fresh) in groups.into_iter().zip(shares_of_fresh) {

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::figure::{FigureDefinition, Unit};
 use crate::figures::{EXAMPLES, Value};
-use crate::tally::{BlockCounts, shares};
+use crate::tally::{BlockCounts, whole_share};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -130,7 +130,7 @@ impl LostIncrements {
             }
         }
         Value::Share {
-            rate: shares(&[tally], run.seed, name).whole,
+            rate: whole_share(&[tally], run.seed, name),
             examples,
         }
     }

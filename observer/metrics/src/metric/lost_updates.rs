@@ -7,7 +7,7 @@
 
 use super::RunContext;
 use super::lifecycle::{Lifecycle, example_names};
-use crate::tally::shares;
+use crate::tally::whole_share;
 use tidemark_stats::rate::Rate;
 
 /// Returns the share of updates that were lost (`None` if there were no updates), and the names of the first few lost ones.
@@ -23,6 +23,6 @@ pub(crate) fn lost_updates(
             lost.push(id);
         }
     }
-    let rate = shares(&[updates], run.seed, "lost updates").whole;
+    let rate = whole_share(&[updates], run.seed, "lost updates");
     ((rate.of > 0).then_some(rate), example_names(lost))
 }

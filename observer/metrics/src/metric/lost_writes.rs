@@ -10,7 +10,7 @@
 use super::{Metric, ObservedEvent, RunContext};
 use crate::figures::{LostWrites as Figures, MaybeMeasured};
 use crate::replica_contents::includes;
-use crate::tally::{BlockCounts, shares};
+use crate::tally::{BlockCounts, whole_share};
 use tidemark_core::event::{Event, OperationKind, Outcome, SET_PREFIX};
 
 #[derive(Default)]
@@ -81,9 +81,9 @@ impl Metric for LostWrites {
             }
         }
         MaybeMeasured::Known(Figures {
-            lost: shares(&[all_lost], run.seed, "lost writes").whole,
-            with_storage: shares(&[with_storage], run.seed, "lost with storage").whole,
-            overwritten: shares(&[overwritten], run.seed, "overwritten").whole,
+            lost: whole_share(&[all_lost], run.seed, "lost writes"),
+            with_storage: whole_share(&[with_storage], run.seed, "lost with storage"),
+            overwritten: whole_share(&[overwritten], run.seed, "overwritten"),
             examples,
             overwritten_examples,
         })

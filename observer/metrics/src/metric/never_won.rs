@@ -8,7 +8,7 @@ use super::{
 };
 use crate::figure::{FigureDefinition, Unit};
 use crate::figures::Value;
-use crate::tally::{BlockCounts, shares};
+use crate::tally::{BlockCounts, whole_share};
 use std::collections::BTreeMap;
 use tidemark_core::event::{DetailLevel, Event, Operation, OperationKind, Outcome};
 use tidemark_core::id::{NodeId, OperationId};
@@ -84,7 +84,7 @@ impl Metric for NeverWinningWrites {
         for block in self.unheld.values() {
             never.mark(*block);
         }
-        vec![shares(&[never], run.seed, "never won").whole.into()]
+        vec![whole_share(&[never], run.seed, "never won").into()]
     }
 
     fn left_out(&self) -> u64 {

@@ -11,7 +11,7 @@
 use super::{Definition, EventClass, Metric, ObservedEvent, PerPhase, ReportSection, RunContext};
 use crate::figure::{FigureDefinition, Unit};
 use crate::figures::Value;
-use crate::tally::{BlockCounts, shares};
+use crate::tally::{BlockCounts, whole_share};
 use tidemark_core::event::DetailLevel;
 
 pub(super) const DEFINITION: Definition = Definition {
@@ -42,6 +42,6 @@ impl Metric for Phi {
     }
 
     fn report(&self, run: &RunContext<'_>) -> Vec<Value> {
-        vec![shares(&self.instants.all(run), run.seed, "φ").whole.into()]
+        vec![whole_share(&self.instants.all(run), run.seed, "φ").into()]
     }
 }

@@ -3,7 +3,7 @@
 use super::{BoxedMetric, Metric, ObservedEvent, PerPhase, RunContext};
 use crate::figures::{EXAMPLES, Value};
 use crate::judge::{Judgement, Verdict};
-use crate::tally::{BlockCounts, shares};
+use crate::tally::{BlockCounts, whole_share};
 use tidemark_core::event::Operation;
 use tidemark_core::id::OperationId;
 
@@ -44,7 +44,7 @@ impl Metric for ReadShare {
 
     fn report(&self, run: &RunContext<'_>) -> Vec<Value> {
         vec![Value::Share {
-            rate: shares(&self.reads.all(run), run.seed, self.name).whole,
+            rate: whole_share(&self.reads.all(run), run.seed, self.name),
             examples: self.examples.iter().map(OperationId::to_string).collect(),
         }]
     }

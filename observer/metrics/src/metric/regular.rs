@@ -10,7 +10,7 @@ use super::{Definition, EventClass, Metric, ObservedEvent, PerPhase, ReportSecti
 use crate::figure::{FigureDefinition, Unit};
 use crate::figures::Value;
 use crate::judge::Verdict;
-use crate::tally::{BlockCounts, shares};
+use crate::tally::{BlockCounts, whole_share};
 use std::time::Duration;
 use tidemark_core::event::DetailLevel;
 
@@ -90,7 +90,7 @@ impl Metric for Regularity {
     fn report(&self, run: &RunContext<'_>) -> Vec<Value> {
         let tallies = self.k.iter().chain(&self.delta);
         let value = |reads: &PerPhase<BlockCounts>| {
-            shares(&reads.all(run), run.seed, "regular").whole.into()
+            whole_share(&reads.all(run), run.seed, "regular").into()
         };
         tallies.map(value).collect()
     }

@@ -11,7 +11,7 @@ use crate::figure::{REMOTE_NEVER_VISIBLE, REMOTE_VISIBLE};
 use crate::figures::{MaybeMeasured, NamedValue, Value};
 use crate::judge::{ConflictModel, StalenessJudge};
 use crate::site::Sites;
-use crate::tally::{BlockCounts, shares};
+use crate::tally::{BlockCounts, whole_share};
 use smallvec::SmallVec;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, Operation, OperationKind, Outcome, StoreEvent};
@@ -164,7 +164,7 @@ impl Metric for RemoteVisibility {
         for awaited in self.awaited.values().flatten() {
             pairs.mark(awaited.block);
         }
-        let never = shares(&[pairs], run.seed, NEVER_VISIBLE).whole;
+        let never = whole_share(&[pairs], run.seed, NEVER_VISIBLE);
         // A final inventory does not say when a write arrived.
         let lacks = run.lacks(DetailLevel::Arrivals).or_else(|| {
             let reason = "the store does not report when writes reach its replicas";

@@ -23,7 +23,7 @@ use super::{Metric, ObservedEvent, PerPhase, RunContext};
 use crate::figures::{GuaranteeFigures, SessionShare};
 use crate::judge::{GuaranteeResult, SessionGuarantees};
 use crate::phases::PhaseAndBlock;
-use crate::tally::{BlockCounts, shares};
+use crate::tally::{BlockCounts, whole_share};
 use std::collections::BTreeMap;
 use tidemark_core::event::Operation;
 use tidemark_core::id::{NodeId, OperationId};
@@ -104,7 +104,7 @@ impl GuaranteeTally {
         };
         GuaranteeFigures {
             name: name.to_owned(),
-            broken: shares(&self.reads.all(run), run.seed, name).whole,
+            broken: whole_share(&self.reads.all(run), run.seed, name),
             t_ms: self.t.spread(MS),
             k: self.k.spread(ONE),
             sessions: self.sessions.len() as u64,

@@ -12,7 +12,7 @@ use crate::figure::{FigureDefinition, Unit};
 use crate::figures::{EXAMPLES, Value};
 use crate::judge::{Verdict, WriteStatus};
 use crate::phases::PhaseAndBlock;
-use crate::tally::{BlockCounts, shares};
+use crate::tally::{BlockCounts, whole_share};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -140,7 +140,7 @@ impl ThinAirReads {
             tallies[reader.place.phase].mark(reader.place.block);
         }
         Value::Share {
-            rate: shares(&tallies, run.seed, name).whole,
+            rate: whole_share(&tallies, run.seed, name),
             examples,
         }
     }
