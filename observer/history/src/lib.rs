@@ -57,6 +57,7 @@ pub mod clocks;
 pub mod fingerprint;
 pub mod manifest;
 mod order;
+mod placements;
 mod read;
 mod row;
 #[cfg(feature = "service")]
@@ -68,7 +69,8 @@ mod write;
 pub use cell::{Key, VariantName};
 pub use clocks::{CLOCKS, ClockFigures, Correction};
 pub use order::EventReader;
-pub use order::{RANKS, rank};
+pub use order::{EVENTS_RANK, RANKS, rank};
+pub use placements::PlacedKeys;
 pub use read::{InvocationReader, OperationReader};
 pub use row::HistoryError;
 pub use tail::HistoryTail;

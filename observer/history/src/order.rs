@@ -1,5 +1,6 @@
 //! Reads the events of a run's files in order of time.
 
+use super::placements::PlacedKeys;
 use super::row::{HistoryError, RowReader};
 use super::{COLUMNS, FILES, read};
 use std::io::Read;
@@ -17,6 +18,9 @@ pub struct EventReader<'a> {
     /// The events that have been read but may still be preceded by others. They are sorted except for those added since the last sort, so
     /// sorting again is cheap.
     waiting: Vec<BufferedEvent>,
+    placed_keys: PlacedKeys,
+    /// The repeated placements that wait for the next row of their table, from which they take their time.
+    undated: Vec<BufferedEvent>,
     /// The sorted events that can be returned.
     ready: vec::IntoIter<BufferedEvent>,
     /// How far every file must be read before more events are ready.
@@ -42,6 +46,8 @@ impl<'a> EventReader<'a> {
         Ok(Self {
             tables: tables.collect::<Result<_, _>>()?,
             waiting: Vec::new(),
+            placed_keys: PlacedKeys::default(),
+            undated: Vec::new(),
             ready: Vec::new().into_iter(),
             read_until: WINDOW + STEP,
             latest_returned: Duration::ZERO,
@@ -72,7 +78,10 @@ impl<'a> EventReader<'a> {
         let table = &mut self.tables[furthest_behind];
         let Some(mut row) = table.rows.next()? else {
             self.truncated += u64::from(table.rows.is_truncated());
-            self.tables.remove(furthest_behind);
+            let ended = self.tables.remove(furthest_behind);
+            if ended.index == EVENTS {
+                self.date_placements(ended.reached);
+            }
             return Ok(());
         };
         let line = row.line();
@@ -91,15 +100,33 @@ impl<'a> EventReader<'a> {
         if table.index != FAULTS {
             table.reached = table.reached.max(at);
         }
-        self.waiting.push(BufferedEvent {
+        let has_begun = table.reached > Duration::ZERO;
+        let dates_placements = table.index == EVENTS && !matches!(event, Event::Placed { .. });
+        let buffered = BufferedEvent {
             order: SortKey {
                 at,
                 rank: rank(&event),
                 line,
             },
             event,
-        });
+        };
+        if self.placed_keys.is_repeated(&buffered.event) && has_begun {
+            self.undated.push(buffered);
+            return Ok(());
+        }
+        if dates_placements {
+            self.date_placements(at);
+        }
+        self.waiting.push(buffered);
         Ok(())
+    }
+
+    /// Sorts the repeated placements that have no time yet as if they had happened at `at`.
+    fn date_placements(&mut self, at: Duration) {
+        for mut placement in self.undated.drain(..) {
+            placement.order.at = at;
+            self.waiting.push(placement);
+        }
     }
 
     /// Moves the events that are more than [`WINDOW`] older than `reached` to `ready`. `None` means that all files have ended, and moves
@@ -138,7 +165,7 @@ impl Iterator for EventReader<'_> {
         }
         let BufferedEvent { order, event } = self.ready.next()?;
 
-        // A placement always has time 0, wherever it stands in the file, so it is never counted as late.
+        // A placement has no time of its own, so it is never counted as late.
         let is_timeless = matches!(event, Event::Placed { .. });
         self.late += u64::from(order.at < self.latest_returned && !is_timeless);
         self.latest_returned = self.latest_returned.max(order.at);
@@ -185,7 +212,7 @@ pub fn rank(event: &Event) -> u8 {
         | Event::Refused { .. }
         | Event::Machine { .. }
         | Event::Milestone { .. }
-        | Event::Gap(_) => 2,
+        | Event::Gap(_) => EVENTS_RANK,
         Event::Fate(_) => 3,
         Event::Upkeep(_) => 4,
     }
@@ -193,6 +220,10 @@ pub fn rank(event: &Event) -> u8 {
 
 /// How many [`rank`]s there are.
 pub const RANKS: usize = 5;
+/// The [`rank`] of the events in `events.csv`.
+pub const EVENTS_RANK: u8 = 2;
+/// The index of `events.csv` in [`FILES`].
+const EVENTS: usize = 1;
 /// The index of `faults.csv` in [`FILES`].
 const FAULTS: usize = 3;
 /// How long an event waits for earlier ones.
