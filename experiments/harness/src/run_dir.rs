@@ -36,6 +36,9 @@ pub struct RunManifest {
     /// The oracles and goals that apply to the run.
     #[serde(default)]
     pub oracles: Vec<Oracle>,
+    /// If the run is lean: the figures that it must compute, besides those of `oracles`. `None` if it computes all figures.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub asked_figures: Option<Vec<String>>,
     /// The run's origin, as the report shows it.
     #[serde(flatten)]
     pub manifest: Manifest,

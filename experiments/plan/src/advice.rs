@@ -1,6 +1,7 @@
 //! What `plan check` and reports say about settings that matter in a large run.
 
-use crate::{Plan, workload};
+use crate::backends::SIM;
+use crate::{Plan, Sweep, cost, workload};
 use tidemark_core::span::Span;
 use tidemark_stats::words::count;
 use tidemark_store::system::OWN;
@@ -25,6 +26,19 @@ pub fn bulk_load(plan: &Plan) -> Option<String> {
         .then(|| format!("Clients write the {} initial keys one by one; the simulator is faster with sim.bulk_load = true.", count(keys)))
 }
 
+/// Suggests `figures = "reported"` for a simulated sweep that takes long.
+#[must_use]
+pub fn reported_figures(sweep: &Sweep) -> Option<&'static str> {
+    let plans: Vec<_> = sweep.cells.iter().map(|cell| &cell.plan).collect();
+    let would_help = sweep.varies()
+        && sweep.cells.iter().all(|cell| cell.backend == SIM.0)
+        && plans.iter().all(|plan| plan.figures.is_all())
+        && cost::duration(&plans, SIM.0, sweep.seeds.len(), 1) >= LONG_SWEEP_S;
+    would_help.then_some(
+        "The sweep is faster with figures = \"reported\", which leaves out the figures that its report, goals and plots do not need.",
+    )
+}
+
 /// Warns if the failure detector's `dead_after` is too short for gossip to reach every node, so that healthy nodes would be suspected.
 fn false_suspicion_warning(plan: &Plan) -> Option<String> {
     if plan.system.kind != OWN {
@@ -46,3 +60,6 @@ fn false_suspicion_warning(plan: &Plan) -> Option<String> {
         )
     })
 }
+
+/// A sweep counts as long if its runs are estimated to take this many seconds of CPU time together.
+const LONG_SWEEP_S: f64 = 8.0;

@@ -2,7 +2,6 @@
 
 use super::Plan;
 use super::backends::is_real;
-use super::members::steps;
 use crate::client::ContextPolicy;
 use crate::errors::at;
 use crate::workload::PlannedOperation;
@@ -148,10 +147,7 @@ pub fn duration(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> f6
 /// Estimates how many seconds it takes to simulate one run and compute its figures.
 fn simulation_seconds(plan: &Plan, keeps_history: bool) -> f64 {
     let mut seconds_per_event = SECONDS_PER_EVENT;
-    // With membership changes, the metrics read the history back from files after the run.
-    if !steps(plan).is_empty() {
-        seconds_per_event += SECONDS_TO_READ_BACK_EVENT;
-    } else if keeps_history && plan.events == DetailLevel::All {
+    if keeps_history && plan.events == DetailLevel::All {
         seconds_per_event += SECONDS_TO_WRITE_EVENT;
     }
     if plan.check_promises {
@@ -345,8 +341,6 @@ const EVENTS_PER_ROUND: f64 = 4.0;
 const SECONDS_PER_EVENT: f64 = 1.6e-6;
 /// Additional seconds per event if the history is written to files.
 const SECONDS_TO_WRITE_EVENT: f64 = 0.7e-6;
-/// Additional seconds per event if the history is written to files and read back.
-const SECONDS_TO_READ_BACK_EVENT: f64 = 4e-6;
 /// Additional seconds per event if promises are checked.
 const SECONDS_TO_CHECK_EVENT: f64 = 10e-6;
 /// Seconds that each initial key adds to a simulation.

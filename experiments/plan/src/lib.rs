@@ -18,6 +18,7 @@ pub mod describe;
 mod draft;
 mod durability;
 mod errors;
+mod figure_scope;
 mod foreign;
 mod foreign_faults;
 mod form;
@@ -60,6 +61,7 @@ pub use builtin::builtin;
 pub use builtin::is_built_in;
 pub use builtin::mended;
 pub use draft::{UnresolvedPlan, load};
+pub use figure_scope::FigureScope;
 pub use layers::with_settings;
 pub use short_forms::{Goal, MetricName, SweepAxis};
 pub use short_forms::{change, value};
@@ -119,6 +121,9 @@ pub struct Plan {
     /// How much detail of the run is recorded.
     #[serde(default)]
     pub events: DetailLevel,
+    /// Which figures a simulated run computes. With "reported", it runs faster, and the figures that the plan does not ask for have no value.
+    #[serde(default, skip_serializing_if = "FigureScope::is_all")]
+    pub figures: FigureScope,
     /// Whether to check the run against the promises of its strategies, as `tidemark fuzz` does.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub check_promises: bool,

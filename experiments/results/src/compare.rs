@@ -9,6 +9,7 @@ mod verdict;
 
 pub use limit::{LimitResult, RegressionLimit};
 
+use crate::record::lean::ensure_computed;
 use crate::record::{RunFolder, SweepFolder, SweepManifest};
 use anyhow::{Context as _, bail, ensure};
 use labels::labels;
@@ -55,6 +56,8 @@ struct StoredResult {
     backend: String,
     /// The commit of the program that produced the result.
     commit: String,
+    /// The command that repeats the result.
+    replay: String,
     /// The plan's keys with their values, without the seeds.
     plan: BTreeMap<String, String>,
     /// The names of the figures that the result is about: those that its plan reports or has oracles for.
@@ -90,6 +93,13 @@ impl JudgedComparison {
         for folder in folders {
             let is_new = canonical_folders.insert(folder.canonicalize()?);
             ensure!(is_new, "{} is given twice", folder.display());
+        }
+        let reported = report.iter().map(|figure| figure.name().to_owned());
+        let limited = limits.iter().map(|limit| limit.figure().clone());
+        let named: Vec<_> = reported.chain(limited).collect();
+        for stored in &results {
+            let runs = stored.cells.iter().flat_map(|(_, runs)| runs.values());
+            ensure_computed(&named, runs, &stored.folder, &stored.replay)?;
         }
         let plans = differing_keys(&results);
         let labels = labels(&results, &plans);
@@ -143,6 +153,7 @@ impl StoredResult {
                 backend: record.sweep.backend,
                 plan: keys(&record.manifest.plan_toml)?,
                 commit: record.manifest.commit,
+                replay: record.manifest.replay,
                 folder,
             });
         }
@@ -164,6 +175,7 @@ impl StoredResult {
             backend: record.backend,
             plan: keys(&record.manifest.plan_toml)?,
             commit: record.manifest.commit,
+            replay: record.manifest.replay,
             folder,
         })
     }
@@ -383,6 +395,7 @@ mod tests {
             name: "mine".to_owned(),
             backend: "sim".to_owned(),
             commit: "abc".to_owned(),
+            replay: String::new(),
             plan: keys(plan).unwrap(),
             about: Vec::new(),
             verdicts: vec![Verdict::default()],

@@ -5,6 +5,7 @@ mod cluster;
 mod completeness;
 mod deaths;
 mod history_writer;
+pub mod lean;
 mod notes;
 mod plots;
 mod preface;
@@ -88,6 +89,7 @@ impl RunFolder {
             plan: plan.clone(),
             history: HistoryRetention::Kept,
             oracles,
+            asked_figures: None,
             manifest,
         };
         Ok((Self::begin(path, &record)?, record))

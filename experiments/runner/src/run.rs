@@ -19,6 +19,7 @@ use tidemark_metrics::oracle::Oracle;
 use tidemark_results::record::simulated::{NeededResults, OnlineResults};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::terminal::escaped;
+use tidemark_sweep::SweepFacts;
 
 use anyhow::{Context as _, anyhow, bail};
 use indicatif::MultiProgress;
@@ -41,7 +42,7 @@ use tidemark_report::summary::Verbosity;
 use tidemark_results::exit;
 use tidemark_results::fit::warn_of_doubts;
 use tidemark_results::prediction::quorums;
-use tidemark_results::record::{RunFolder, SweepManifest, point_latest};
+use tidemark_results::record::{RunFolder, SweepManifest, lean, point_latest};
 use tidemark_support::shard::Shard;
 use tidemark_sweep::overlay::PREDICT;
 use tidemark_sweep::words::expected;
@@ -212,6 +213,7 @@ fn run_single(
         oracles,
         cell,
         plots,
+        facts,
     } = single_run;
     say_unhonoured([&plan]);
     let carrier = [backend.name.to_owned()];
@@ -241,7 +243,11 @@ fn run_single(
     }
     let backend = (backend.build)(&Options::new());
     let (folder, record) = create()?;
-    let record = RunManifest { history, ..record };
+    let record = RunManifest {
+        history,
+        asked_figures: lean::asked_figures(&facts, &plan, backend_name),
+        ..record
+    };
     // Promises are checked against the files.
     let needs = if plan.check_promises {
         NeededResults::History
@@ -323,12 +329,15 @@ struct SingleRun {
     plots: String,
     /// The cell's name in paths; `None` if the plan varies nothing.
     cell: Option<String>,
+    /// What the whole plan asks about.
+    facts: SweepFacts,
 }
 
 impl SingleRun {
     /// The only run of a plan that varies nothing.
     fn whole(plots: String, sweep: Sweep) -> Self {
         Self {
+            facts: sweep.facts(),
             name: sweep.name,
             plan: sweep.plan,
             oracles: sweep.oracles,
@@ -340,12 +349,14 @@ impl SingleRun {
     /// The run of the cell `slug` with `seed`.
     fn of(sweep: &Sweep, slug: &str, seed: u64) -> anyhow::Result<Self> {
         let cell = sweep.cell(slug)?;
+        let facts = sweep.facts();
         Ok(Self {
             name: format!("{}-{}", sweep.name, cell.slug),
             plan: cell.seeded(seed),
-            oracles: sweep.facts().oracles_of(&cell.label),
+            oracles: facts.oracles_of(&cell.label),
             cell: Some(cell.slug.clone()),
             plots: String::new(),
+            facts,
         })
     }
 }

@@ -124,6 +124,10 @@ fn check(arguments: &PlanArguments) -> anyhow::Result<()> {
         text += &escaped(&note);
         text.push('\n');
     }
+    if let Some(suggestion) = advice::reported_figures(&sweep) {
+        text += suggestion;
+        text.push('\n');
+    }
 
     text += &cost(&sweep);
     // Also give the cost in the simulator, but ignore an error: not every plan can be simulated.

@@ -54,7 +54,7 @@ released_struct! {
         sim: SimOptions as converted,
     }
     drops { phase: Vec::new(), time_step: None, }
-    refuses { selection: None, }
+    refuses { selection: None, figures: tidemark_plan::FigureScope::All, }
 }
 
 released_traits!(Plan: Deserialize, JsonSchema);

@@ -28,6 +28,7 @@ released_struct! {
         oracles: Vec<Oracle>,
         manifest: Manifest,
     }
+    drops { asked_figures: None, }
 }
 
 released_traits!(RunRecord: Serialize, Deserialize);

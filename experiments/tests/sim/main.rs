@@ -13,6 +13,7 @@ mod failures;
 mod fuzz;
 mod goals;
 mod healing;
+mod lean;
 mod levels;
 mod logs;
 mod machines;

@@ -4,7 +4,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Output;
+use std::process::{Command, Output};
 use tempfile::TempDir;
 use tidemark_history::FILES;
 
@@ -13,7 +13,14 @@ use tidemark_history::FILES;
 fn a_run_writes_what_its_history_gives() {
     // Messages to clients are lost, so that operations take long and have unknown outcomes.
     let lossy = r#"fault=[{ at = "1s", for = "2s", loss = 0.2 }]"#;
-    for sets in [&[][..], &[lossy, "client.retries=2", "workload.keys=300"]] {
+    // The leave has to wait for the join, which is too slow to end. So the leave is reported only when the run ends.
+    let unfinished = r#"fault=[{ at = "2s", join = "n6" }, { at = "2500ms", leave = "n1" }]"#;
+    for sets in [
+        &[][..],
+        &[lossy, "client.retries=2", "workload.keys=300"],
+        &[JOIN, "cluster.spares=1"],
+        &[unfinished, "cluster.spares=1", "handover.rate=1"],
+    ] {
         let run = Run::of(sets, &[]);
         let names = [
             "history.edn",
@@ -32,8 +39,7 @@ fn a_run_writes_what_its_history_gives() {
 
 #[test]
 fn without_a_history_the_figures_and_the_report_are_the_same() {
-    let joins = r#"fault=[{ at = "2s", join = "n6" }]"#;
-    for sets in [&[][..], &[joins, "cluster.spares=1"]] {
+    for sets in [&[][..], &[JOIN, "cluster.spares=1"]] {
         let (with, without) = (Run::of(sets, &[]), Run::of(sets, &["--no-history"]));
         for name in ["metrics.json", "summary.csv", "stale.csv", "replay.json"] {
             assert!(
@@ -53,6 +59,22 @@ fn without_a_history_the_figures_and_the_report_are_the_same() {
             );
         }
     }
+}
+
+/// If this fails, a run with a membership change writes its whole history and reads it back, although it was asked to keep none.
+#[test]
+fn a_join_needs_no_history() {
+    let folder = tempfile::tempdir().unwrap();
+    // The limit is in blocks of 512 bytes. The report fits, but the table of messages would not.
+    let run = Command::new("sh")
+        .args(["-c", r#"ulimit -c 0 && ulimit -f 2000 && exec "$@""#, "sh"])
+        .arg(tidemark_testing::program())
+        .args(["run", "quickstart", "--backend=sim", "--no-history"])
+        .args(["--set=duration=6s", "--set=cluster.spares=1", "--set", JOIN])
+        .current_dir(folder.path())
+        .output()
+        .unwrap();
+    assert!(run.status.success(), "{run:?}");
 }
 
 #[test]
@@ -126,3 +148,5 @@ fn tidemark(command: &str, folder: &Path) -> Output {
     let mut tidemark = tidemark_testing::tidemark();
     tidemark.arg(command).arg(folder).output().unwrap()
 }
+
+const JOIN: &str = r#"fault=[{ at = "2s", join = "n6" }]"#;

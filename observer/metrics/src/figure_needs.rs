@@ -166,7 +166,7 @@ impl FigureDefinition<'_> {
 }
 
 /// True if `name` begins with one of the prefixes in `stems`, which is a list separated by spaces.
-fn starts_with_any(name: &str, stems: &str) -> bool {
+pub(crate) fn starts_with_any(name: &str, stems: &str) -> bool {
     stems.split(' ').any(|stem| name.starts_with(stem))
 }
 

@@ -30,6 +30,7 @@ pub use value::{EXAMPLES, NamedValue, Value};
 pub use writes::{Divergence, LossEpisode, WriteLifecycle};
 
 use crate::oracle::OracleResult;
+use crate::selection::FigureSelection;
 use serde::{Deserialize, Serialize};
 use std::num::NonZero;
 use tidemark_core::event::{DetailLevel, FaultSpan, FaultType, Milestone, OperationKind, Outcome};
@@ -45,6 +46,9 @@ pub struct Figures {
     /// The kind of store that was tested. `None` in the figures of earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store: Option<StoreTraits>,
+    /// For a lean run, the figures that it computed. `None` if the run computed all figures.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub selection: Option<FigureSelection>,
     /// The faults, in order of their start.
     pub faults: Vec<FaultFigures>,
     /// The whole measured time, as one phase named [`WHOLE`].

@@ -91,6 +91,8 @@ pub struct StalenessJudge {
     keys: Vec<KeyHistory>,
     key_numbers: FastMap<Bytes, u32>,
     answers: RecentAnswers,
+    /// True if the session guarantees are not checked.
+    ignores_sessions: bool,
 
     /// The session guarantees that the last event kept or broke, if it was a read.
     guarantees: SessionGuarantees,
@@ -144,6 +146,7 @@ impl StalenessJudge {
             keys: Vec::new(),
             key_numbers: FastMap::default(),
             answers: RecentAnswers::new(operations),
+            ignores_sessions: false,
             guarantees: SessionGuarantees::default(),
             missed: Vec::new(),
             lacked: Vec::new(),
@@ -156,6 +159,16 @@ impl StalenessJudge {
             has_unanswered_delete: false,
             last_unrecorded: FastMap::default(),
         }
+    }
+
+    /// Makes the judge check no session guarantees. Call this before the first event.
+    pub(crate) fn ignore_sessions(&mut self) {
+        self.ignores_sessions = true;
+    }
+
+    /// True if some delete without a context got no answer. What it removed is then only known from the events of the replicas.
+    pub(crate) fn has_unanswered_delete(&self) -> bool {
+        self.has_unanswered_delete
     }
 
     /// Processes the next event of the run. Returns a verdict if the event is a successful read by the measured workload.
@@ -306,6 +319,7 @@ impl StalenessJudge {
         }
         let number = u32::try_from(self.keys.len()).expect("fewer than 2^32 keys");
         let mut writes = KeyWrites::new(self.view);
+        writes.ignores_sessions = self.ignores_sessions;
         if self.has_gap {
             writes.allow_for_unrecorded_delete();
         }

@@ -23,6 +23,7 @@ mod phases;
 mod replica_contents;
 pub mod ring;
 pub mod rows;
+pub mod selection;
 mod site;
 pub mod tally;
 pub mod timeline;

@@ -13,9 +13,9 @@ mod windows;
 pub use crate::metric::sides::Side;
 pub use crate::phases::Window;
 pub use facts::RunFacts;
-pub use live::OnlineObserver;
-pub use live::ReturnCallback;
+pub use live::{EventCallback, OnlineObserver};
 
+use crate::cause::Attribution;
 use crate::coverage::run::RunCoverage;
 use crate::figures::Figures;
 use crate::judge::{Lookahead, StalenessJudge};
@@ -48,12 +48,14 @@ use crate::metric::staleness::Staleness;
 use crate::metric::{Metric, ObservedEvent, PlainMetrics, freshness};
 use crate::phases::Phases;
 use crate::replica_contents::ReplicaContents;
+use crate::selection::OptionalMetric;
 use crate::site::Sites;
 use parts::excluded;
 use stale_reads::StaleReads;
 use std::io::Read;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, Operation};
+use tidemark_core::id::OperationId;
 use tidemark_history::{ClockFigures, EventReader, FILES, HistoryError, clocks};
 use tidemark_stats::lookup::memory;
 use windows::WindowObservers;
@@ -111,6 +113,8 @@ pub fn observe_files<R: Read>(
 /// flight will be acknowledged. [`OnlineObserver`] waits for the outcome instead.
 pub struct RunObserver {
     facts: RunFacts,
+    /// Events that are more detailed than this are ignored. Only a lean run ignores any.
+    max_detail: DetailLevel,
     /// How long metrics remember what later events may refer to.
     memory: Duration,
     phases: Phases,
@@ -120,12 +124,12 @@ pub struct RunObserver {
     over_time: OverTime,
     windows: WindowObservers,
     waiting_hints: u64,
-    atomicity: Atomicity,
+    atomicity: Option<Atomicity>,
     availability: Availability,
     staleness: Staleness,
     siblings: Siblings,
-    freshness: freshness::Freshness,
-    arrivals: Arrivals,
+    freshness: Option<freshness::Freshness>,
+    arrivals: Option<Arrivals>,
     latency: Latency,
     legs: OneWayDelays,
     exposure: FaultExposure,
@@ -144,9 +148,9 @@ pub struct RunObserver {
     lifecycle: Lifecycle,
     gaps: Gaps,
     clocks: Vec<ClockFigures>,
-    causes: Causes,
-    failures: Failures,
-    sessions: Sessions,
+    causes: Option<Causes>,
+    failures: Option<Failures>,
+    sessions: Option<Sessions>,
     stale_reads: StaleReads,
     holdings: ReplicaContents,
     messages: InFlightMessages,
@@ -169,30 +173,41 @@ impl RunObserver {
         let clocks = clocks::figures(&facts.corrections);
         let time_scale = facts.time_scale;
         let ages = oracles::ages(&facts.oracles);
+        let selection = facts.selection.as_ref();
+        let runs = |metric| facts.runs(&metric);
+        let mut judge = StalenessJudge::new(facts.view);
+        if !runs(OptionalMetric::Sessions) {
+            judge.ignore_sessions();
+        }
         Self {
+            max_detail: selection.map_or(DetailLevel::All, |_| facts.detail),
             sides: PartitionSides::new(&facts.sides),
             sites: Sites::new(sites),
             per_node: PerNode::default(),
             per_site: PerSite::new(Sites::new(sites)),
             remote_visible: RemoteVisibility::new(Sites::new(sites)),
-            atomicity: Atomicity::new(clocks::error_ms(&clocks)),
+            atomicity: runs(OptionalMetric::Atomicity)
+                .then(|| Atomicity::new(clocks::error_ms(&clocks))),
             clocks,
             memory: memory(time_scale),
-            judge: StalenessJudge::new(facts.view),
-            plain: PlainMetrics::new(facts.detail),
+            judge,
+            plain: PlainMetrics::new(facts.detail, selection),
             over_time: OverTime::new(facts.time_step, time_scale, &facts.windows),
             windows: WindowObservers::new(&facts.windows),
             waiting_hints: 0,
             coverage: RunCoverage::new(facts.store, &facts.windows),
-            causes: Causes::new(time_scale, facts.layout.clone()),
-            failures: Failures::new(time_scale, facts.layout.clone()),
+            causes: runs(OptionalMetric::Causes)
+                .then(|| Causes::new(time_scale, facts.layout.clone())),
+            failures: runs(OptionalMetric::Failures)
+                .then(|| Failures::new(time_scale, facts.layout.clone())),
+            arrivals: runs(OptionalMetric::Freshness).then(|| Arrivals::new(ages.clone())),
+            freshness: runs(OptionalMetric::Freshness).then(|| freshness::Freshness::new(ages)),
+            sessions: runs(OptionalMetric::Sessions).then(Sessions::default),
             facts,
             phases: Phases::default(),
             availability: Availability::default(),
             staleness: Staleness::default(),
             siblings: Siblings::default(),
-            freshness: freshness::Freshness::new(ages.clone()),
-            arrivals: Arrivals::new(ages),
             latency: Latency::default(),
             legs: OneWayDelays::default(),
             exposure: FaultExposure::default(),
@@ -205,7 +220,6 @@ impl RunObserver {
             divergence: Divergence::default(),
             lifecycle: Lifecycle::default(),
             gaps: Gaps::default(),
-            sessions: Sessions::default(),
             stale_reads: StaleReads::default(),
             holdings: ReplicaContents::default(),
             messages: InFlightMessages::default(),
@@ -220,6 +234,9 @@ impl RunObserver {
 
     /// Passes the next event to the judge, and then to every metric that needs it.
     pub fn observe(&mut self, event: &Event) {
+        if self.max_detail < DetailLevel::All && event.detail() > self.max_detail {
+            return;
+        }
         self.events += 1;
         if !matches!(event, Event::Fault(_)) {
             self.end = self.end.max(event.at());
@@ -264,22 +281,20 @@ impl RunObserver {
             judge: &self.judge,
             holdings: &self.holdings,
         };
+
+        // These metrics follow events of many kinds.
         self.plain.observe(&seen);
         self.arrivals.observe(&seen);
-        self.exposure.observe(&seen);
+        self.coverage.observe(&seen);
+        self.convergence.observe(&seen);
         self.repair.observe(&seen);
         // Without every event, causes can only be likely, and only for other stores.
         if self.facts.detail >= DetailLevel::Faults {
             self.causes.observe(&seen);
         }
-        self.lag.observe(&seen);
-        self.coverage.observe(&seen);
         if self.facts.detail >= DetailLevel::Arrivals {
             self.remote_visible.observe(&seen);
         }
-        self.members.observe(&seen);
-        self.convergence.observe(&seen);
-        self.divergence.observe(&seen);
         if let Event::Upkeep(_) | Event::Machine { .. } = event {
             self.waiting_hints = self.repair.hints.totals().counts.outstanding;
         }
@@ -289,33 +304,95 @@ impl RunObserver {
         };
         self.over_time.set_levels(&seen, self.end, levels);
 
-        // The remaining metrics do not look at what replicas store.
-        if matches!(event, Event::Stored(_)) {
-            return;
+        match event {
+            Event::Stored(_) => {
+                self.lag.observe(&seen);
+                self.members.observe(&seen);
+                self.divergence.observe(&seen);
+            }
+            Event::Invoked(_) => {
+                self.atomicity.observe(&seen);
+                self.failures.observe(&seen);
+            }
+            Event::Returned(_) => {
+                // Which operations a fault touched is known only from the sending of their messages.
+                if self.facts.detail == DetailLevel::All {
+                    self.exposure.observe(&seen);
+                }
+                self.lag.observe(&seen);
+                self.over_time.observe(&seen);
+                self.windows.observe(&seen);
+                self.atomicity.observe(&seen);
+                self.availability.observe(&seen);
+                self.failures.observe(&seen);
+                self.staleness.observe(&seen);
+                self.siblings.observe(&seen);
+                self.freshness.observe(&seen);
+                self.latency.observe(&seen);
+                self.lost_writes.observe(&seen);
+                self.sides.observe(&seen);
+                self.per_node.observe(&seen);
+                self.per_site.observe(&seen);
+                self.lifecycle.observe(&seen);
+                self.sessions.observe(&seen);
+                self.stale_reads.observe(&seen);
+                self.explain_stale_read();
+            }
+            Event::Placed { .. }
+            | Event::Refused { .. }
+            | Event::Upkeep(_)
+            | Event::Fault(_)
+            | Event::Machine { .. }
+            | Event::Milestone { .. }
+            | Event::Gap(_) => {
+                self.exposure.observe(&seen);
+                self.lag.observe(&seen);
+                self.members.observe(&seen);
+                self.divergence.observe(&seen);
+                self.over_time.observe(&seen);
+                self.failures.observe(&seen);
+                self.detection.observe(&seen);
+                self.sides.observe(&seen);
+                self.per_node.observe(&seen);
+                self.gaps.observe(&seen);
+            }
+            // These have taken the shorter path above.
+            Event::Sent { .. } | Event::Received { .. } | Event::Fate(_) => {}
         }
-        self.over_time.observe(&seen);
-        self.windows.observe(&seen);
-        self.atomicity.observe(&seen);
-        self.availability.observe(&seen);
-        self.failures.observe(&seen);
-        self.staleness.observe(&seen);
-        self.siblings.observe(&seen);
-        self.freshness.observe(&seen);
-        self.latency.observe(&seen);
-        self.lost_writes.observe(&seen);
-        self.detection.observe(&seen);
-        self.sides.observe(&seen);
-        self.per_node.observe(&seen);
-        self.per_site.observe(&seen);
-        self.lifecycle.observe(&seen);
-        self.gaps.observe(&seen);
-        self.sessions.observe(&seen);
-        self.stale_reads.observe(&seen);
-        let has_causes = self.facts.detail >= DetailLevel::All || self.causes.is_outside();
-        if has_causes && let Some(last) = self.causes.last() {
+    }
+
+    /// True if `read` has just returned, and has a row in `stale.csv`.
+    #[must_use]
+    pub fn lists_as_stale(&self, read: OperationId) -> bool {
+        self.stale_reads.ends_with(read)
+    }
+
+    /// If `read` has just returned, and is the first stale read with its cause and fault: those, and the newest write that it missed.
+    #[must_use]
+    pub fn first_example(&self, read: OperationId) -> Option<(&Attribution, OperationId)> {
+        self.causes.as_ref()?.first_example(read)
+    }
+
+    /// True if this is a lean run that ignores what replicas store, and something has happened whose figures depend on that. Its figures
+    /// may then differ from those of a full run.
+    fn misses_stored_events(&self) -> bool {
+        let selection = self.facts.selection.as_ref();
+        let ignores_them = self.facts.detail < DetailLevel::Arrivals
+            && selection.is_some_and(|selection| selection.detail() < DetailLevel::Arrivals);
+        ignores_them
+            && (self.judge.has_unanswered_delete() || self.coverage.has_failed_initial_write())
+    }
+
+    /// Adds the cause of the latest stale read to its row in `stale.csv`, if the cause is known.
+    fn explain_stale_read(&mut self) {
+        if let Some(causes) = &self.causes
+            && (self.facts.detail >= DetailLevel::All || causes.is_outside())
+            && let Some(last) = causes.last()
+        {
             self.stale_reads.explain(last);
         }
     }
+
     /// Passes the sending, arrival or fate of a message to the few metrics that need it.
     fn observe_message(&mut self, event: &Event, message: Message) {
         let seen = ObservedEvent {

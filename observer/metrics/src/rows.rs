@@ -17,6 +17,7 @@ use crate::figures::{
 };
 use crate::metric::leader_changes::LEADER_CHANGES;
 use crate::metric::remote_visible::{SPREAD, is_never};
+use crate::selection::FigureSelection;
 use tidemark_core::event::DetailLevel;
 use tidemark_stats::rate::{DistributionSummary, IntervalMethod, Rate};
 
@@ -67,6 +68,9 @@ pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
         let value = if is_measured { rate.value } else { None };
         rows.value(&rate.metric, value, rate.count);
     }
+    if let Some(selection) = &figures.selection {
+        rows.clear_left_out(selection);
+    }
     rows.rows
 }
 
@@ -84,6 +88,20 @@ struct Rows {
 }
 
 impl Rows {
+    /// Removes the values of the figures that a lean run left out. Without their events, they might show a false 0, or a cruder estimate.
+    fn clear_left_out(&mut self, selection: &FigureSelection) {
+        for row in &mut self.rows {
+            if !selection.includes(&row.metric) {
+                row.value = None;
+                row.low = None;
+                row.high = None;
+                row.count = 0;
+                row.effective = None;
+                row.interval = None;
+            }
+        }
+    }
+
     /// Appends the main figures of one phase, and makes that phase the current one.
     fn phase(&mut self, phase: &PhaseFigures) {
         self.phase.clone_from(&phase.name);

@@ -2,6 +2,7 @@
 //! replicas did not have it, and how they got it later.
 
 mod chain;
+mod examples;
 mod heading;
 mod machine;
 mod order;
@@ -9,12 +10,14 @@ mod repeats;
 mod sampler;
 mod timeline;
 mod trace;
+mod trace_event;
 
+pub use examples::ExampleCollector;
 pub(crate) use repeats::EVERY_MESSAGE;
 pub use sampler::{StaleRead, StaleReadSampler};
 #[cfg(test)]
 pub(crate) use trace::made;
-pub use trace::{StaleReadTrace, StoredPeriod, TraceMessage, scenes};
+pub use trace::{StaleReadTrace, StoredPeriod, TraceMessage, completed_scenes, scenes};
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;

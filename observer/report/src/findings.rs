@@ -28,6 +28,9 @@ pub(crate) fn warnings(figures: &Figures) -> Vec<String> {
 /// What limits the precision of the figures, without making them doubtful.
 pub(crate) fn notes(figures: &Figures) -> Vec<String> {
     let mut sentences = Vec::new();
+    if figures.selection.is_some() {
+        sentences.push(LEAN_NOTE.to_owned());
+    }
     sentences.extend(failures::timed_by_nodes(figures));
     sentences.extend(clocks(&figures.clocks));
     if !lacks_events(figures) {
@@ -193,3 +196,6 @@ pub(crate) fn duplicates(figures: &Figures) -> Option<String> {
         )
     })
 }
+
+/// The note on a run or a sweep that computed only the figures that its plan asks for.
+pub const LEAN_NOTE: &str = "Some figures were not computed, because the plan has figures = \"reported\". To get them, add --set figures=all.";

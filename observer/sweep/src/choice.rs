@@ -135,6 +135,16 @@ impl Condition<'_> {
     }
 }
 
+/// The figures by which the choices of a sweep are ranked, whether or not its plan names them. Empty if the sweep has no choices.
+#[must_use]
+pub fn ranking_figures(facts: &SweepFacts) -> &'static [&'static str] {
+    if axis(facts).is_some() {
+        &[COST, BETWEEN_SITES]
+    } else {
+        &[]
+    }
+}
+
 /// The index of the axis named `choice`. `None` without one, or if the sweep compares back-ends or stored results.
 fn axis(facts: &SweepFacts) -> Option<usize> {
     if facts.independent || facts.by_backend {

@@ -13,6 +13,7 @@ use tidemark_metrics::figures::{Figures, SummaryRow, WHOLE};
 use tidemark_metrics::hlog;
 use tidemark_metrics::hlog::HlogError;
 use tidemark_metrics::rows::{during_faults, rows};
+use tidemark_metrics::selection::FigureSelection;
 use tidemark_metrics::timeline::Timeline;
 use tidemark_stats::interval::wilson;
 use tidemark_stats::spread::NEVER;
@@ -37,6 +38,8 @@ pub struct RunSummary {
     is_predicted: bool,
     /// Identifies the run's replication strategy. Runs with the same name here report the same counters.
     replication: String,
+    /// For a lean run, the figures that it computed.
+    selection: Option<FigureSelection>,
 }
 
 /// One figure of a run: its value, the run's own 95% interval, and the number of observations behind it.
@@ -68,6 +71,7 @@ impl RunSummary {
                 .map(|window| window.name.clone())
                 .collect(),
             course: Arc::new(RunCourse::of(figures, scale)),
+            selection: figures.selection.clone(),
             length_s: (figures.whole.until_s - figures.whole.from_s) / scale,
             ..Self::of_rows(rows, hlog, scale)?
         })
@@ -126,6 +130,13 @@ impl RunSummary {
     #[must_use]
     pub fn length_s(&self) -> f64 {
         self.length_s
+    }
+
+    /// For a lean run, the figures that it computed. `None` if the run computed all figures.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn selection(&self) -> Option<&FigureSelection> {
+        self.selection.as_ref()
     }
 
     pub(super) fn replication(&self) -> &str {

@@ -18,7 +18,7 @@ use tidemark_metrics::hlog;
 use tidemark_metrics::observe::{RunFacts, RunResults, observe_files};
 use tidemark_metrics::rows::rows;
 use tidemark_plan::workload::ObjectKind;
-use tidemark_report::explain::{StaleReadTrace, scenes};
+use tidemark_report::explain::{StaleReadTrace, completed_scenes};
 use tidemark_report::pages::counterexample::Counterexample;
 use tidemark_report::timeline::Timeline;
 use tidemark_verdict::Verdict;
@@ -52,13 +52,17 @@ impl RunFolder {
         computed: OnlineResults,
     ) -> anyhow::Result<Analysis> {
         let mut analysis = self.explain(record, computed)?;
-        analysis.prediction = compare(&record.plan, &analysis.figures)?;
+        // The model is compared with figures that a lean run may lack.
+        if analysis.figures.selection.is_none() {
+            analysis.prediction = compare(&record.plan, &analysis.figures)?;
+        }
         if let Some(prediction) = &analysis.prediction {
             self.write_json("prediction.json", prediction)?;
         }
         self.verify(record, &mut analysis)?;
-        self.write_plots(&self.all_plots(record, &analysis.figures)?)?;
-        self.write_page(record, &analysis)?;
+        let plots = self.all_plots(record, &analysis.figures)?;
+        self.write_plots(&plots)?;
+        self.write_page(record, &analysis, &plots)?;
         Ok(analysis)
     }
 
@@ -93,7 +97,8 @@ impl RunFolder {
         record: &RunManifest,
         mut computed: OnlineResults,
     ) -> anyhow::Result<Analysis> {
-        // A run with online results was simulated. Simulating it again is faster than reading its history.
+        // A run with online results was simulated, and has mostly collected its examples and its timeline meanwhile. For what it could
+        // not keep in memory, simulating it again is faster than reading its history.
         let replay = computed
             .observed
             .is_some()
@@ -104,9 +109,10 @@ impl RunFolder {
                 .map_or_else(|| self.events(record), Replay::events)
         };
         let timeline = computed.timeline.take();
+        let examples = std::mem::take(&mut computed.examples);
         let (figures, verdict) = self.compute(record, computed)?;
         let scenes = match figures.causes.known() {
-            Some(causes) if !causes.is_likely => scenes(causes, events)?,
+            Some(causes) if !causes.is_likely => completed_scenes(causes, examples, events)?,
             _ => Vec::new(),
         };
         let open = |name| {
@@ -159,6 +165,7 @@ impl RunFolder {
             has_hidden_keys: record.plan.sim.bulk_load && record.backend == "sim",
             store: Some(store_traits(&record.plan)),
             layout: layout(&record.plan),
+            selection: None,
             windows: record.plan.windows(),
             time_step: record
                 .plan

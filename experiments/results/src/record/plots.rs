@@ -1,5 +1,6 @@
 //! The plots of a sweep or a run: all those of its report, or one that the user describes.
 
+use super::lean::ensure_computed;
 use super::{RunFolder, SweepFolder, SweepManifest};
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::figures::Figures;
@@ -46,6 +47,8 @@ impl SweepFolder {
             Ok(names) => names,
             Err(error) => return Ok(Err(error)),
         };
+        let runs = samples.iter().flat_map(|cell| cell.values());
+        ensure_computed(&names, runs, self.path(), &record.manifest.replay)?;
         if options.y.is_empty() {
             facts.ask_about(names);
         } else {
@@ -146,8 +149,14 @@ impl RunFolder {
                 format!("must be {TIME}, because this is a single run"),
             )));
         }
-        let (figures, samples) = as_sweep(record, self.sample(record)?);
-        Ok(resolve(&mut asked, &[]).and_then(|_| render_chosen(&figures, &samples, &asked)))
+        let sample = self.sample(record)?;
+        let names = match resolve(&mut asked, &[]) {
+            Ok(names) => names,
+            Err(error) => return Ok(Err(error)),
+        };
+        ensure_computed(&names, [&sample], self.path(), &record.manifest.replay)?;
+        let (figures, samples) = as_sweep(record, sample);
+        Ok(render_chosen(&figures, &samples, &asked))
     }
 }
 

@@ -5,6 +5,7 @@ use super::{RunFolder, SweepFolder, SweepManifest, notes};
 use std::collections::BTreeSet;
 use tidemark_metrics::hlog;
 use tidemark_plan::precision;
+use tidemark_report::findings::LEAN_NOTE;
 use tidemark_report::preface::PlanSummary;
 use tidemark_report::{claims, failures, losses};
 use tidemark_sweep::{RunSummary, RunsByCell, SweepFacts, SweepFigures};
@@ -34,6 +35,10 @@ impl SweepFolder {
         let mut notes = Vec::new();
         if let Some(precision) = &precision {
             notes.extend(precision.outcome(&record.sweep, samples));
+        }
+        let mut runs = samples.iter().flat_map(|cell| cell.values());
+        if runs.any(|run| run.selection().is_some()) {
+            notes.push(LEAN_NOTE.to_owned());
         }
         notes.extend(failures::of_sweep(samples));
         let unrecorded = notes::unrecorded(&figures.facts, &plans);

@@ -23,6 +23,9 @@ pub struct Replay(RunContext);
 #[derive(Serialize, Deserialize)]
 struct ReplayRecord {
     events_hash: String,
+    /// The detail of the events that were hashed, if a lean run recorded less than its plan says.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    events: Option<DetailLevel>,
 }
 
 impl Replay {
@@ -32,7 +35,8 @@ impl Replay {
         if !folder.path().join(FILE).exists() {
             return Ok(None);
         }
-        let ReplayRecord { events_hash } = folder.read_json(FILE)?;
+        let stored: ReplayRecord = folder.read_json(FILE)?;
+        let hashed_detail = stored.events.unwrap_or(record.plan.events);
         let replay = Self::trusted(&Plan {
             events: DetailLevel::All,
             ..record.plan.clone()
@@ -40,12 +44,12 @@ impl Replay {
         let mut batches = replay.batches()?;
         let mut fingerprint = Fingerprint::default();
         while let Some(events) = batches.next()? {
-            fingerprint.add(events, record.plan.events);
+            fingerprint.add(events, hashed_detail);
         }
         let manifest = &record.manifest;
         let path = folder.path().display();
         ensure!(
-            fingerprint.text() == events_hash,
+            fingerprint.text() == stored.events_hash,
             "simulating {path} again gives other events than it had: the program or a file of the plan has changed; \
              use tidemark {} (commit {:?}), or make a new run:\n{}",
             manifest.version,
@@ -64,9 +68,17 @@ impl Replay {
     }
 
     /// Stores the hash of a run's events in its folder, so that a later replay can be checked against it.
-    pub(super) fn remember(folder: &RunFolder, fingerprint: &Fingerprint) -> anyhow::Result<()> {
-        let events_hash = fingerprint.text();
-        folder.write_json(FILE, &ReplayRecord { events_hash })
+    /// `lean_detail` is set if the run recorded less detail than its plan says.
+    pub(super) fn remember(
+        folder: &RunFolder,
+        fingerprint: &Fingerprint,
+        lean_detail: Option<DetailLevel>,
+    ) -> anyhow::Result<()> {
+        let record = ReplayRecord {
+            events_hash: fingerprint.text(),
+            events: lean_detail,
+        };
+        folder.write_json(FILE, &record)
     }
 
     /// The run's events, simulated lazily. Events with the same time come in the order that they have in the history's files.

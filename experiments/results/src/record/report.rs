@@ -26,6 +26,7 @@ impl RunFolder {
         &self,
         record: &RunManifest,
         analysis: &Analysis,
+        plots: &[Plot],
     ) -> anyhow::Result<()> {
         let figures = &analysis.figures;
         let servers = self.servers()?;
@@ -41,7 +42,7 @@ impl RunFolder {
             scenes: &analysis.scenes,
             timeline: &analysis.timeline,
             counts: &self.counts_over_time()?,
-            plots: &self.all_plots(record, figures)?,
+            plots,
             counterexample: &analysis.counterexample,
             servers: servers.as_ref(),
         };

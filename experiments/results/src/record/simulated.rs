@@ -1,17 +1,21 @@
 //! Carries out a run in the simulator, and computes from its events, as they come, what its folder needs.
 
-use super::RunFolder;
 use super::history_writer::HistoryWriter;
 use super::replay::Replay;
+use super::{RunFolder, lean};
 use anyhow::anyhow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use tidemark_core::event::{Event, Milestone};
+use std::sync::Arc;
+use std::time::Duration;
+use tidemark_core::event::{DetailLevel, Event, FaultSpan, Milestone};
 use tidemark_harness::administrator::MembershipAdmin;
 use tidemark_harness::backend::RunContext;
 use tidemark_harness::run_dir::{HistoryRetention, RunManifest};
 use tidemark_history::fingerprint::Fingerprint;
-use tidemark_metrics::observe::{OnlineObserver, RunResults};
+use tidemark_metrics::observe::{OnlineObserver, RunFacts, RunObserver, RunResults};
+use tidemark_plan::Plan;
 use tidemark_replica::invariants::panic_message;
+use tidemark_report::explain::{ExampleCollector, StaleReadTrace};
 use tidemark_report::timeline::{RunningTimeline, Timeline};
 use tidemark_sim::{EventCount, MessageFilter, Simulation, check_memory};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
@@ -22,6 +26,8 @@ pub struct OnlineResults {
     /// The figures; `None` if they must be computed from the history.
     pub observed: Option<RunResults>,
     pub timeline: Option<Timeline>,
+    /// The first stale read of each cause, as far as its trace could be built during the run.
+    pub examples: Vec<StaleReadTrace>,
     /// True if `history.edn` and `history.jsonl` have already been written in full.
     pub has_recordings: bool,
 }
@@ -45,56 +51,172 @@ impl RunFolder {
         needs: NeededResults,
     ) -> anyhow::Result<(Milestone, OnlineResults)> {
         check_memory(&run.plan)?;
+        let mut facts = self.facts(record)?;
+        facts.selection = lean::selection(record);
+        if let Some(selection) = &facts.selection {
+            facts.detail = facts.detail.min(selection.detail());
+        }
+        self.simulate_with(run, record, needs, facts)
+    }
+
+    /// Like [`Self::simulate`], for an observer that starts with these `facts`.
+    fn simulate_with(
+        &self,
+        run: &RunContext,
+        record: &RunManifest,
+        needs: NeededResults,
+        facts: RunFacts,
+    ) -> anyhow::Result<(Milestone, OnlineResults)> {
         let is_kept = record.history == HistoryRetention::Kept;
-        // The end of a membership change is reported with the time of its start, and only files put that in order.
-        let is_in_order = MembershipAdmin::of(&run.plan).next_due().is_none();
-        let is_written = is_kept || needs == NeededResults::History || !is_in_order;
-        let facts = self.facts(record)?;
-        let mut observer = is_in_order.then(|| OnlineObserver::new(facts));
-        let mut timeline = (is_in_order && (is_kept || needs != NeededResults::Figures))
-            .then(|| RunningTimeline::new(run.plan.duration.0));
-        let mut on_return = |operation: &_, is_stale| {
-            if let Some(timeline) = &mut timeline {
-                timeline.add(operation, is_stale);
-            }
-        };
+        let is_written = is_kept || needs == NeededResults::History;
+        let is_lean = facts.selection.is_some();
+        // A history on disk has every event that the plan records, so that any figure can be computed from it later.
+        let is_reduced = is_lean && !is_written && facts.detail < run.plan.events;
+        let lean_detail = is_reduced.then_some(facts.detail);
+        let detail = lean_detail.unwrap_or(run.plan.events);
+
+        let mut observer = OnlineObserver::new(facts.clone());
+        observer.foresee(ended_membership_changes(run));
+        let has_report = is_kept || needs != NeededResults::Figures;
+        let mut report_parts = ReportParts::new(has_report, &facts, run.plan.duration.0);
+        let mut on_observed =
+            |event: &Event, observer: &RunObserver| report_parts.observe(event, observer);
+
         let mut fingerprint = Fingerprint::default();
         let mut simulate = |pass: &mut dyn FnMut(&mut Vec<Event>)| {
-            simulate_in_batches(run, &record.manifest.replay, &mut |events| {
-                fingerprint.add(events, run.plan.events);
-                pass(events);
-            })
+            simulate_in_batches(
+                &recording(run, detail),
+                &record.manifest.replay,
+                &mut |events| {
+                    fingerprint.add(events, detail);
+                    pass(events);
+                },
+            )
         };
-        let mut consume = |events: &mut Vec<Event>| {
-            if let Some(observer) = &mut observer {
-                observer.observe_all(events, &mut on_return);
-            }
-        };
+        let mut consume = |events: &mut Vec<Event>| observer.observe_all(events, &mut on_observed);
         let (ended, has_recordings) = if is_written {
             let writer = HistoryWriter::create(self, &run.plan, is_kept)?;
             writer.pipeline(simulate, &mut consume)?
         } else {
             (simulate(&mut consume)?, false)
         };
-        let observed = observer.and_then(|observer| observer.report_with(&mut on_return));
+        observer.end(&mut on_observed);
+
+        let is_complete = ended == Milestone::Ended;
+        if is_complete && observer.misses_stored_events() {
+            let facts = RunFacts {
+                detail: DetailLevel::Arrivals,
+                ..facts
+            };
+            return self.simulate_with(run, record, needs, facts);
+        }
+        let observed = observer.report();
         // The figures could not be computed during the run, and there are no files to compute them from. Simulate again, and write them.
         if observed.is_none() && !is_written {
-            return self.simulate(run, record, NeededResults::History);
+            return self.simulate_with(run, record, NeededResults::History, facts);
         }
-        let is_complete = ended == Milestone::Ended;
         if is_complete {
-            Replay::remember(self, &fingerprint)?;
+            Replay::remember(self, &fingerprint, lean_detail)?;
         }
-        // The bins of a run that was cut short are wider than they need be.
-        let keeps_timeline = observed.is_some() && (is_complete || !is_written);
-        let timeline = if keeps_timeline { timeline } else { None };
+
+        let timeline = match report_parts.timeline {
+            _ if observed.is_none() => None,
+            // A lean run's report has no timeline of single keys.
+            _ if is_lean => Some(Timeline::default()),
+            // The bins of a run that was cut short are wider than they need be.
+            Some(timeline) if is_complete || !is_written => timeline.end(),
+            Some(_) | None => None,
+        };
         let computed = OnlineResults {
             observed,
-            timeline: timeline.and_then(RunningTimeline::end),
+            timeline,
+            examples: report_parts
+                .examples
+                .map(ExampleCollector::end)
+                .unwrap_or_default(),
             has_recordings,
         };
         Ok((ended, computed))
     }
+}
+
+/// What a run's report shows besides the figures. A part is `None` if it is not needed.
+struct ReportParts {
+    timeline: Option<RunningTimeline>,
+    examples: Option<ExampleCollector>,
+}
+
+impl ReportParts {
+    /// Starts to collect the parts for a run whose load lasts for `length`.
+    fn new(has_report: bool, facts: &RunFacts, length: Duration) -> Self {
+        let has_timeline = has_report && facts.selection.is_none();
+        let has_examples = has_report && facts.has_causes();
+        Self {
+            timeline: has_timeline.then(|| RunningTimeline::new(length)),
+            examples: has_examples.then(ExampleCollector::default),
+        }
+    }
+
+    fn observe(&mut self, event: &Event, observer: &RunObserver) {
+        if let Some(timeline) = &mut self.timeline
+            && let Event::Returned(operation) = event
+        {
+            timeline.add(operation, observer.lists_as_stale(operation.id));
+        }
+        if let Some(examples) = &mut self.examples {
+            examples.observe(event, observer);
+        }
+    }
+}
+
+/// The same run, but its nodes and its network record events of this detail.
+fn recording(run: &RunContext, detail: DetailLevel) -> RunContext {
+    RunContext {
+        plan: Plan {
+            events: detail,
+            ..run.plan.clone()
+        },
+        progress: Arc::clone(&run.progress),
+    }
+}
+
+/// Finds out how the plan's membership changes end, by simulating the run without events and figures until the last one has.
+///
+/// The metrics need that from the start of a change, to tell which phase an operation is in. The other way to know it is to write the
+/// whole history and read it back, which takes much longer.
+fn ended_membership_changes(run: &RunContext) -> Vec<FaultSpan> {
+    let mut reports = Vec::new();
+    if MembershipAdmin::of(&run.plan).next_due().is_none() {
+        return reports;
+    }
+    let unobserved = RunContext {
+        progress: Arc::default(),
+        ..recording(run, DetailLevel::None)
+    };
+    // An error or a panic ends this simulation early. The run itself then meets it again, and reports it.
+    let Ok(mut simulation) = Simulation::new(&unobserved, MessageFilter::All) else {
+        return reports;
+    };
+    let mut count = EventCount::default();
+    let mut events = Vec::new();
+    let mut goes_on = true;
+    while goes_on && simulation.has_pending_membership_changes() && !run.progress.is_stopped() {
+        let ended = catch_unwind(AssertUnwindSafe(|| {
+            simulation.advance(&mut count, &mut events)
+        }));
+        goes_on = matches!(ended, Ok(Ok(None)));
+        for event in events.drain(..) {
+            // A change that ends in the instant in which it began is reported in order.
+            if let Event::Fault(span) = event
+                && span.is_membership_change()
+                && span.from < span.until
+                && span.until != FaultSpan::OPEN
+            {
+                reports.push(*span);
+            }
+        }
+    }
+    reports
 }
 
 /// Simulates a run, and passes its events to `consume` in batches, including those before an error. `replay` is the command that repeats

@@ -2,7 +2,7 @@
 
 use super::shards::{copy, remove};
 use super::simulated::{NeededResults, OnlineResults};
-use super::{RunFolder, ShardsFolder, fresh, manifest, renamed, sweep_plots, utc_now};
+use super::{RunFolder, ShardsFolder, fresh, lean, manifest, renamed, sweep_plots, utc_now};
 use crate::prediction::{broken, plan_prediction};
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
@@ -197,6 +197,9 @@ impl SweepFolder {
             backend: cell.backend.clone(),
             history: record.history,
             oracles: record.sweep.oracles_of(&cell.label),
+            // The reports of single runs are opened for their examples of stale reads, which need every event.
+            asked_figures: lean::asked_figures(&record.sweep, &plan, &cell.backend)
+                .filter(|_| !record.has_run_reports),
             manifest: manifest(&path, utc_now(), super::to_toml(&plan)?, replay),
             plan,
         };
@@ -226,7 +229,7 @@ impl SweepFolder {
             HistoryRetention::Kept => folder.conclude(run, computed)?.figures,
             HistoryRetention::Removed if record.has_run_reports => {
                 let analysis = folder.explain(run, computed)?;
-                folder.write_page(run, &analysis)?;
+                folder.write_page(run, &analysis, &folder.all_plots(run, &analysis.figures)?)?;
                 analysis.figures
             }
             HistoryRetention::Removed => {

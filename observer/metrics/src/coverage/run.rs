@@ -101,6 +101,11 @@ impl RunCoverage {
         }
     }
 
+    /// True if the write of an initial key failed, and no replica is known to hold it.
+    pub(crate) fn has_failed_initial_write(&self) -> bool {
+        self.failed_initial_writes > 0
+    }
+
     fn on_return(&mut self, seen: &ObservedEvent<'_>, operation: &Operation) {
         if operation.purpose.is_measured() && operation.id.issuer().role() == Role::Client {
             self.note_service(operation);

@@ -79,6 +79,8 @@ pub(super) struct KeyWrites {
     /// The first return of a write that was not acknowledged.
     first_unacknowledged: Option<Moment>,
     sessions: BTreeMap<NodeId, Box<Session>>,
+    /// True if `sessions` stays empty, because the session guarantees are not checked.
+    pub(super) ignores_sessions: bool,
     /// The latest write with a context of unknown origin that may have taken effect.
     unknown_context: Option<UnknownContext>,
     /// A write that a node has stored, but that was not in the history at that time.
@@ -319,6 +321,9 @@ impl KeyWrites {
         self.complete
             .insert(position, Completion { at: end.at, index });
         self.acknowledged += 1;
+        if self.ignores_sessions {
+            return;
+        }
         self.sessions
             .entry(end.operation.issuer())
             .or_default()
@@ -331,6 +336,9 @@ impl KeyWrites {
         self.first_read.get_or_insert(end);
         for index in answer.versions {
             self.mark_seen(*index, end);
+        }
+        if self.ignores_sessions {
+            return;
         }
         let covered = self.possibly_covered(answer.versions);
         let session = self.sessions.entry(end.operation.issuer()).or_default();

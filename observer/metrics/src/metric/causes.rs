@@ -59,6 +59,13 @@ impl Causes {
     pub(crate) fn last(&self) -> Option<&(OperationId, Attribution)> {
         self.last.as_ref()
     }
+
+    /// If `read` is the most recent stale read, and the first with its cause and fault: those, and the newest write that it missed.
+    pub(crate) fn first_example(&self, read: OperationId) -> Option<(&Attribution, OperationId)> {
+        let (_, blame) = self.last().filter(|(last, _)| *last == read)?;
+        let row = self.rows.get(blame).filter(|row| row.reads == 1)?;
+        Some((blame, row.missed?))
+    }
 }
 
 impl Metric for Causes {

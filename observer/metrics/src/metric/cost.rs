@@ -13,6 +13,7 @@ use crate::figure::{FigureDefinition, Unit};
 use crate::figures::Value;
 use tidemark_core::event::{DetailLevel, Direction, Event, MessageRecord};
 use tidemark_core::id::{NodeId, Role};
+use tidemark_core::message::Method;
 use tidemark_stats::lookup::FastMap;
 
 pub(super) const DEFINITION: Definition = Definition {
@@ -61,6 +62,8 @@ struct Cost {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct MethodTraffic {
     method: String,
+    /// The same method as a value, which is quicker to compare. `None` if it belongs to another store.
+    own_method: Option<Method>,
     messages: u64,
     bytes: u64,
 }
@@ -72,18 +75,20 @@ impl Cost {
     }
 
     /// Adds a message to the traffic of its link and method.
-    fn count(&mut self, message: &MessageRecord) {
+    fn count(&mut self, message: &MessageRecord, own_method: Option<Method>) {
         let link = match message.direction {
             Direction::Request => (message.from, message.to),
             Direction::Response => (message.to, message.from),
         };
         let methods = self.traffic.entry(link).or_default();
-        let index = methods
-            .iter()
-            .position(|traffic| traffic.method == *message.method);
+        let index = methods.iter().position(|traffic| match own_method {
+            Some(_) => traffic.own_method == own_method,
+            None => traffic.method == *message.method,
+        });
         let index = index.unwrap_or_else(|| {
             methods.push(MethodTraffic {
                 method: message.method.to_string(),
+                own_method,
                 messages: 0,
                 bytes: 0,
             });
@@ -107,7 +112,7 @@ impl Metric for Cost {
             && seen.phases.place(message_record.at).is_some()
         {
             self.has_all_fates |= !message_record.faulty;
-            self.count(message_record);
+            self.count(message_record, seen.message.method);
             self.messages += 1;
             self.bytes += u64::from(message_record.size);
             let ends = [message_record.from, message_record.to];
@@ -133,6 +138,7 @@ impl Metric for Cost {
                 method,
                 messages,
                 bytes,
+                ..
             },
         ) in rows
         {

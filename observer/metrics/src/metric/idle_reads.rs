@@ -21,7 +21,11 @@ pub(super) const DEFINITION: Definition = Definition {
     )
     .means("needless read repairs: the replicas were already equal; should be 0")],
     needs: DetailLevel::All,
-    wants: &[EventClass::Operations, EventClass::Sent, EventClass::Others],
+    wants: &[
+        EventClass::Operations,
+        EventClass::SentRepairs,
+        EventClass::Others,
+    ],
     start: || Box::new(IdleReads::default()),
 };
 

@@ -66,9 +66,11 @@ use crate::judge::{StalenessJudge, Verdict};
 use crate::messages::Message;
 use crate::phases::{Phase, PhaseAndBlock, Phases};
 use crate::replica_contents::{FinalReads, ReplicaContents};
+use crate::selection::{FigureSelection, LEFT_OUT, OptionalMetric};
 use crate::site::Sites;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, FaultSpan, Operation};
+use tidemark_core::message::Method;
 use tidemark_stats::lookup::grown;
 
 /// Computes figures from the events of a run, which it sees one by one in order of time. It can report at any point.
@@ -97,6 +99,22 @@ pub(crate) trait Metric {
     }
 }
 
+/// A metric that a lean run may leave out.
+impl<M: Metric> Metric for Option<M> {
+    type Figures = Option<M::Figures>;
+
+    #[inline]
+    fn observe(&mut self, seen: &ObservedEvent<'_>) {
+        if let Some(metric) = self {
+            metric.observe(seen);
+        }
+    }
+
+    fn report(&self, run: &RunContext<'_>) -> Self::Figures {
+        self.as_ref().map(|metric| metric.report(run))
+    }
+}
+
 /// The maximum number of operations that a metric tracks at once. It bounds the memory that a long run needs.
 pub const MAX_TRACKED: usize = 1 << 20;
 
@@ -114,6 +132,14 @@ pub struct Definition {
     pub(crate) start: fn() -> BoxedMetric,
 }
 
+impl Definition {
+    /// The least detail of events with which the metric gets all events that it wants.
+    pub(crate) fn full_detail(&self) -> DetailLevel {
+        let details = self.wants.iter().map(|class| class.detail());
+        details.fold(self.needs, DetailLevel::max)
+    }
+}
+
 /// A running plain metric. It reports one value for each figure of its [`Definition`].
 pub(crate) type BoxedMetric = Box<dyn Metric<Figures = Vec<Value>> + Send>;
 
@@ -125,7 +151,10 @@ pub(crate) enum EventClass {
     /// The start or return of any operation. This includes [`Self::Reads`].
     Operations,
     Stored,
-    Sent,
+    /// The sending of a message that may be a read's request to a replica: a fetch, or any message of a custom protocol.
+    SentFetches,
+    SentScans,
+    SentRepairs,
     Received,
     Fates,
     /// Placements, refusals, upkeep, faults, machines, milestones and gaps.
@@ -133,23 +162,30 @@ pub(crate) enum EventClass {
 }
 
 impl EventClass {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 9] = [
         Self::Reads,
         Self::Operations,
         Self::Stored,
-        Self::Sent,
+        Self::SentFetches,
+        Self::SentScans,
+        Self::SentRepairs,
         Self::Received,
         Self::Fates,
         Self::Others,
     ];
 
-    /// The narrowest class of an event.
-    fn of(seen: &ObservedEvent<'_>) -> Self {
-        match seen.event {
+    /// The narrowest class of an event; `None` if no plain metric can ask for it.
+    fn of(seen: &ObservedEvent<'_>) -> Option<Self> {
+        let class = match seen.event {
             Event::Returned(_) if seen.answered_read().is_some() => Self::Reads,
             Event::Invoked(_) | Event::Returned(_) => Self::Operations,
             Event::Stored(_) => Self::Stored,
-            Event::Sent { .. } => Self::Sent,
+            Event::Sent { method, .. } => match method {
+                Method::Fetch | Method::Custom(_) => Self::SentFetches,
+                Method::Scan => Self::SentScans,
+                Method::Repair => Self::SentRepairs,
+                _ => return None,
+            },
             Event::Received { .. } => Self::Received,
             Event::Fate(_) => Self::Fates,
             Event::Placed { .. }
@@ -159,6 +195,20 @@ impl EventClass {
             | Event::Machine { .. }
             | Event::Milestone { .. }
             | Event::Gap(_) => Self::Others,
+        };
+        Some(class)
+    }
+
+    /// The least detail at which a run records all events of this class.
+    fn detail(self) -> DetailLevel {
+        match self {
+            Self::Reads | Self::Operations => DetailLevel::None,
+            Self::Stored | Self::Others => DetailLevel::Arrivals,
+            Self::SentFetches
+            | Self::SentScans
+            | Self::SentRepairs
+            | Self::Received
+            | Self::Fates => DetailLevel::All,
         }
     }
 
@@ -213,22 +263,23 @@ pub const DEFINITIONS: &[Definition] = &[
 
 /// The state of every metric in [`DEFINITIONS`] during one run.
 pub(crate) struct PlainMetrics {
-    /// Each definition with its running metric, which is `None` if it needs more detail than the run records.
+    /// Each definition with its running metric, which is `None` if it needs more detail than the run records, or a lean run leaves it out.
     metrics: Vec<(&'static Definition, Option<BoxedMetric>)>,
-    /// For each class of events, the indices of the metrics that want it.
+    /// For each class of events, the indices of the running metrics that want it.
     shown_to: [Vec<usize>; EventClass::ALL.len()],
 }
 
 impl PlainMetrics {
-    pub(crate) fn new(detail: DetailLevel) -> Self {
-        let metrics = DEFINITIONS.iter().map(|metric| {
-            let state = (detail >= metric.needs).then(metric.start);
-            (metric, state)
-        });
+    pub(crate) fn new(detail: DetailLevel, selection: Option<&FigureSelection>) -> Self {
+        let is_running =
+            |metric: &Definition| detail >= metric.needs && is_selected(metric, selection);
+        let metrics = DEFINITIONS
+            .iter()
+            .map(|metric| (metric, is_running(metric).then(metric.start)));
         let wanting = |class| {
             let wants = |index: &usize| {
-                let mut wanted = DEFINITIONS[*index].wants.iter();
-                wanted.any(|wanted| wanted.includes(class))
+                let metric = &DEFINITIONS[*index];
+                is_running(metric) && metric.wants.iter().any(|wanted| wanted.includes(class))
             };
             (0..DEFINITIONS.len()).filter(wants).collect()
         };
@@ -239,7 +290,10 @@ impl PlainMetrics {
     }
 
     pub(crate) fn observe(&mut self, seen: &ObservedEvent<'_>) {
-        for index in &self.shown_to[EventClass::of(seen) as usize] {
+        let Some(class) = EventClass::of(seen) else {
+            return;
+        };
+        for index in &self.shown_to[class as usize] {
             if let (_, Some(state)) = &mut self.metrics[*index] {
                 state.observe(seen);
             }
@@ -273,7 +327,11 @@ impl PlainMetrics {
             } else {
                 metric.needs
             };
-            let missing = run.lacks(needs).unwrap_or_default();
+            let missing = if is_selected(metric, run.selection) {
+                run.lacks(needs).unwrap_or_default()
+            } else {
+                LEFT_OUT.to_owned()
+            };
             let figures = metric.figures.iter().map(move |figure| NamedValue {
                 name: figure.name.to_owned(),
                 value: values.next().map_or_else(
@@ -285,6 +343,11 @@ impl PlainMetrics {
         };
         self.metrics.iter().flat_map(named).collect()
     }
+}
+
+/// False if the run is lean, and leaves this metric out.
+fn is_selected(metric: &Definition, selection: Option<&FigureSelection>) -> bool {
+    selection.is_none_or(|selection| selection.runs(&OptionalMetric::plain(metric)))
 }
 
 /// An event, together with the shared state that metrics need to interpret it.
@@ -332,6 +395,8 @@ pub(crate) struct RunContext<'a> {
     /// True if nodes hold keys that appear in no event, as after a bulk load.
     pub(crate) has_hidden_keys: bool,
     pub(crate) detail: DetailLevel,
+    /// `None` unless the run is lean.
+    pub(crate) selection: Option<&'a FigureSelection>,
     pub(crate) phases: &'a [Phase],
     /// The faults and milestones of the run, from which `phases` was computed.
     pub(crate) course: &'a Phases,
@@ -352,6 +417,12 @@ impl RunContext<'_> {
 
     /// If the run recorded less detail than `needed`, returns the message that explains why a figure is missing.
     pub(crate) fn lacks(&self, needed: DetailLevel) -> Option<String> {
+        let is_left_out = self
+            .selection
+            .is_some_and(|selection| selection.detail() < needed);
+        if is_left_out && self.detail < needed {
+            return Some(LEFT_OUT.to_owned());
+        }
         let name = match needed {
             DetailLevel::None => "none",
             DetailLevel::Faults => "faults",

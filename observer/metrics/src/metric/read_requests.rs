@@ -19,7 +19,7 @@ pub(super) const DEFINITION: Definition = Definition {
             .means("how many other nodes a coordinator asked for a read"),
     ],
     needs: DetailLevel::All,
-    wants: &[EventClass::Reads, EventClass::Sent],
+    wants: &[EventClass::Reads, EventClass::SentFetches],
     start: || Box::new(ReadRequests::default()),
 };
 

@@ -20,7 +20,7 @@ pub(super) const DEFINITION: Definition = Definition {
             .means("how many nodes listed their keys for a scan; a node counts once for each page"),
     ],
     needs: DetailLevel::All,
-    wants: &[EventClass::Reads, EventClass::Sent],
+    wants: &[EventClass::Reads, EventClass::SentScans],
     start: || Box::new(ScanCost::default()),
 };
 

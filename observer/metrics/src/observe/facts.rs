@@ -6,6 +6,7 @@ use crate::judge::ConflictModel;
 use crate::metric::sides::Side;
 use crate::oracle::Oracle;
 use crate::phases::Window;
+use crate::selection::{FigureSelection, OptionalMetric};
 use std::time::Duration;
 use tidemark_core::event::DetailLevel;
 use tidemark_history::Correction;
@@ -45,4 +46,20 @@ pub struct RunFacts {
     pub store: Option<StoreTraits>,
     /// Where keys and faults are, as far as the plan tells.
     pub layout: ClusterLayout,
+    /// The figures of a lean run, which also ignores the events that are more detailed than `detail`. `None` to compute all figures.
+    pub selection: Option<FigureSelection>,
+}
+
+impl RunFacts {
+    /// True if the run finds the certain cause of every stale read.
+    #[must_use]
+    pub fn has_causes(&self) -> bool {
+        self.detail == DetailLevel::All && self.runs(&OptionalMetric::Causes)
+    }
+
+    /// False if the run is lean, and leaves this metric out.
+    pub(super) fn runs(&self, metric: &OptionalMetric) -> bool {
+        let selection = self.selection.as_ref();
+        selection.is_none_or(|selection| selection.runs(metric))
+    }
 }

@@ -4,8 +4,8 @@ use super::{RunFacts, RunObserver, RunResults};
 use crate::judge::Lookahead;
 use std::cmp::Ordering;
 use std::time::Duration;
-use tidemark_core::event::{Event, Operation};
-use tidemark_history::{RANKS, rank};
+use tidemark_core::event::{Event, FaultSpan};
+use tidemark_history::{EVENTS_RANK, PlacedKeys, RANKS, rank};
 
 /// Observes a run that reports its events in order of time, as the simulator does. The results are the same as those of
 /// [`observe_files`](super::observe_files).
@@ -17,11 +17,18 @@ pub struct OnlineObserver {
     /// The events of the instant `now`, grouped by their rank, which is their order within an instant. They are held back so that they
     /// are observed in the order that they have in files.
     waiting: [Vec<Event>; RANKS],
+    placed_keys: PlacedKeys,
+    /// The repeated placements that wait for the next event of their rank, before which files list them.
+    undated: Vec<Event>,
     lookahead: Lookahead,
+    /// The reports with which membership changes will end, in the order of their starts; see [`Self::foresee`].
+    foreseen: Vec<FaultSpan>,
+    /// How many of the `foreseen` reports have been put in their place.
+    inserted: usize,
 }
 
-/// A callback for every operation that returns. The flag is true if the operation is a stale read with a row in `stale.csv`.
-pub type ReturnCallback<'a> = &'a mut dyn FnMut(&Operation, bool);
+/// A callback for every event, in the order of the history's files. It also gets the observer, which has just seen the event.
+pub type EventCallback<'a> = &'a mut dyn FnMut(&Event, &RunObserver);
 
 impl OnlineObserver {
     /// Starts without any events.
@@ -31,8 +38,28 @@ impl OnlineObserver {
             observer: Some(RunObserver::new(facts)),
             now: Duration::ZERO,
             waiting: Default::default(),
+            placed_keys: PlacedKeys::default(),
+            undated: Vec::new(),
             lookahead: Lookahead::default(),
+            foreseen: Vec::new(),
+            inserted: 0,
         }
+    }
+
+    /// Tells the observer in advance how the run's membership changes will end.
+    ///
+    /// The end of a change is reported with the time of its start, and files list it there. An observer that knows the report can put it
+    /// in the same place.
+    pub fn foresee(&mut self, ended_changes: Vec<FaultSpan>) {
+        self.foreseen = ended_changes;
+        self.foreseen.sort_by_key(|span| span.from);
+    }
+
+    /// True if this is a lean run that must be repeated with `events = "arrivals"`, because its figures turn out to depend on those.
+    #[must_use]
+    pub fn misses_stored_events(&self) -> bool {
+        let observer = self.observer.as_ref();
+        observer.is_some_and(RunObserver::misses_stored_events)
     }
 
     /// Records the next event of the run.
@@ -40,66 +67,106 @@ impl OnlineObserver {
         self.on_event(event, &mut |_, _| {});
     }
 
-    /// Processes and removes all `events`, and calls `on_return` for each operation whose return has been observed.
-    pub fn observe_all(&mut self, events: &mut Vec<Event>, on_return: ReturnCallback<'_>) {
+    /// Processes and removes all `events`, and calls `on_observed` for each event that is no longer held back.
+    pub fn observe_all(&mut self, events: &mut Vec<Event>, on_observed: EventCallback<'_>) {
         for event in events.drain(..) {
-            self.on_event(event, on_return);
+            self.on_event(event, on_observed);
         }
     }
 
     /// Returns the results, or `None` if an event arrived after later ones had been processed. The end of a membership change does that,
-    /// because it carries the time of its start. The caller must then compute the results from the history's files.
+    /// unless it was [foreseen](Self::foresee). The caller must then compute the results from the history's files.
     #[must_use]
-    pub fn report(self) -> Option<RunResults> {
-        self.report_with(&mut |_, _| {})
+    pub fn report(mut self) -> Option<RunResults> {
+        self.end(&mut |_, _| {});
+        self.observer.as_ref().map(RunObserver::report)
     }
 
-    /// Like [`Self::report`], but calls `on_return` for the operations that were still held back.
-    pub fn report_with(mut self, on_return: ReturnCallback<'_>) -> Option<RunResults> {
-        self.flush_instant(on_return);
-        let observer = self.observer.as_mut()?;
-        self.lookahead.end();
-        drain_lookahead(observer, &mut self.lookahead, on_return);
-        Some(observer.report())
+    /// Declares that no more events follow, and observes those that were still held back.
+    pub fn end(&mut self, on_observed: EventCallback<'_>) {
+        self.waiting[usize::from(EVENTS_RANK)].append(&mut self.undated);
+        self.flush_instant(on_observed);
+        if let Some(observer) = &mut self.observer {
+            self.lookahead.end();
+            drain_lookahead(observer, &mut self.lookahead, on_observed);
+        }
     }
 
     /// Holds an event back until its instant is over. Gives up if the event is earlier than the one before.
     #[inline]
-    fn on_event(&mut self, event: Event, on_return: ReturnCallback<'_>) {
+    fn on_event(&mut self, event: Event, on_observed: EventCallback<'_>) {
         let Some(observer) = &mut self.observer else {
             return;
         };
+        if matches!(&event, Event::Fault(span) if self.foreseen.contains(span)) {
+            return;
+        }
+        if self.placed_keys.is_repeated(&event) && self.now > Duration::ZERO {
+            return self.undated.push(event);
+        }
         let at = event.at();
         match at.cmp(&self.now) {
-            // A placement has no time. It only has to come before the first write of its key.
+            // The first placement of a key has no time. It only has to come before the key's first write.
             Ordering::Less if matches!(event, Event::Placed { .. }) => {
                 return observer.observe(&event);
             }
-            Ordering::Less => {
-                self.observer = None;
-                return;
-            }
+            Ordering::Less => return self.on_late_event(&event),
             Ordering::Equal => {}
-            Ordering::Greater => {
-                self.flush_instant(on_return);
-                self.now = at;
-            }
+            Ordering::Greater => self.advance_to(at, on_observed),
         }
-        self.waiting[usize::from(rank(&event))].push(event);
+        let rank = rank(&event);
+        let waiting = &mut self.waiting[usize::from(rank)];
+        if rank == EVENTS_RANK && !self.undated.is_empty() {
+            waiting.append(&mut self.undated);
+        }
+        waiting.push(event);
+    }
+
+    /// Observes the events of the current instant, and the foreseen reports that belong before the time `at`.
+    fn advance_to(&mut self, at: Duration, on_observed: EventCallback<'_>) {
+        while let Some(span) = self
+            .foreseen
+            .get(self.inserted)
+            .filter(|span| span.from < at)
+            .cloned()
+        {
+            if span.from > self.now {
+                self.flush_instant(on_observed);
+                self.now = span.from;
+            }
+            let report = Event::Fault(Box::new(span));
+            self.waiting[usize::from(rank(&report))].push(report);
+            self.inserted += 1;
+        }
+        self.flush_instant(on_observed);
+        self.now = at;
+    }
+
+    /// Handles an event that is earlier than the one before.
+    fn on_late_event(&mut self, event: &Event) {
+        match (event, &mut self.observer) {
+            // The run was interrupted, so the change ends earlier than foreseen. The report replaces the foreseen one.
+            (Event::Fault(span), Some(observer))
+                if self.foreseen.iter().any(|foreseen| foreseen.is_same(span)) =>
+            {
+                observer.observe(event);
+            }
+            _ => self.observer = None,
+        }
     }
 
     /// Observes the waiting events of the instant that has ended.
-    fn flush_instant(&mut self, on_return: ReturnCallback<'_>) {
+    fn flush_instant(&mut self, on_observed: EventCallback<'_>) {
         let Some(observer) = &mut self.observer else {
             return;
         };
         for events in self.waiting.iter_mut().filter(|events| !events.is_empty()) {
             for event in events.drain(..) {
                 if self.lookahead.lets_pass(&observer.judge, &event) {
-                    deliver(observer, &event, on_return);
+                    deliver(observer, &event, on_observed);
                 } else {
                     self.lookahead.push(event);
-                    drain_lookahead(observer, &mut self.lookahead, on_return);
+                    drain_lookahead(observer, &mut self.lookahead, on_observed);
                 }
             }
         }
@@ -110,17 +177,15 @@ impl OnlineObserver {
 fn drain_lookahead(
     observer: &mut RunObserver,
     lookahead: &mut Lookahead,
-    on_return: ReturnCallback<'_>,
+    on_observed: EventCallback<'_>,
 ) {
     while let Some(event) = lookahead.pop(&mut observer.judge) {
-        deliver(observer, &event, on_return);
+        deliver(observer, &event, on_observed);
     }
 }
 
-/// Passes one event to the observer, and calls `on_return` if it is the return of an operation.
-fn deliver(observer: &mut RunObserver, event: &Event, on_return: ReturnCallback<'_>) {
+/// Passes one event to the observer, and then to the callback.
+fn deliver(observer: &mut RunObserver, event: &Event, on_observed: EventCallback<'_>) {
     observer.observe(event);
-    if let Event::Returned(operation) = event {
-        on_return(operation, observer.stale_reads.ends_with(operation.id));
-    }
+    on_observed(event, observer);
 }

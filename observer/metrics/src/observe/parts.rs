@@ -11,6 +11,7 @@ use crate::metric::freshness::PROBABILITIES;
 use crate::metric::staleness::{StaleReads, StaleShares};
 use crate::metric::{Metric as _, RunContext};
 use crate::phases::Phase;
+use crate::selection::LEFT_OUT;
 use crate::tally::{BLOCK, BlockCounts, Tally, deflated};
 use std::time::Duration;
 use tidemark_core::event::DetailLevel;
@@ -39,8 +40,11 @@ impl RunObserver {
 
     /// Combines the two estimates of freshness: the one from the verdicts on reads, and the one from arrivals at replicas.
     pub(super) fn freshness_figures(&self, run: &RunContext<'_>) -> Freshness {
-        let curve = self.freshness.report(run);
-        let (arrivals, from_arrivals) = self.arrivals.report(run);
+        let (Some(curve), Some((arrivals, from_arrivals))) =
+            (self.freshness.report(run), self.arrivals.report(run))
+        else {
+            return left_out_freshness();
+        };
         let estimates = curve.t_visibility_ms.into_iter().zip(from_arrivals);
         Freshness {
             curve: curve.bins,
@@ -72,6 +76,28 @@ impl RunObserver {
             order_ms: windows.order.spread(MS),
             order_open: windows.order_open,
         })
+    }
+}
+
+/// The value of a figure that a lean run did not compute.
+pub(super) fn left_out<T>() -> MaybeMeasured<T> {
+    MaybeMeasured::Missing(LEFT_OUT.to_owned())
+}
+
+/// The figures of freshness in a lean run that did not compute them.
+fn left_out_freshness() -> Freshness {
+    Freshness {
+        curve: Vec::new(),
+        at_zero: deflated((0, 0), 1.0),
+        fresh_at: Default::default(),
+        fresh_after: Default::default(),
+        t_visibility: Vec::from(PROBABILITIES.map(|p| TVisibility {
+            p,
+            from_reads_ms: left_out(),
+            from_arrivals_ms: left_out(),
+            from_arrivals_interval_ms: None,
+        })),
+        arrivals: left_out(),
     }
 }
 

@@ -1,8 +1,9 @@
 //! Collects the reports of all metrics into the figures and files of a run.
 
-use super::parts::{excluded, over_time, phase};
+use super::parts::{excluded, left_out, over_time, phase};
 use super::{RunObserver, RunResults, loss_episodes, oracles, stale_reads};
 use crate::figures::{ExcludedCount, Figures, MaybeMeasured, NamedValue, WHOLE};
+use crate::metric::arrivals::Arrivals;
 use crate::metric::staleness::StaleShares;
 use crate::metric::{Metric as _, RunContext};
 use crate::phases::Phase;
@@ -19,6 +20,7 @@ impl RunObserver {
             nodes: self.facts.nodes,
             has_hidden_keys: self.facts.has_hidden_keys,
             detail: self.facts.detail,
+            selection: self.facts.selection.as_ref(),
             phases: &phases,
             course: &self.phases,
             faults: self.phases.spans(),
@@ -71,6 +73,7 @@ impl RunObserver {
 
         Figures {
             store: self.facts.store,
+            selection: self.facts.selection.clone(),
             coverage: Some(coverage),
             service_incidents,
             windows: Vec::new(),
@@ -90,13 +93,16 @@ impl RunObserver {
             latency: self.latency.report(run),
             siblings: siblings.counts,
             values: self.named_values(run),
-            guarantees: self.sessions.report(run),
+            guarantees: self.sessions.report(run).unwrap_or_default(),
             lifecycle: self.lifecycle.report(run),
-            causes: self.causes.report(run),
-            failures: Some(self.failures.report(run)),
+            causes: self.causes.report(run).unwrap_or_else(left_out),
+            failures: self.failures.report(run),
             timed_by_nodes: self.timed_by_nodes.try_into().ok(),
             unjudged_reads: stale.unjudged.clone(),
-            atomicity: MaybeMeasured::Known(self.atomicity.report(run)),
+            atomicity: self
+                .atomicity
+                .report(run)
+                .map_or_else(left_out, MaybeMeasured::Known),
             divergence: self.divergence_figures(run),
             legs: self.legs.report(run),
             lost_writes: self.lost_writes.report(run),
@@ -186,7 +192,8 @@ impl RunObserver {
     ) -> Vec<(String, String)> {
         let mut distributions = self.latency.distributions(run);
         distributions.extend(self.staleness.distributions(run));
-        distributions.push(("t_star".to_owned(), self.arrivals.t_star()));
+        let t_star = self.arrivals.as_ref().map(Arrivals::t_star);
+        distributions.push(("t_star".to_owned(), t_star.unwrap_or_default()));
         distributions.extend(self.detection.distributions());
         distributions.extend(self.remote_visible.distribution());
         distributions.extend(window_distributions);

@@ -3,7 +3,7 @@
 use super::machine::describe_change;
 use super::order::{Envelope, Step, TimelineLine, in_causal_order};
 use super::repeats::{Delivery, Reaction, RepeatFinder, Repeats, SentMessage};
-use super::trace::{InFlightMessages, LastReceived};
+use super::trace_event::{InFlightMessages, LastReceived};
 use super::{FoundOperation, describe_read_result, ms, named, staleness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

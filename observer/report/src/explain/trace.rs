@@ -1,13 +1,12 @@
 //! Traces of stale reads, for message diagrams. A trace (or scene) has a read, the write that it missed, and the messages of both.
 
+use super::trace_event::{InFlightMessages, LastReceived, TraceEvent};
 use bytes::Bytes;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::{
-    DeliveryOutcome, Direction, Event, MachineChange, MessageRecord, Operation, StoreEvent,
-};
-use tidemark_core::id::{NodeId, OperationId, Role};
+use tidemark_core::event::{Event, MachineChange, Operation, StoreEvent};
+use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_metrics::cause::{Attribution, RepairMechanism};
 use tidemark_metrics::figures::Causes;
@@ -75,6 +74,21 @@ pub fn scenes<I, E>(
 where
     I: Iterator<Item = Result<Event, E>>,
 {
+    completed_scenes(causes, Vec::new(), events)
+}
+
+/// Like [`scenes`], but takes the traces that are among the `known` ones from there. `events` is called only if a trace is missing.
+///
+/// # Errors
+/// Any error of `events`.
+pub fn completed_scenes<I, E>(
+    causes: &Causes,
+    mut known: Vec<StaleReadTrace>,
+    events: impl FnOnce() -> Result<I, E>,
+) -> Result<Vec<StaleReadTrace>, E>
+where
+    I: Iterator<Item = Result<Event, E>>,
+{
     let mut rows: Vec<_> = causes.rows.iter().collect();
     rows.sort_by_key(|row| Reverse(row.reads));
     let builders = rows.into_iter().filter_map(|row| {
@@ -89,32 +103,53 @@ where
         ))
     });
     let mut builders: Vec<TraceBuilder> = builders.take(MAX_TRACES).collect();
-    if builders.is_empty() {
-        return Ok(Vec::new());
+    let wanted_reads: Vec<OperationId> = builders.iter().map(|builder| builder.read_id).collect();
+
+    builders.retain(|builder| known.iter().all(|trace| trace.read.id != builder.read_id));
+    if !builders.is_empty() {
+        build(&mut builders, events()?)?;
+        known.extend(builders.into_iter().filter_map(TraceBuilder::finish));
     }
-    for event in events()? {
+
+    let take_trace = |read| {
+        let index = known.iter().position(|trace| trace.read.id == read)?;
+        Some(known.swap_remove(index))
+    };
+    Ok(wanted_reads.into_iter().filter_map(take_trace).collect())
+}
+
+/// Passes events to the builders until all are complete.
+fn build<E>(
+    builders: &mut [TraceBuilder],
+    events: impl Iterator<Item = Result<Event, E>>,
+) -> Result<(), E> {
+    let mut last_received = LastReceived::default();
+    for event in events {
         let event = event?;
         let at = event.at();
-        for builder in &mut builders {
-            if !builder.is_complete(at) {
-                builder.observe(&event);
+        let condensed = TraceEvent::of(&event, &mut last_received);
+        for builder in builders
+            .iter_mut()
+            .filter(|builder| !builder.is_complete(at))
+        {
+            if let Some(condensed) = &condensed {
+                builder.observe(condensed);
+            } else if let Event::Returned(read) = &event {
+                builder.observe_read(read);
             }
         }
         if builders.iter().all(|builder| builder.is_complete(at)) {
             break;
         }
     }
-    Ok(builders
-        .into_iter()
-        .filter_map(TraceBuilder::finish)
-        .collect())
+    Ok(())
 }
 
 /// Collects the events that belong in the trace of one stale read.
-struct TraceBuilder {
+pub(super) struct TraceBuilder {
     blame: Attribution,
-    /// The IDs of the missed write and of the read, in that order.
-    ids: [OperationId; 2],
+    write_id: OperationId,
+    read_id: OperationId,
     write: Option<Operation>,
     read: Option<Operation>,
     messages: Vec<TraceMessage>,
@@ -122,108 +157,102 @@ struct TraceBuilder {
     /// The key, once a replica holds the write.
     key: Option<Bytes>,
     held: Vec<StoredPeriod>,
-    last_received: LastReceived,
     /// For each node: the repair message that brought it its current versions of the key, and those versions.
     repairs: BTreeMap<NodeId, (TraceMessage, Vec<OperationId>)>,
     changes: Vec<(Duration, NodeId, MachineChange)>,
 }
 
 impl TraceBuilder {
-    fn new(blame: Attribution, read: OperationId, write: OperationId) -> Self {
+    pub(super) fn new(blame: Attribution, read: OperationId, write: OperationId) -> Self {
         Self {
             blame,
-            ids: [write, read],
+            write_id: write,
+            read_id: read,
             write: None,
             read: None,
             messages: Vec::new(),
             in_flight: InFlightMessages::default(),
             key: None,
             held: Vec::new(),
-            last_received: LastReceived::default(),
             repairs: BTreeMap::new(),
             changes: Vec::new(),
         }
     }
 
     /// True if events after `at` can no longer change the trace.
-    fn is_complete(&self, at: Duration) -> bool {
+    pub(super) fn is_complete(&self, at: Duration) -> bool {
         let read = self.read.as_ref();
-        read.is_some_and(|read| self.in_flight.0.is_empty() || at > read.returned + FATE_TIMEOUT)
+        read.is_some_and(|read| self.in_flight.is_empty() || at > read.returned + FATE_TIMEOUT)
+    }
+
+    /// Records a read that has returned, if it is the stale one.
+    pub(super) fn observe_read(&mut self, read: &Operation) {
+        if read.id == self.read_id {
+            self.read.get_or_insert_with(|| read.clone());
+        }
     }
 
     /// Processes the next event of the run, and records it if it concerns the write, the read or their key.
-    fn observe(&mut self, event: &Event) {
-        let [write, read] = self.ids;
+    pub(super) fn observe(&mut self, event: &TraceEvent) {
         match event {
-            Event::Fate(message_record) => self.record_fate(message_record),
+            TraceEvent::Fate { message, arrival } => {
+                if let Some(index) = self.in_flight.remove(message) {
+                    self.messages[index].arrived = arrival.map(|arrival| arrival.time());
+                }
+            }
+            TraceEvent::Answered { at, request } => {
+                let is_request = |message: &&mut TraceMessage| {
+                    (message.from, message.to, message.method, message.k) == *request
+                };
+                if let Some(message) = self.messages.iter_mut().find(is_request) {
+                    message.answered = Some(at.time());
+                }
+            }
             // After the read, only the fates of its messages are missing.
             _ if self.read.is_some() => {}
-            Event::Returned(operation) if operation.id == write => {
-                self.write = Some((**operation).clone());
+            TraceEvent::WriteReturned(write) if write.id == self.write_id => {
+                self.write = Some((**write).clone());
             }
-            Event::Returned(operation) if operation.id == read => {
-                self.read = Some((**operation).clone());
-            }
-            Event::Sent {
+            TraceEvent::Sent {
                 at,
                 operation,
-                from,
-                to,
-                method,
-                k,
-            } if self.ids.contains(operation) => {
-                self.in_flight
-                    .send((*from, *to, *method, *k), self.messages.len());
+                message,
+            } if self.is_traced(*operation) => {
+                self.in_flight.send(*message, self.messages.len());
+                let (from, to, method, k) = *message;
                 self.messages.push(TraceMessage {
                     operation: *operation,
-                    from: *from,
-                    to: *to,
-                    method: *method,
-                    sent: *at,
-                    k: *k,
+                    from,
+                    to,
+                    method,
+                    sent: at.time(),
+                    k,
                     arrived: None,
                     answered: None,
                 });
             }
-            Event::Received { .. } => self.last_received.observe(event),
-            Event::Stored(stored) if stored.versions.contains(&write) => {
+            TraceEvent::Stored { stored, .. } if stored.versions.contains(&self.write_id) => {
                 self.key.get_or_insert_with(|| stored.key.clone());
                 self.repairs.remove(&stored.node);
                 self.start_period(stored);
             }
-            Event::Stored(stored) if self.key.as_ref() == Some(&stored.key) => {
+            TraceEvent::Stored { stored, sender } if self.key.as_ref() == Some(&stored.key) => {
                 self.end_period(stored.node, stored.at);
-                self.repair(stored);
+                self.repair(stored, *sender);
             }
-            Event::Machine { at, node, change } => {
-                self.changes.push((*at, *node, *change));
+            TraceEvent::Machine { at, node, change } => {
+                self.changes.push((at.time(), *node, *change));
                 if change.is_death() {
-                    self.end_period(*node, *at);
+                    self.end_period(*node, at.time());
                 }
             }
-            _ => {}
+            TraceEvent::WriteReturned(_) | TraceEvent::Sent { .. } | TraceEvent::Stored { .. } => {}
         }
     }
 
-    /// Records when a message of the trace arrived or, for a response, when the client's request was answered.
-    fn record_fate(&mut self, message_record: &MessageRecord) {
-        if message_record.direction == Direction::Response {
-            let is_asked = |message: &&mut TraceMessage| {
-                (message.from, message.to, message.k)
-                    == (message_record.from, message_record.to, message_record.k)
-                    && message.method.name() == message_record.method
-            };
-            if let Some(message) = self.messages.iter_mut().find(is_asked) {
-                message.answered = Some(message_record.at);
-            }
-        } else if let Some(index) = self.in_flight.pass(message_record) {
-            let took = message_record.achieved.unwrap_or(message_record.intended);
-            let arrives = matches!(
-                message_record.verdict,
-                DeliveryOutcome::Delivered | DeliveryOutcome::Duplicated
-            );
-            self.messages[index].arrived = arrives.then_some(message_record.at + took);
-        }
+    /// True for the missed write and for the read.
+    fn is_traced(&self, operation: OperationId) -> bool {
+        operation == self.write_id || operation == self.read_id
     }
 
     /// Records that a replica holds the missed write.
@@ -251,15 +280,15 @@ impl TraceBuilder {
     }
 
     /// Records the message by which a node got versions of the key other than the missed write, if that message was a repair.
-    fn repair(&mut self, stored: &StoreEvent) {
+    fn repair(&mut self, stored: &StoreEvent, sender: Option<NodeId>) {
         self.repairs.remove(&stored.node);
         let is_repair = RepairMechanism::of_arrival(stored, true)
             .is_some_and(|cure| cure != RepairMechanism::Write);
 
         // The messages of the write and the read are in `messages` already.
         if is_repair
-            && !self.ids.contains(&stored.operation)
-            && let Some(from) = self.last_received.sender(stored)
+            && !self.is_traced(stored.operation)
+            && let Some(from) = sender
         {
             let message = TraceMessage {
                 operation: stored.operation,
@@ -277,11 +306,11 @@ impl TraceBuilder {
     }
 
     /// Builds the trace. `None` if the write or the read never returned.
-    fn finish(self) -> Option<StaleReadTrace> {
+    pub(super) fn finish(self) -> Option<StaleReadTrace> {
         let write = self.write?;
         let read = self.read?;
         // Leave out messages with an unknown fate.
-        let unknown: BTreeSet<usize> = self.in_flight.0.into_values().collect();
+        let unknown = self.in_flight.into_indices();
         let messages = self.messages.into_iter().enumerate();
         let messages = messages.filter(|(index, _)| !unknown.contains(index));
 
@@ -325,62 +354,6 @@ fn is_down(changes: &[(Duration, NodeId, MachineChange)], node: NodeId, at: Dura
     last.is_some_and(|(_, _, change)| change.is_death())
 }
 
-/// The last message that each node received: when, from which node, and of what kind.
-#[derive(Default)]
-pub(super) struct LastReceived(BTreeMap<NodeId, (Duration, NodeId, Method)>);
-
-impl LastReceived {
-    pub(super) fn observe(&mut self, event: &Event) {
-        if let Event::Received {
-            at,
-            from,
-            to,
-            method,
-            ..
-        } = event
-        {
-            self.0.insert(*to, (*at, *from, *method));
-        }
-    }
-
-    /// The node whose message caused this store event. `None` if the sender is unknown or is a client.
-    pub(super) fn sender(&self, stored: &StoreEvent) -> Option<NodeId> {
-        let (at, from, method) = *self.0.get(&stored.node)?;
-        // A node stores at the very time at which it receives.
-        let is_cause = (at, method) == (stored.at, stored.method);
-        (is_cause && from.role() != Role::Client).then_some(from)
-    }
-}
-
-/// Messages whose fate is not known yet. Each maps to an index in the caller's own list of messages or lines.
-#[derive(Default)]
-pub(super) struct InFlightMessages(BTreeMap<MessageId, usize>);
-
-/// A message's sender, receiver, method and number on its lane.
-type MessageId = (NodeId, NodeId, Method, u64);
-
-impl InFlightMessages {
-    /// Starts to track a message, which has this index in the caller's list.
-    pub(super) fn send(&mut self, number: MessageId, index: usize) {
-        self.0.insert(number, index);
-    }
-
-    /// Removes the message that this fate record is about, and returns its index. `None` if the message is not tracked.
-    pub(super) fn pass(&mut self, message_record: &MessageRecord) -> Option<usize> {
-        // A response to a client has the same number as its request and would be mistaken for it.
-        if self.0.is_empty() || message_record.direction == Direction::Response {
-            return None;
-        }
-        let method = message_record.method.parse().ok()?;
-        self.0.remove(&(
-            message_record.from,
-            message_record.to,
-            method,
-            message_record.k,
-        ))
-    }
-}
-
 /// How many causes get a trace, at most.
 const MAX_TRACES: usize = 4;
 /// How long after the read to wait for the fates of its messages. The network records a fate when the message reaches it.
@@ -390,7 +363,9 @@ const FATE_TIMEOUT: Duration = Duration::from_secs(1);
 #[cfg(test)]
 pub(crate) mod made {
     use super::*;
-    use tidemark_core::event::{OperationKind, Outcome, Purpose};
+    use tidemark_core::event::{
+        DeliveryOutcome, Direction, MessageRecord, OperationKind, Outcome, Purpose,
+    };
     use tidemark_metrics::cause::Cause;
     use tidemark_metrics::figures::CauseRow;
 
@@ -411,7 +386,7 @@ pub(crate) mod made {
     }
 
     /// `c1` writes through `n1`, whose message to `n2` is lost while the one to `n3` arrives. Then `c2` reads from `n2`.
-    pub(super) fn events() -> Vec<Event> {
+    pub(crate) fn events() -> Vec<Event> {
         let [write, read] = ids();
         let sent = |at, operation, from, to, method| Event::Sent {
             at: ms(at),
@@ -522,6 +497,7 @@ pub(crate) mod made {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tidemark_core::event::{DeliveryOutcome, Direction, MessageRecord};
 
     #[test]
     fn a_stale_read_is_shown_with_its_write_and_events_are_read_no_further() {

@@ -95,6 +95,10 @@ pub(super) fn service(figures: &Figures, plots: &[Plot]) -> Markup {
 
 /// The section on how long writes take to become visible to reads (t-visibility).
 pub(super) fn freshness(figures: &Figures, plots: &[Plot]) -> Markup {
+    let selection = figures.selection.as_ref();
+    if selection.is_some_and(|selection| !selection.includes("fresh_by_reads_at_0ms")) {
+        return html! {};
+    }
     let freshness = &figures.freshness;
     let arrivals = freshness.arrivals.known();
     let known = |ms: &MaybeMeasured<f64>| describe(&ms.map(|ms| milliseconds(*ms)));

@@ -1,0 +1,76 @@
+//! Lean runs: simulated runs whose plan has `figures = "reported"`, and which therefore compute only the figures that it asks for.
+
+use crate::layout::store_traits;
+use anyhow::anyhow;
+use std::path::Path;
+use tidemark_core::event::DetailLevel;
+use tidemark_harness::administrator::MembershipAdmin;
+use tidemark_harness::run_dir::RunManifest;
+use tidemark_metrics::selection::FigureSelection;
+use tidemark_plan::Plan;
+use tidemark_plan::backends::SIM;
+use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
+use tidemark_sweep::choice::ranking_figures;
+use tidemark_sweep::{RunSummary, SweepFacts};
+
+/// The figures that a run of `plan` on `backend` must compute as a part of this sweep. `None` if it must compute all figures.
+///
+/// Every cell gets the figures of all oracles, because the sweep's tables show each figure for all cells.
+#[must_use]
+pub fn asked_figures(sweep: &SweepFacts, plan: &Plan, backend: &str) -> Option<Vec<String>> {
+    // A comparison of back-ends plots what the others measure, and they compute everything.
+    if plan.figures.is_all() || backend != SIM.0 || sweep.by_backend {
+        return None;
+    }
+    let mut names = sweep.report.clone();
+    names.extend(sweep.oracles.iter().map(|oracle| oracle.metric.clone()));
+    names.extend(ranking_figures(sweep).iter().map(|name| (*name).to_owned()));
+    names.sort();
+    names.dedup();
+    Some(names)
+}
+
+/// What a run computes; `None` unless it is lean.
+pub(super) fn selection(record: &RunManifest) -> Option<FigureSelection> {
+    let names = record.asked_figures.as_ref()?;
+    let plan = &record.plan;
+    let changes_members =
+        MembershipAdmin::of(plan).next_due().is_some() || store_traits(plan).heals_itself;
+    let least_detail = if changes_members {
+        // A key's new placement takes its time from the next event, which is mostly that of a message.
+        DetailLevel::All
+    } else if plan.check_promises {
+        // Promises count what the replicas store among their chances to break.
+        DetailLevel::Arrivals
+    } else {
+        DetailLevel::None
+    };
+    Some(FigureSelection::new(
+        names,
+        &record.oracles,
+        least_detail,
+        plan.events,
+    ))
+}
+
+/// Fails if one of the `runs` of the result in `folder` is lean, and has left out one of the figures in `names`. The error says how to get
+/// the figure, with `replay`, the command that repeats the result.
+pub fn ensure_computed<'a>(
+    names: &[String],
+    runs: impl IntoIterator<Item = &'a RunSummary>,
+    folder: &Path,
+    replay: &str,
+) -> anyhow::Result<()> {
+    let mut selections = runs.into_iter().filter_map(RunSummary::selection);
+    let left_out =
+        selections.find_map(|selection| names.iter().find(|name| !selection.includes(name)));
+    let Some(name) = left_out else {
+        return Ok(());
+    };
+    let folder = folder.display();
+    Err(anyhow!(
+        "{folder} has no value for {name}, because its plan has figures = \"reported\" and did not ask for it; \
+         to simulate it again with all figures, run:\n{replay} --set figures=all"
+    ))
+    .class(ErrorClass::Usage)
+}

@@ -1,0 +1,153 @@
+//! Collects the examples of stale reads while a run goes on, so that the run need not be simulated again to find them.
+//!
+//! An example is the trace of the first stale read with a cause. That a read is such an example is known only when it returns, but its
+//! trace begins with the write that it missed. So the collector keeps the most recent events, and builds the trace from those.
+
+use super::trace::{StaleReadTrace, TraceBuilder};
+use super::trace_event::{LastReceived, TraceEvent};
+use std::collections::VecDeque;
+use tidemark_core::event::{Event, Operation};
+use tidemark_core::id::OperationId;
+use tidemark_metrics::cause::Attribution;
+use tidemark_metrics::observe::RunObserver;
+
+/// Builds the trace of the first stale read of each cause, unless the write that it missed is older than the events in memory.
+pub struct ExampleCollector {
+    recent: VecDeque<TraceEvent>,
+    /// How many events `recent` may hold.
+    capacity: usize,
+    /// The changes of machines that have left `recent`. A trace shows all changes since the start of the run.
+    earlier_changes: Vec<TraceEvent>,
+    last_received: LastReceived,
+    /// The traces that still wait for the fates of their messages.
+    unfinished: Vec<TraceBuilder>,
+    finished: Vec<StaleReadTrace>,
+}
+
+impl Default for ExampleCollector {
+    fn default() -> Self {
+        Self::with_capacity(RECENT_EVENTS)
+    }
+}
+
+impl ExampleCollector {
+    fn with_capacity(capacity: usize) -> Self {
+        Self {
+            recent: VecDeque::new(),
+            capacity,
+            earlier_changes: Vec::new(),
+            last_received: LastReceived::default(),
+            unfinished: Vec::new(),
+            finished: Vec::new(),
+        }
+    }
+
+    /// Takes the next event of the run, which `observer` has just seen.
+    pub fn observe(&mut self, event: &Event, observer: &RunObserver) {
+        self.remember(event);
+        if let Event::Returned(read) = event
+            && let Some((blame, missed_write)) = observer.first_example(read.id)
+        {
+            self.begin_trace(blame.clone(), read, missed_write);
+        }
+    }
+
+    /// Returns all traces, in no particular order.
+    #[must_use]
+    pub fn end(mut self) -> Vec<StaleReadTrace> {
+        let unfinished = self.unfinished.into_iter();
+        self.finished
+            .extend(unfinished.filter_map(TraceBuilder::finish));
+        self.finished
+    }
+
+    /// Passes an event to the unfinished traces, and adds it to the recent ones.
+    fn remember(&mut self, event: &Event) {
+        let Some(condensed) = TraceEvent::of(event, &mut self.last_received) else {
+            return;
+        };
+        if !self.unfinished.is_empty() {
+            let complete = self
+                .unfinished
+                .extract_if(.., |trace| trace.is_complete(event.at()));
+            self.finished
+                .extend(complete.filter_map(TraceBuilder::finish));
+            for trace in &mut self.unfinished {
+                trace.observe(&condensed);
+            }
+        }
+        if self.recent.len() == self.capacity
+            && let Some(change @ TraceEvent::Machine { .. }) = self.recent.pop_front()
+        {
+            self.earlier_changes.push(change);
+        }
+        self.recent.push_back(condensed);
+    }
+
+    /// Builds the trace of a read that has just returned, as far as the recent events go.
+    fn begin_trace(&mut self, blame: Attribution, read: &Operation, missed_write: OperationId) {
+        if !self.remembers_all_of(missed_write) {
+            return;
+        }
+        let mut trace = TraceBuilder::new(blame, read.id, missed_write);
+        for event in self.earlier_changes.iter().chain(&self.recent) {
+            trace.observe(event);
+        }
+        trace.observe_read(read);
+        self.unfinished.push(trace);
+    }
+
+    /// True if the recent events reach back to before the start of this write.
+    fn remembers_all_of(&self, write: OperationId) -> bool {
+        if self.recent.len() < self.capacity {
+            return true;
+        }
+        let first_sending = self.recent.iter().find_map(|event| match event {
+            TraceEvent::Sent { at, .. } => Some(at.time()),
+            _ => None,
+        });
+        let start_of_write = self.recent.iter().rev().find_map(|event| match event {
+            TraceEvent::WriteReturned(returned) if returned.id == write => Some(returned.invoked),
+            _ => None,
+        });
+        first_sending
+            .zip(start_of_write)
+            .is_some_and(|(first, start)| first < start)
+    }
+}
+
+/// How many events are kept. They cover about 4,000 operations with three replicas, and take about 4 MB.
+const RECENT_EVENTS: usize = 1 << 16;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::explain::made;
+
+    /// Collects the trace of the hand-made stale read, with room for this many events.
+    fn collected(capacity: usize) -> Vec<StaleReadTrace> {
+        let expected = made::scene();
+        let mut collector = ExampleCollector::with_capacity(capacity);
+        for event in made::events() {
+            collector.remember(&event);
+            if matches!(&event, Event::Returned(read) if read.id == expected.read.id) {
+                collector.begin_trace(expected.blame.clone(), &expected.read, expected.write.id);
+            }
+        }
+        collector.end()
+    }
+
+    /// If this fails, a report's diagram lacks messages, because they had left the memory when the stale read returned.
+    #[test]
+    fn a_trace_is_whole_or_left_to_the_replay() {
+        assert_eq!(collected(RECENT_EVENTS), [made::scene()]);
+        assert_eq!(collected(2), []);
+        for capacity in 1..made::events().len() {
+            assert!(
+                collected(capacity)
+                    .iter()
+                    .all(|trace| *trace == made::scene())
+            );
+        }
+    }
+}

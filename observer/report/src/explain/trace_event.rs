@@ -1,0 +1,172 @@
+//! The parts of a run's events that the trace of a stale read needs. They are small, so that a run can keep many of them in memory.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tidemark_core::event::{
+    DeliveryOutcome, Direction, Event, MachineChange, MessageRecord, Operation, OperationKind,
+    StoreEvent,
+};
+use tidemark_core::id::{NodeId, OperationId, Role};
+use tidemark_core::message::Method;
+use tidemark_stats::packed::PackedDuration;
+
+/// An event that may belong in a trace. The return of the stale read itself is not among them.
+pub(super) enum TraceEvent {
+    Sent {
+        at: PackedDuration,
+        operation: OperationId,
+        message: MessageId,
+    },
+    /// The network has decided the fate of a request, or of a message between nodes. `arrival` is `None` if it is lost.
+    Fate {
+        message: MessageId,
+        arrival: Option<PackedDuration>,
+    },
+    /// The response to a client's request has left the node.
+    Answered {
+        at: PackedDuration,
+        request: MessageId,
+    },
+    WriteReturned(Box<Operation>),
+    /// A replica has stored a key. `sender` is the node whose message made it do so, if that is known.
+    Stored {
+        stored: Box<StoreEvent>,
+        sender: Option<NodeId>,
+    },
+    Machine {
+        at: PackedDuration,
+        node: NodeId,
+        change: MachineChange,
+    },
+}
+
+impl TraceEvent {
+    /// Condenses the next event of a run; `None` if no trace needs it. `last_received` must have been given to all earlier calls too.
+    pub(super) fn of(event: &Event, last_received: &mut LastReceived) -> Option<Self> {
+        match event {
+            Event::Sent {
+                at,
+                operation,
+                from,
+                to,
+                method,
+                k,
+            } => Some(Self::Sent {
+                at: PackedDuration::of(*at),
+                operation: *operation,
+                message: (*from, *to, *method, *k),
+            }),
+            Event::Fate(record) => Self::of_fate(record),
+            Event::Received { .. } => {
+                last_received.observe(event);
+                None
+            }
+            Event::Returned(operation) if operation.kind != OperationKind::Get => {
+                Some(Self::WriteReturned(operation.clone()))
+            }
+            Event::Stored(stored) => Some(Self::Stored {
+                stored: stored.clone(),
+                sender: last_received.sender(stored),
+            }),
+            Event::Machine { at, node, change } => Some(Self::Machine {
+                at: PackedDuration::of(*at),
+                node: *node,
+                change: *change,
+            }),
+            _ => None,
+        }
+    }
+
+    fn of_fate(record: &MessageRecord) -> Option<Self> {
+        let message = (
+            record.from,
+            record.to,
+            Method::named(&record.method)?,
+            record.k,
+        );
+        if record.direction == Direction::Response {
+            return Some(Self::Answered {
+                at: PackedDuration::of(record.at),
+                request: message,
+            });
+        }
+        let took = record.achieved.unwrap_or(record.intended);
+        let arrives = matches!(
+            record.verdict,
+            DeliveryOutcome::Delivered | DeliveryOutcome::Duplicated
+        );
+        let arrival = arrives.then(|| PackedDuration::of(record.at + took));
+        Some(Self::Fate { message, arrival })
+    }
+}
+
+/// The last message that each node received: when, from which node, and of what kind.
+#[derive(Default)]
+pub(super) struct LastReceived(BTreeMap<NodeId, (Duration, NodeId, Method)>);
+
+impl LastReceived {
+    pub(super) fn observe(&mut self, event: &Event) {
+        if let Event::Received {
+            at,
+            from,
+            to,
+            method,
+            ..
+        } = event
+        {
+            self.0.insert(*to, (*at, *from, *method));
+        }
+    }
+
+    /// The node whose message caused this store event. `None` if the sender is unknown or is a client.
+    pub(super) fn sender(&self, stored: &StoreEvent) -> Option<NodeId> {
+        let (at, from, method) = *self.0.get(&stored.node)?;
+        // A node stores at the very time at which it receives.
+        let is_cause = (at, method) == (stored.at, stored.method);
+        (is_cause && from.role() != Role::Client).then_some(from)
+    }
+}
+
+/// Messages whose fate is not known yet. Each maps to an index in the caller's own list of messages or lines.
+#[derive(Default)]
+pub(super) struct InFlightMessages(BTreeMap<MessageId, usize>);
+
+/// A message's sender, receiver, method and number on its lane.
+pub(super) type MessageId = (NodeId, NodeId, Method, u64);
+
+impl InFlightMessages {
+    /// Starts to track a message, which has this index in the caller's list.
+    pub(super) fn send(&mut self, number: MessageId, index: usize) {
+        self.0.insert(number, index);
+    }
+
+    /// True if no message is tracked.
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The indices of the messages that are still tracked.
+    pub(super) fn into_indices(self) -> BTreeSet<usize> {
+        self.0.into_values().collect()
+    }
+
+    /// Removes a message, and returns its index. `None` if the message is not tracked.
+    pub(super) fn remove(&mut self, number: &MessageId) -> Option<usize> {
+        self.0.remove(number)
+    }
+
+    /// Removes the message that this fate record is about, and returns its index. `None` if the message is not tracked.
+    pub(super) fn pass(&mut self, message_record: &MessageRecord) -> Option<usize> {
+        // A response to a client has the same number as its request and would be mistaken for it.
+        if self.0.is_empty() || message_record.direction == Direction::Response {
+            return None;
+        }
+        let method = message_record.method.parse().ok()?;
+        self.0.remove(&(
+            message_record.from,
+            message_record.to,
+            method,
+            message_record.k,
+        ))
+    }
+}
