@@ -1,6 +1,6 @@
-"""Measures whole commands, and the simulator beside a bare quorum store on turmoil.
+"""Measures whole commands, and the simulator beside a minimal program and a bare quorum store on turmoil.
 
-    python3 experiments/benches/commands.py target/release/tidemark --rows turmoil
+    python3 experiments/benches/commands.py target/release/tidemark --rows floor turmoil
     python3 experiments/benches/commands.py target/release/tidemark --baseline other/tidemark --rows sim fuzz
     python3 experiments/benches/commands.py target/release/tidemark --lengths
 
@@ -26,8 +26,9 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", HERE.parents[1] / "target")).resolve()
-NAMES = ["turmoil", "dynamo", "sweep", "sim", "no-history", "fuzz", "real", "check"]
-NAMES += ["million"]
+NAMES = ["floor", "turmoil", "dynamo", "sweep", "sim", "no-history", "lean", "retries"]
+NAMES += ["python", "fuzz", "real", "check", "million"]
+LEAN = "--set=figures=reported"
 # turmoil's default, and the longer ticks that divide the latency of its store.
 TICKS_MS = [1, 2, 4]
 COUNTED = re.compile(r"(\d+) operations, ")
@@ -75,6 +76,8 @@ class Row:
     figures: Sequence[Figure]
     other: tuple[Path, Command] | None = None
     title: str = ""
+    # What the baseline runs in place of `command`, if an older program would refuse that.
+    of_baseline: Command | None = None
 
 
 CPU = Figure("CPU time (s)", lambda cost: cost.cpu_s)
@@ -108,6 +111,11 @@ def rows(quick: bool, history: Path | None) -> dict[str, Row]:
         "sweep": Row(Command(("run", "base-matrix", *few)), usual),
         "sim": Row(simulated(seconds), [*usual, FILES, OPERATIONS]),
         "no-history": Row(simulated(seconds, "--no-history"), usual),
+        "lean": Row(
+            simulated(seconds // 10, "--no-history", LEAN),
+            usual,
+            of_baseline=simulated(seconds // 10, "--no-history"),
+        ),
         "fuzz": Row(fuzz, usual),
         "real": Row(real, [*usual, OPERATIONS, AVAILABILITY]),
     }
@@ -120,19 +128,50 @@ def rows(quick: bool, history: Path | None) -> dict[str, Row]:
     return found
 
 
-def turmoil_rows(quick: bool) -> list[Row]:
+def retries_row(program: Path) -> Row:
+    """A row that compares a run on four hot keys, whose clients may retry, with one whose clients may not."""
+    hot = ["--no-history", "--set=fault=[]", "--set=workload.keys=4"]
+    without = simulated(20, *hot, "--set=client.retries=0")
+    own = simulated(20, *hot, "--set=client.retries=1")
+    return Row(own, [CPU], (program, without), "with retries, beside without")
+
+
+def python_row(program: Path, folder: Path, quick: bool) -> Row:
+    """Generates the example protocol in Python in `folder`, and returns a row that runs its plan."""
+    generate = [str(program), "node", "new", "--strategy=protocol", "--language=python"]
+    subprocess.run(generate, cwd=folder, check=True, stdout=subprocess.DEVNULL)
+    plan = str(folder / "plan.toml")
+    few = ["--seeds", "1"] if quick else []
+    return Row(Command(("run", plan, *few)), [CPU, WALL, MEMORY])
+
+
+def lean_quorums(load_s: int) -> Command:
+    """The job of the minimal program and of the store on turmoil, for the simulator."""
+    plan = str(HERE / "turmoil/plan.toml")
+    return Command(("run", plan, "--no-history", LEAN, f"--set=duration={load_s + 1}s"))
+
+
+def floor_row(load_s: int) -> Row:
+    """Builds the minimal program, and returns a row that compares the simulator with it."""
+    floor = TARGET / "floor"
+    build = ["rustc", "--edition=2024", "-O", str(HERE / "floor.rs"), "-o", str(floor)]
+    if subprocess.call(build) != 0:
+        sys.exit("the minimal program cannot be built")
+    other = (floor, Command((str(load_s),)))
+    title = "beside the minimal program"
+    return Row(lean_quorums(load_s), [CPU, OPERATIONS], other, title)
+
+
+def turmoil_rows(load_s: int) -> list[Row]:
     """Builds the store on turmoil, and returns a row for each length of its ticks."""
     crate, target = HERE / "turmoil", TARGET / "turmoil"
     build = ["cargo", "build", "--release", "--locked", "--target-dir", str(target)]
     if subprocess.call(build, cwd=crate) != 0:
         sys.exit(f"the store in {crate} cannot be built")
     store = target / "release/quorum-on-turmoil"
-    load_s = 4 if quick else 400
-    plan = str(crate / "plan.toml")
-    own = Command(("run", plan, "--no-history", f"--set=duration={load_s + 1}s"))
     return [
         Row(
-            own,
+            lean_quorums(load_s),
             [CPU, OPERATIONS],
             (store, Command((str(load_s), str(tick_ms)))),
             f"beside turmoil, with ticks of {tick_ms} ms",
@@ -248,13 +287,22 @@ def cells(figure: Figure, other: Sequence[Cost], own: Sequence[Cost]) -> list[st
     return [number(statistics.median(old)), number(statistics.median(new)), ratio]
 
 
-def compare(options: argparse.Namespace) -> None:
-    """Measures the chosen rows with both programs, and prints the table."""
+def compare(options: argparse.Namespace, folder: Path) -> None:
+    """Measures the chosen rows with both programs, and prints the table. `folder` takes generated plans."""
     known = rows(options.quick, options.history)
+    if "python" in options.rows:
+        known["python"] = python_row(options.program, folder, options.quick)
     chosen = [known[name] for name in options.rows if name in known]
     if options.baseline:
-        chosen = [replace(row, other=(options.baseline, row.command)) for row in chosen]
-    peers = turmoil_rows(options.quick) if "turmoil" in options.rows else []
+        chosen = [
+            replace(row, other=(options.baseline, row.of_baseline or row.command))
+            for row in chosen
+        ]
+    if "retries" in options.rows:
+        chosen.append(retries_row(options.program))
+    load_s = 4 if options.quick else 400
+    peers = [floor_row(load_s)] if "floor" in options.rows else []
+    peers += turmoil_rows(load_s) if "turmoil" in options.rows else []
     chosen = peers + chosen
     owns: dict[tuple[Path, Command], list[Cost]] = {}
     others: dict[tuple[Path, Command], list[Cost]] = {}
@@ -356,7 +404,8 @@ def main() -> None:
     options.scratch.mkdir(parents=True, exist_ok=True)
     adopt_orphans()
     if options.lengths is None:
-        compare(options)
+        with tempfile.TemporaryDirectory(dir=options.scratch) as folder:
+            compare(options, Path(folder).resolve())
     else:
         lengths(options)
 
