@@ -127,8 +127,18 @@ impl RunDir {
                 _ => " --set events=all",
             };
             let path = self.path.display();
-            let replay = &manifest.manifest.replay;
-            bail!("the history of {path} was not kept; to recreate it, run:\n{replay}{detail}");
+            let replay = manifest
+                .manifest
+                .replay
+                .replace(" --set figures=reported", "");
+            let figures = if manifest.plan.figures.is_all() {
+                ""
+            } else {
+                " --set figures=all"
+            };
+            bail!(
+                "the history of {path} was not kept; to recreate it, run:\n{replay}{detail}{figures}"
+            );
         }
         open_tables(|name| {
             let path = self.path.join(name);

@@ -9,7 +9,7 @@ mod verdict;
 
 pub use limit::{LimitResult, RegressionLimit};
 
-use crate::record::lean::ensure_computed;
+use crate::record::lean::FullFiguresAdvice;
 use crate::record::{RunFolder, SweepFolder, SweepManifest};
 use anyhow::{Context as _, bail, ensure};
 use labels::labels;
@@ -56,8 +56,7 @@ struct StoredResult {
     backend: String,
     /// The commit of the program that produced the result.
     commit: String,
-    /// The command that repeats the result.
-    replay: String,
+    advice: FullFiguresAdvice,
     /// The plan's keys with their values, without the seeds.
     plan: BTreeMap<String, String>,
     /// The names of the figures that the result is about: those that its plan reports or has oracles for.
@@ -94,16 +93,10 @@ impl JudgedComparison {
             let is_new = canonical_folders.insert(folder.canonicalize()?);
             ensure!(is_new, "{} is given twice", folder.display());
         }
-        let reported = report.iter().map(|figure| figure.name().to_owned());
-        let limited = limits.iter().map(|limit| limit.figure().clone());
-        let named: Vec<_> = reported.chain(limited).collect();
-        for stored in &results {
-            let runs = stored.cells.iter().flat_map(|(_, runs)| runs.values());
-            ensure_computed(&named, runs, &stored.folder, &stored.replay)?;
-        }
         let plans = differing_keys(&results);
         let labels = labels(&results, &plans);
         let about = figures_to_compare(&results, report, limits);
+        check_lean_results(&results, &about, report, limits)?;
         let common = common_cells(&results)?;
         let mut pairs = common.iter().flat_map(|(_, samples)| samples.windows(2));
         let is_identical = pairs.all(|pair| pair[0] == pair[1]);
@@ -146,6 +139,7 @@ impl StoredResult {
             let samples = sweep.stored(&record)?;
             let cells = record.sweep.cells.iter().map(|cell| cell.label.clone());
             return Ok(Self {
+                advice: FullFiguresAdvice::new(&record.manifest, record.history),
                 about: asked_figures(&record),
                 verdicts: sweep.blank_verdicts(&record, true)?,
                 cells: cells.zip(samples).collect(),
@@ -153,7 +147,6 @@ impl StoredResult {
                 backend: record.sweep.backend,
                 plan: keys(&record.manifest.plan_toml)?,
                 commit: record.manifest.commit,
-                replay: record.manifest.replay,
                 folder,
             });
         }
@@ -165,6 +158,7 @@ impl StoredResult {
         let sweep = place.ancestors().nth(2).and_then(SweepFolder::open);
         let oracles = record.oracles.into_iter();
         Ok(Self {
+            advice: FullFiguresAdvice::new(&record.manifest, record.history),
             about: match sweep {
                 Some((_, sweep)) => asked_figures(&sweep),
                 None => oracles.map(|oracle| oracle.metric).collect(),
@@ -175,7 +169,6 @@ impl StoredResult {
             backend: record.backend,
             plan: keys(&record.manifest.plan_toml)?,
             commit: record.manifest.commit,
-            replay: record.manifest.replay,
             folder,
         })
     }
@@ -184,6 +177,26 @@ impl StoredResult {
         let seeds = self.cells.iter().flat_map(|(_, runs)| runs.keys().copied());
         seeds.collect::<BTreeSet<_>>().into_iter().collect()
     }
+}
+
+/// Fails if a lean result lacks a figure that `report` or a limit names. Only warns if it lacks another of the `compared` figures.
+fn check_lean_results(
+    results: &[StoredResult],
+    compared: &[String],
+    report: &[MetricName],
+    limits: &[RegressionLimit],
+) -> anyhow::Result<()> {
+    let reported = report.iter().map(|figure| figure.name().to_owned());
+    let limited = limits.iter().map(|limit| limit.figure().clone());
+    let named: Vec<_> = reported.chain(limited).collect();
+    for stored in results {
+        let runs = || stored.cells.iter().flat_map(|(_, runs)| runs.values());
+        stored.advice.ensure_computed(&named, runs())?;
+        if let Err(advice) = stored.advice.ensure_computed(compared, runs()) {
+            eprintln!("tidemark: {advice}");
+        }
+    }
+    Ok(())
 }
 
 /// The names of the results' plans, each once.
@@ -248,6 +261,8 @@ fn keys(plan: &str) -> anyhow::Result<BTreeMap<String, String>> {
     for aside in ["backend", "question", "seed", "plot"] {
         table.remove(aside);
     }
+    // A stored plan leaves this default out, and a result "without figures" would be the one that has them all.
+    table.entry("figures").or_insert("all".into());
     if let Some(Value::Table(vary)) = table.get_mut("vary") {
         vary.remove("seed");
     }
@@ -395,7 +410,7 @@ mod tests {
             name: "mine".to_owned(),
             backend: "sim".to_owned(),
             commit: "abc".to_owned(),
-            replay: String::new(),
+            advice: FullFiguresAdvice::default(),
             plan: keys(plan).unwrap(),
             about: Vec::new(),
             verdicts: vec![Verdict::default()],

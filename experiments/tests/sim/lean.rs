@@ -16,9 +16,9 @@ use tidemark_metrics::selection::FigureSelection;
 use tidemark_plan::load;
 use tidemark_results::record::RunFolder;
 use tidemark_sim::{EventCount, simulate};
-use tidemark_testing::output::tidemark;
+use tidemark_testing::output::{printed, tidemark};
 
-/// If this fails, a figure depends on events or on a metric that `selection.rs` does not list for it.
+/// If this fails, a figure depends on events or on a metric that `requirements.rs` does not list for it.
 #[test]
 fn every_figure_that_is_asked_for_alone_has_its_full_value() {
     let faults = r#"fault=[{ at = "1200ms", for = "600ms", partition = { isolate = "n3" } },
@@ -145,6 +145,12 @@ fn a_lean_run_is_repeated_if_a_delete_gets_no_answer() {
     ]);
     lean.assert_agrees_with(&full);
     assert_eq!(lean.json("metrics.json")["run"]["detail"], "arrivals");
+    assert!(
+        lean.output.contains("session guarantees unknown"),
+        "{}",
+        lean.output
+    );
+    assert_eq!(lean.json("metrics.json").get("guarantees"), None);
     // Other seeds may need no repetition, so a figure that only this run could give must stay without a value.
     assert!(full.has_value("lost_writes") && !lean.has_value("lost_writes"));
 }
@@ -155,7 +161,7 @@ fn a_figure_that_was_left_out_is_simulated_again_on_request() {
     let arguments = [&SHORT[..], &["--set=figures=reported", "--seeds=2"]].concat();
     let sweep = Results::of(&arguments);
     assert!(sweep.output.contains("figures=all"), "{}", sweep.output);
-    let ask = |words: &[&str]| tidemark(sweep.root.path(), words);
+    let ask = |words: &[&str]| printed(sweep.root.path(), words);
 
     assert_eq!(
         ask(&["observe", "results/latest", "--report=availability"]).0,

@@ -71,8 +71,8 @@ pub struct Figures {
     pub siblings: Vec<SiblingCount>,
     /// The figures that are a single share, mean or distribution, each with its name.
     pub values: Vec<NamedValue>,
-    /// How many reads broke each session guarantee.
-    #[serde(default)]
+    /// How many reads broke each session guarantee. Empty, and left out of `metrics.json`, if they were not checked.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub guarantees: Vec<GuaranteeFigures>,
     /// What became of acknowledged writes, judging by later reads.
     #[serde(default)]

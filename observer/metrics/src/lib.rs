@@ -21,6 +21,7 @@ pub mod observe;
 pub mod oracle;
 mod phases;
 mod replica_contents;
+mod requirements;
 pub mod ring;
 pub mod rows;
 pub mod selection;

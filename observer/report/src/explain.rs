@@ -11,6 +11,7 @@ mod sampler;
 mod timeline;
 mod trace;
 mod trace_event;
+mod wording;
 
 pub use examples::ExampleCollector;
 pub(crate) use repeats::EVERY_MESSAGE;
@@ -18,6 +19,7 @@ pub use sampler::{StaleRead, StaleReadSampler};
 #[cfg(test)]
 pub(crate) use trace::made;
 pub use trace::{StaleReadTrace, StoredPeriod, TraceMessage, completed_scenes, scenes};
+pub use wording::named;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
@@ -33,7 +35,6 @@ use tidemark_metrics::judge::{
     ConflictModel, EmptyReadExplanation, Lookahead, Staleness, StalenessJudge, UnjudgedReason,
     Verdict,
 };
-use tidemark_stats::words::milliseconds;
 use timeline::TimelineBuilder;
 
 /// Tells the story of an operation, or returns `None` if the run does not contain it.
@@ -475,26 +476,6 @@ fn staleness(verdict: Option<Verdict>) -> Option<Staleness> {
         Some(Verdict::Judged(judgement)) => judgement.staleness,
         Some(Verdict::NothingWritten | Verdict::Unmatched) | None => None,
     }
-}
-
-/// Says which versions a read returned and which nodes answered it, as in "returned c1.7, from n2 n3".
-fn describe_read_result(read: &Operation) -> String {
-    let nodes: Vec<String> = read.answered.iter().map(ToString::to_string).collect();
-    let versions = named(&read.versions);
-    format!("returned {versions}, from {}", nodes.join(" "))
-}
-
-/// Lists versions by the IDs of the writes that created them, or returns "nothing" if there are none.
-pub fn named(versions: &[OperationId]) -> String {
-    let names: Vec<String> = versions.iter().map(ToString::to_string).collect();
-    match &names[..] {
-        [] => "nothing".to_owned(),
-        names => names.join(" "),
-    }
-}
-
-fn ms(time: Duration) -> String {
-    milliseconds(time.as_secs_f64() * 1e3)
 }
 
 /// About how many lines a terminal shows at once.

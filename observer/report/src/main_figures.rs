@@ -11,6 +11,7 @@ pub(crate) use causes::{failure_cause, stale_read_cause};
 
 use tidemark_metrics::figures::Figures;
 use tidemark_metrics::oracle::RUNNING;
+use tidemark_metrics::selection::LEFT_OUT;
 
 /// What a row of the table is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,6 +26,8 @@ pub(crate) enum Topic {
     WriteLatency,
     DeleteLatency,
     Siblings,
+    /// All session guarantees together, if they were not checked.
+    SessionGuarantees,
     ReadYourWrites,
     MonotonicReads,
     MonotonicWrites,
@@ -51,6 +54,7 @@ impl Topic {
             Self::WriteLatency => "write latency",
             Self::DeleteLatency => "delete latency",
             Self::Siblings => "siblings",
+            Self::SessionGuarantees => "session guarantees",
             Self::ReadYourWrites => "read-your-writes",
             Self::MonotonicReads => "monotonic reads",
             Self::MonotonicWrites => "monotonic writes",
@@ -106,6 +110,14 @@ pub(crate) fn main_figures(figures: &Figures) -> Vec<MainFigure> {
     rows.extend(service::latencies(figures));
     rows.extend(service::siblings(figures));
     rows.extend(service::broken_guarantees(figures));
+    // Only broken guarantees get a row, so without this one a reader would take them all to have held.
+    if figures.selection.is_some() && figures.guarantees.is_empty() {
+        rows.push(MainFigure::new(
+            Topic::SessionGuarantees,
+            "unknown",
+            LEFT_OUT,
+        ));
+    }
     rows.extend(service::effects_before_causes(figures));
     if sees_replicas {
         rows.extend(upkeep::convergence(figures));

@@ -2,14 +2,15 @@
 
 use crate::layout::store_traits;
 use anyhow::anyhow;
-use std::path::Path;
 use tidemark_core::event::DetailLevel;
 use tidemark_harness::administrator::MembershipAdmin;
-use tidemark_harness::run_dir::RunManifest;
+use tidemark_harness::run_dir::{HistoryRetention, RunManifest};
+use tidemark_history::manifest::Manifest;
 use tidemark_metrics::selection::FigureSelection;
 use tidemark_plan::Plan;
 use tidemark_plan::backends::SIM;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
+use tidemark_support::program::{program, quoted};
 use tidemark_sweep::choice::ranking_figures;
 use tidemark_sweep::{RunSummary, SweepFacts};
 
@@ -53,24 +54,48 @@ pub(super) fn selection(record: &RunManifest) -> Option<FigureSelection> {
     ))
 }
 
-/// Fails if one of the `runs` of the result in `folder` is lean, and has left out one of the figures in `names`. The error says how to get
-/// the figure, with `replay`, the command that repeats the result.
-pub fn ensure_computed<'a>(
-    names: &[String],
-    runs: impl IntoIterator<Item = &'a RunSummary>,
-    folder: &Path,
-    replay: &str,
-) -> anyhow::Result<()> {
-    let mut selections = runs.into_iter().filter_map(RunSummary::selection);
-    let left_out =
-        selections.find_map(|selection| names.iter().find(|name| !selection.includes(name)));
-    let Some(name) = left_out else {
-        return Ok(());
-    };
-    let folder = folder.display();
-    Err(anyhow!(
-        "{folder} has no value for {name}, because its plan has figures = \"reported\" and did not ask for it; \
-         to simulate it again with all figures, run:\n{replay} --set figures=all"
-    ))
-    .class(ErrorClass::Usage)
+/// Where a stored result is, and how to get the figures that it has left out if it is lean.
+#[derive(Clone, Debug, Default)]
+pub struct FullFiguresAdvice {
+    folder: String,
+    /// A phrase that ends with the command to run.
+    remedy: String,
+}
+
+impl FullFiguresAdvice {
+    /// The advice for a run or a sweep with this manifest. `history` says whether its runs have kept their histories.
+    #[must_use]
+    pub fn new(manifest: &Manifest, history: HistoryRetention) -> Self {
+        let Manifest { folder, replay, .. } = manifest;
+        let remedy = if history == HistoryRetention::Kept {
+            let observe = format!("{} observe {}", program(), quoted(folder));
+            format!("to compute all figures from its history, run:\n{observe}")
+        } else {
+            let without_key = replay.replace(" --set figures=reported", "");
+            format!("to simulate it again with all figures, run:\n{without_key} --set figures=all")
+        };
+        Self {
+            folder: folder.clone(),
+            remedy,
+        }
+    }
+
+    /// Fails, with the advice, if one of the result's `runs` is lean and has left out one of the figures in `names`.
+    pub fn ensure_computed<'a>(
+        &self,
+        names: &[String],
+        runs: impl IntoIterator<Item = &'a RunSummary>,
+    ) -> anyhow::Result<()> {
+        let mut selections = runs.into_iter().filter_map(RunSummary::selection);
+        let left_out =
+            selections.find_map(|selection| names.iter().find(|name| !selection.includes(name)));
+        let Some(name) = left_out else {
+            return Ok(());
+        };
+        let Self { folder, remedy } = self;
+        Err(anyhow!(
+            "{folder} has no value for {name}, because its plan has figures = \"reported\" and did not ask for it; {remedy}"
+        ))
+        .class(ErrorClass::Usage)
+    }
 }

@@ -1,6 +1,6 @@
 //! The plots of a sweep or a run: all those of its report, or one that the user describes.
 
-use super::lean::ensure_computed;
+use super::lean::FullFiguresAdvice;
 use super::{RunFolder, SweepFolder, SweepManifest};
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::figures::Figures;
@@ -48,7 +48,7 @@ impl SweepFolder {
             Err(error) => return Ok(Err(error)),
         };
         let runs = samples.iter().flat_map(|cell| cell.values());
-        ensure_computed(&names, runs, self.path(), &record.manifest.replay)?;
+        FullFiguresAdvice::new(&record.manifest, record.history).ensure_computed(&names, runs)?;
         if options.y.is_empty() {
             facts.ask_about(names);
         } else {
@@ -127,6 +127,7 @@ impl RunFolder {
             }
             None => {}
         }
+        let advice = FullFiguresAdvice::new(&record.manifest, record.history);
         // `y` may also be the name of one of the report's plots.
         match &Vec::from_iter(asked.y.iter().map(String::as_str))[..] {
             ["staleness"] => asked.y = vec!["stale".to_owned()],
@@ -136,6 +137,12 @@ impl RunFolder {
                     .into()
             }
             [name @ ("freshness" | "clock-distance")] => {
+                let figure = if *name == "freshness" {
+                    "fresh_by_reads_at_0ms"
+                } else {
+                    "clock_distance_l1_mean"
+                };
+                advice.ensure_computed(&[figure.to_owned()], [&self.sample(record)?])?;
                 let reason = format!(
                     "is {name:?}, but that plot has a fixed layout, and takes no other options"
                 );
@@ -154,7 +161,7 @@ impl RunFolder {
             Ok(names) => names,
             Err(error) => return Ok(Err(error)),
         };
-        ensure_computed(&names, [&sample], self.path(), &record.manifest.replay)?;
+        advice.ensure_computed(&names, [&sample])?;
         let (figures, samples) = as_sweep(record, sample);
         Ok(render_chosen(&figures, &samples, &asked))
     }

@@ -8,7 +8,7 @@ use tidemark_plan::{Goal, MetricName, UnresolvedPlan};
 use tidemark_report::preface::PlanSummary;
 use tidemark_report::summary::{self, Verbosity};
 use tidemark_results::exit;
-use tidemark_results::record::lean::ensure_computed;
+use tidemark_results::record::lean::FullFiguresAdvice;
 use tidemark_results::record::simulated::OnlineResults;
 use tidemark_results::record::{RunFolder, SweepFolder, SweepManifest};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
@@ -61,7 +61,7 @@ pub fn judge(
     let of_goals = facts.oracles.iter().map(|oracle| oracle.metric.clone());
     let names: Vec<_> = facts.report.iter().cloned().chain(of_goals).collect();
     let runs = samples.iter().flat_map(|cell| cell.values());
-    ensure_computed(&names, runs, path, &record.manifest.replay)?;
+    FullFiguresAdvice::new(&record.manifest, record.history).ensure_computed(&names, runs)?;
     let mut figures = SweepFigures::new(facts, &samples);
     let preface = folder
         .preface(&record, &mut figures, &samples)

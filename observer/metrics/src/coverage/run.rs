@@ -9,11 +9,13 @@ use crate::metric::{Metric, ObservedEvent, RunContext};
 use crate::phases::Window;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Event, MachineChange, Operation, OperationStatus, Purpose};
+use tidemark_core::event::{
+    DetailLevel, Event, MachineChange, Operation, OperationStatus, Purpose,
+};
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::message::Method;
 use tidemark_verdict::{
-    Coverage, Incident, MissingObservations, MissingValue, ObservationKind, ReasonKind,
+    Chance, Coverage, Incident, MissingObservations, MissingValue, ObservationKind, ReasonKind,
 };
 
 /// Collects the [`Coverage`] of one run.
@@ -81,6 +83,14 @@ impl Metric for RunCoverage {
             |key: usize| contents_are_unknown || !run.holdings.versions(keys[key]).is_empty();
         let mut coverage = self.counter.coverage(is_stored);
         coverage.other_phases = other_phases(run);
+        // A lean run that ignores what replicas store would count lost keys as stored. None of its goals needs these chances.
+        if run
+            .selection
+            .is_some_and(|selection| selection.detail() < DetailLevel::Arrivals)
+        {
+            coverage.chances.remove(&Chance::StoredKey);
+            coverage.chances.remove(&Chance::ReadBackWrite);
+        }
 
         coverage.missing.extend(self.unread_node());
         coverage.missing.extend(self.hidden_losses.missing(run));

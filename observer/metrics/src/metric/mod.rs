@@ -133,6 +133,11 @@ pub struct Definition {
 }
 
 impl Definition {
+    /// How a lean run's selection names this metric.
+    pub(crate) fn as_optional(&self) -> OptionalMetric {
+        OptionalMetric::Plain(self.figures[0].name.to_owned())
+    }
+
     /// The least detail of events with which the metric gets all events that it wants.
     pub(crate) fn full_detail(&self) -> DetailLevel {
         let details = self.wants.iter().map(|class| class.detail());
@@ -347,7 +352,7 @@ impl PlainMetrics {
 
 /// False if the run is lean, and leaves this metric out.
 fn is_selected(metric: &Definition, selection: Option<&FigureSelection>) -> bool {
-    selection.is_none_or(|selection| selection.runs(&OptionalMetric::plain(metric)))
+    selection.is_none_or(|selection| selection.runs(&metric.as_optional()))
 }
 
 /// An event, together with the shared state that metrics need to interpret it.

@@ -3,11 +3,11 @@
 use super::parts::{excluded, left_out, over_time, phase};
 use super::{RunObserver, RunResults, loss_episodes, oracles, stale_reads};
 use crate::figures::{ExcludedCount, Figures, MaybeMeasured, NamedValue, WHOLE};
-use crate::metric::arrivals::Arrivals;
 use crate::metric::staleness::StaleShares;
 use crate::metric::{Metric as _, RunContext};
 use crate::phases::Phase;
 use crate::{hlog, timeline};
+use tidemark_core::event::DetailLevel;
 use tidemark_stats::spread::Distribution;
 
 impl RunObserver {
@@ -192,8 +192,12 @@ impl RunObserver {
     ) -> Vec<(String, String)> {
         let mut distributions = self.latency.distributions(run);
         distributions.extend(self.staleness.distributions(run));
-        let t_star = self.arrivals.as_ref().map(Arrivals::t_star);
-        distributions.push(("t_star".to_owned(), t_star.unwrap_or_default()));
+        let observes_arrivals = run
+            .selection
+            .is_none_or(|selection| selection.detail() == DetailLevel::All);
+        if observes_arrivals && let Some(arrivals) = &self.arrivals {
+            distributions.push(("t_star".to_owned(), arrivals.t_star()));
+        }
         distributions.extend(self.detection.distributions());
         distributions.extend(self.remote_visible.distribution());
         distributions.extend(window_distributions);

@@ -1,6 +1,7 @@
 //! The first lines of an explanation: the operation, its outcome, and the verdict on it.
 
-use super::{FoundOperation, describe_read_result, ms, staleness};
+use super::wording::{describe_read_result, ms};
+use super::{FoundOperation, staleness};
 use std::fmt::Write as _;
 use tidemark_core::event::{Operation, OperationKind, Outcome};
 use tidemark_history::{Key, Values, VariantName};

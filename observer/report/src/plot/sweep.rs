@@ -171,6 +171,11 @@ fn recovery(
     ]
     .map(str::to_owned)
     .into();
+    // Lean runs may have left some of these figures out.
+    let runs = samples.iter().flat_map(|cell| cell.values());
+    for selection in runs.filter_map(|run| run.selection()) {
+        options.y.retain(|name| selection.includes(name));
+    }
     options.x = Some(TIME.to_owned());
     Some(options)
 }
