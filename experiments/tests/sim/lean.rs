@@ -185,7 +185,12 @@ fn a_figure_that_was_left_out_is_simulated_again_on_request() {
     }
 
     let command = shlex::split(advice.trim().lines().last().unwrap()).unwrap();
-    let words: Vec<_> = command[1..].iter().map(String::as_str).collect();
+    // How the program is named depends on how it was started.
+    let plan = command
+        .iter()
+        .position(|word| word == "quickstart")
+        .unwrap();
+    let words: Vec<_> = command[plan - 1..].iter().map(String::as_str).collect();
     assert_eq!(ask(&words).0, Some(0));
     assert!(sweep.has_value("lost_writes"));
 }
