@@ -2,6 +2,9 @@
 //!
 //! An example is the trace of the first stale read with a cause. That a read is such an example is known only when it returns, but its
 //! trace begins with the write that it missed. So the collector keeps the most recent events, and builds the trace from those.
+//!
+//! Keeping them takes about 6% of a run's time, and new causes mostly come with faults. So the collector rests once it has found nothing
+//! for long, until a fault begins or a machine changes. An example that it misses is found by simulating the run again.
 
 use super::trace::{StaleReadTrace, TraceBuilder};
 use super::trace_event::{LastReceived, TraceEvent};
@@ -16,6 +19,10 @@ pub struct ExampleCollector {
     recent: VecDeque<TraceEvent>,
     /// How many events `recent` may hold.
     capacity: usize,
+    /// True once some event of the run is not in `recent`.
+    has_forgotten: bool,
+    /// How many events have been kept since the last example, fault or change of a machine.
+    kept_in_vain: usize,
     /// The changes of machines that have left `recent`. A trace shows all changes since the start of the run.
     earlier_changes: Vec<TraceEvent>,
     last_received: LastReceived,
@@ -35,6 +42,8 @@ impl ExampleCollector {
         Self {
             recent: VecDeque::new(),
             capacity,
+            has_forgotten: false,
+            kept_in_vain: 0,
             earlier_changes: Vec::new(),
             last_received: LastReceived::default(),
             unfinished: Vec::new(),
@@ -63,6 +72,16 @@ impl ExampleCollector {
 
     /// Passes an event to the unfinished traces, and adds it to the recent ones.
     fn remember(&mut self, event: &Event) {
+        if let Event::Fault(_) | Event::Machine { .. } = event {
+            self.kept_in_vain = 0;
+        }
+        if self.kept_in_vain >= PATIENCE * self.capacity && self.unfinished.is_empty() {
+            // The events in memory must have no gap, so they go too.
+            while !self.recent.is_empty() {
+                self.forget_oldest();
+            }
+            return;
+        }
         let Some(condensed) = TraceEvent::of(event, &mut self.last_received) else {
             return;
         };
@@ -76,16 +95,23 @@ impl ExampleCollector {
                 trace.observe(&condensed);
             }
         }
-        if self.recent.len() == self.capacity
-            && let Some(change @ TraceEvent::Machine { .. }) = self.recent.pop_front()
-        {
-            self.earlier_changes.push(change);
+        if self.recent.len() == self.capacity {
+            self.forget_oldest();
         }
         self.recent.push_back(condensed);
+        self.kept_in_vain += 1;
+    }
+
+    fn forget_oldest(&mut self) {
+        self.has_forgotten = true;
+        if let Some(change @ TraceEvent::Machine { .. }) = self.recent.pop_front() {
+            self.earlier_changes.push(change);
+        }
     }
 
     /// Builds the trace of a read that has just returned, as far as the recent events go.
     fn begin_trace(&mut self, blame: Attribution, read: &Operation, missed_write: OperationId) {
+        self.kept_in_vain = 0;
         if !self.remembers_all_of(missed_write) {
             return;
         }
@@ -99,7 +125,7 @@ impl ExampleCollector {
 
     /// True if the recent events reach back to before the start of this write.
     fn remembers_all_of(&self, write: OperationId) -> bool {
-        if self.recent.len() < self.capacity {
+        if !self.has_forgotten {
             return true;
         }
         let first_sending = self.recent.iter().find_map(|event| match event {
@@ -118,6 +144,8 @@ impl ExampleCollector {
 
 /// How many events are kept. They cover about 4,000 operations with three replicas, and take about 4 MB.
 const RECENT_EVENTS: usize = 1 << 16;
+/// The collector rests once it has filled its memory this many times in vain.
+const PATIENCE: usize = 8;
 
 #[cfg(test)]
 mod tests {
@@ -149,5 +177,20 @@ mod tests {
                     .all(|trace| *trace == made::scene())
             );
         }
+    }
+
+    /// If this fails, a long run pays for examples that it never finds, or a trace is built from events with a gap.
+    #[test]
+    fn a_resting_collector_keeps_nothing_and_builds_no_trace() {
+        let expected = made::scene();
+        let mut events = made::events();
+        events.retain(|event| !matches!(event, Event::Fault(_) | Event::Machine { .. }));
+        let mut collector = ExampleCollector::with_capacity(events.len());
+        for event in events.iter().cycle().take(10 * PATIENCE * events.len()) {
+            collector.remember(event);
+        }
+        assert!(collector.recent.is_empty());
+        collector.begin_trace(expected.blame, &expected.read, expected.write.id);
+        assert_eq!(collector.end(), []);
     }
 }
