@@ -223,7 +223,7 @@ impl JsonSchema for Offset {
         json_schema!({
             "type": "string",
             "format": "offset",
-            "pattern": r"^-?\d+(\.\d+)?\s*(ns|us|µs|μs|ms|s|m|h)$",
+            "pattern": r"^-?(\d+(\.\d+)?\s*(ns|us|µs|μs|ms|s|m|h)\s*)+$",
             "title": "a duration, negative if the clock is behind, like \"200ms\" or \"-1s\""
         })
     }

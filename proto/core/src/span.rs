@@ -1,4 +1,4 @@
-//! A length of time as plans write it: `"500ms"`, `"1.05ms"`, `"20s"`, exact to the nanosecond.
+//! A length of time as plans write it: `"500ms"`, `"1.05ms"`, `"1m30s"`, exact to the nanosecond.
 
 use crate::time::nanoseconds;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -132,47 +132,94 @@ impl SpanError {
 impl FromStr for Span {
     type Err = SpanError;
 
+    /// Parses a number with a unit, like `90s`, or several of them, like `1m30s`.
     fn from_str(text: &str) -> Result<Self, SpanError> {
-        let invalid = |why| SpanError {
-            text: text.to_owned(),
-            why,
-        };
-        let unit_start = text
-            .find(|c: char| !c.is_ascii_digit() && c != '.')
-            .ok_or_else(|| invalid(": the unit is missing"))?;
-        let (number, unit) = text.split_at(unit_start);
-        // Reports and dashboards print "950 µs".
-        let unit = match unit.trim_start() {
-            "µs" | "μs" => "us",
-            unit => unit,
-        };
-        let (_, unit_ns) = UNITS
-            .into_iter()
-            .find(|(name, _)| *name == unit)
-            .ok_or_else(|| invalid(": the unit is unknown"))?;
-        let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
-        if whole.is_empty() || fraction.is_empty() || fraction.contains('.') {
-            return Err(invalid(""));
+        let mut total_ns: u64 = 0;
+        let mut previous_unit_ns = u64::MAX;
+        let mut rest = text;
+        loop {
+            let (first, others) = split_first_term(rest);
+            let term = parse_term(first).map_err(|error| error.quoting(text))?;
+            // A text like `1ms30s` is more likely a typing mistake than a sum.
+            if term.unit_ns >= previous_unit_ns {
+                return Err(SpanError {
+                    text: text.to_owned(),
+                    why: ": larger units must come first",
+                });
+            }
+            let sum = total_ns.checked_add(term.length_ns);
+            total_ns = sum.ok_or_else(|| SpanError::too_long(text))?;
+            if others.is_empty() {
+                return Ok(Self(Duration::from_nanos(total_ns)));
+            }
+            previous_unit_ns = term.unit_ns;
+            rest = others;
         }
-        let too_long = || invalid(": it is too long");
-        let whole: u64 = whole.parse().map_err(|_| too_long())?;
-        let too_fine = || invalid(": it is finer than 1 ns");
-
-        // The fraction is computed with integers, so that the result is exact to the nanosecond.
-        let decimals = fraction.trim_end_matches('0');
-        let denominator = 10u64
-            .checked_pow(decimals.len() as u32)
-            .ok_or_else(too_fine)?;
-        let numerator = u128::from(decimals.parse::<u64>().unwrap_or(0)) * u128::from(unit_ns);
-        if numerator % u128::from(denominator) != 0 {
-            return Err(too_fine());
-        }
-        let fraction_ns = (numerator / u128::from(denominator)) as u64;
-
-        let whole_ns = whole.checked_mul(unit_ns).ok_or_else(too_long)?;
-        let total_ns = whole_ns.checked_add(fraction_ns).ok_or_else(too_long)?;
-        Ok(Self(Duration::from_nanos(total_ns)))
     }
+}
+
+/// One number with its unit, such as the `30s` in `1m30s`.
+struct Term {
+    length_ns: u64,
+    unit_ns: u64,
+}
+
+/// Splits a duration before its second number. The second part is empty if there is only one number.
+fn split_first_term(text: &str) -> (&str, &str) {
+    let unit_start = text.find(char::is_alphabetic).unwrap_or(text.len());
+    match text[unit_start..].find(|character: char| character.is_ascii_digit()) {
+        Some(unit_length) => {
+            let (first, others) = text.split_at(unit_start + unit_length);
+            (first.trim_end(), others)
+        }
+        None => (text, ""),
+    }
+}
+
+/// Parses one number with its unit.
+fn parse_term(text: &str) -> Result<Term, SpanError> {
+    let invalid = |why| SpanError {
+        text: text.to_owned(),
+        why,
+    };
+    let unit_start = text
+        .find(|c: char| !c.is_ascii_digit() && c != '.')
+        .ok_or_else(|| invalid(": the unit is missing"))?;
+    let (number, unit) = text.split_at(unit_start);
+    // Reports and dashboards print "950 µs".
+    let unit = match unit.trim_start() {
+        "µs" | "μs" => "us",
+        unit => unit,
+    };
+    let (_, unit_ns) = UNITS
+        .into_iter()
+        .find(|(name, _)| *name == unit)
+        .ok_or_else(|| invalid(": the unit is unknown"))?;
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
+    if whole.is_empty() || fraction.is_empty() || fraction.contains('.') {
+        return Err(invalid(""));
+    }
+    let too_long = || invalid(": it is too long");
+    let whole: u64 = whole.parse().map_err(|_| too_long())?;
+    let too_fine = || invalid(": it is finer than 1 ns");
+
+    // The fraction is computed with integers, so that the result is exact to the nanosecond.
+    let decimals = fraction.trim_end_matches('0');
+    let denominator = 10u64
+        .checked_pow(decimals.len() as u32)
+        .ok_or_else(too_fine)?;
+    let numerator = u128::from(decimals.parse::<u64>().unwrap_or(0)) * u128::from(unit_ns);
+    if numerator % u128::from(denominator) != 0 {
+        return Err(too_fine());
+    }
+    let fraction_ns = (numerator / u128::from(denominator)) as u64;
+
+    let whole_ns = whole.checked_mul(unit_ns).ok_or_else(too_long)?;
+    let total_ns = whole_ns.checked_add(fraction_ns).ok_or_else(too_long)?;
+    Ok(Term {
+        length_ns: total_ns,
+        unit_ns,
+    })
 }
 
 impl JsonSchema for Span {
@@ -188,7 +235,7 @@ impl JsonSchema for Span {
         json_schema!({
             "type": "string",
             "format": "span",
-            "pattern": r"^\d+(\.\d+)?\s*(ns|us|µs|μs|ms|s|m|h)$",
+            "pattern": r"^(\d+(\.\d+)?\s*(ns|us|µs|μs|ms|s|m|h)\s*)+$",
             "title": "a duration like \"500ms\" or \"20s\""
         })
     }
@@ -297,6 +344,21 @@ mod tests {
         assert_eq!("2.500ms".parse(), "2500us".parse::<Span>());
     }
 
+    /// If this fails, a duration that was copied from a k6 script or a Go program is refused or misread.
+    #[test]
+    fn several_units_add_up() {
+        for (text, sum) in [
+            ("1m30s", "90s"),
+            ("1m 30s", "90s"),
+            ("2m0s", "120s"),
+            ("1h30m", "90m"),
+            ("1h1m1.5s", "3661.5s"),
+            ("1s500ms250µs", "1500250us"),
+        ] {
+            assert_eq!(text.parse(), Ok(sum.parse::<Span>().unwrap()), "{text}");
+        }
+    }
+
     #[test]
     fn other_text_is_refused_with_value_and_units() {
         for text in [
@@ -312,6 +374,11 @@ mod tests {
             "1.2.3ms",
             "1MS",
             "5min",
+            "1m30",
+            "30s1m",
+            "1s1s",
+            "1m-30s",
+            "5124095h60m",
             "1.5ns",
             "0.0000001us",
             "99999999999999999999s",
