@@ -125,6 +125,16 @@ impl CandidatePlan {
     }
 }
 
+/// Removes a closed loop from the table of a plan, so that a rate or a script can decide when operations begin.
+pub(super) fn open_the_loop(plan: &mut Value) {
+    if plan["client"]["arrivals"] == "closed"
+        && let Some(client) = plan["client"].as_object_mut()
+    {
+        client.shift_remove("arrivals");
+        client.shift_remove("think");
+    }
+}
+
 /// How often a candidate is validated and edited before its seed is given up.
 const MAX_VALIDATIONS: usize = 30;
 

@@ -5,7 +5,6 @@ use super::convergence::mid_quiet_phase;
 use super::network::round_trip;
 use super::trial_run::TrialRun;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 use tidemark_checker::recording::RunOperations;
 use tidemark_checker::{Budget, Model, Verdict, check};
 use tidemark_core::event::{DeliveryOutcome, Event, Operation, OperationKind, Outcome};
@@ -23,11 +22,13 @@ pub(super) fn loses_leaders(trial: &TrialRun<'_>) -> Option<NotJudgedReason> {
     let plan = trial.plan;
     let is_lossy = plan.network.iter().any(|rule| rule.kind == "loss");
     // A lease ends unless the next heartbeat is answered in time. Both ends add their service time and the time for a sync.
-    let local_delays = [&plan.sim.service, &plan.sim.sync_latency]
-        .into_iter()
-        .flatten();
-    let local_delays = local_delays.map(|delay| delay.quantile(0.99).saturating_mul(2));
-    let answer_time = local_delays.fold(round_trip(plan, 0.99), Duration::saturating_add);
+    let sync_time = plan
+        .sim
+        .sync_latency
+        .as_ref()
+        .map(|sync| sync.quantile(0.99));
+    let local_delay = plan.sim.slowest_service(0.99) + sync_time.unwrap_or_default();
+    let answer_time = round_trip(plan, 0.99).saturating_add(2 * local_delay);
     let is_slow = plan.log().is_some_and(|log| {
         log.heartbeat.0.saturating_add(answer_time) >= log.election.0.mul_f64(0.9)
     });
@@ -81,10 +82,8 @@ fn is_flooded(trial: &TrialRun<'_>) -> bool {
 });
     let longest_queue = waiting.into_values().max().unwrap_or(0);
     let longest_queue = u32::try_from(longest_queue).unwrap_or(0);
-    let (Some(service), Some(log)) = (&plan.sim.service, plan.log()) else {
-        return false;
-    };
-    service.quantile(0.75).saturating_mul(longest_queue) > log.election.0
+    let queue_time = plan.sim.slowest_service(0.75).saturating_mul(longest_queue);
+    plan.log().is_some_and(|log| queue_time > log.election.0)
 }
 
 /// Checks that the history of each key is linearizable, with the same checker as `tidemark check`. Each key counts as a chance.

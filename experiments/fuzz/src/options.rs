@@ -74,8 +74,10 @@ impl OptionBias {
         }
         let branches = ["oneOf", "anyOf"].map(|key| schema[key].as_array());
         if let Some(branches) = branches.into_iter().flatten().next() {
-            let is_not_null = |branch: &&Value| branch["type"] != "null" && !branch.is_null();
-            let branches: Vec<&Value> = branches.iter().filter(is_not_null).collect();
+            let is_drawable = |branch: &&Value| {
+                branch["type"] != "null" && !branch.is_null() && branch["x-fuzz"] != false
+            };
+            let branches: Vec<&Value> = branches.iter().filter(is_drawable).collect();
             let branch = rng.one_of(&branches);
             let mut drawn = self.draw_value(rng, branch)?;
             if let Value::Object(table) = &mut drawn {

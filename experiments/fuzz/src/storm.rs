@@ -1,5 +1,6 @@
 //! Draws *storms*: short runs on few keys, with faults all the time. Each storm leaves most families of faults out, and has its own pace.
 
+use super::candidate::open_the_loop;
 use super::faults::{FaultContext, draw_fault};
 use super::plan_schema::{FAULT, NETWORK, plan_schema};
 use super::random::{RandomChoices, round_down, time_text};
@@ -51,6 +52,7 @@ pub(super) fn prepare(
         table["duration"] = time_text(load).into();
         table["warmup"] = "0s".into();
         table["client"]["rate"] = rate.into();
+        open_the_loop(table);
         table["workload"]["keys"] = keys.into();
     }
     // The fate of a message then depends on its time, so the shrinker can remove operations without changing the fates of the rest.

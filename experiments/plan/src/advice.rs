@@ -11,11 +11,26 @@ use tidemark_store::system::OWN;
 pub fn notes(plan: &Plan) -> Vec<String> {
     let trace = workload::trace_of(&plan.workload)
         .map(|trace| format!("{} Its times replace client.rate.", trace.summary()));
-    let bulk_load_note = plan.sim.bulk_load.then(|| "In the simulator, sim.bulk_load limits figures of keys and lost writes to the keys that the load touches, and key_balance has no value.".to_owned());
+    let bulk_load_note = (plan.sim.bulk_load && !plan.client.is_closed_loop()).then(|| "In the simulator, sim.bulk_load limits figures of keys and lost writes to the keys that the load touches, and key_balance has no value.".to_owned());
     [trace, bulk_load_note, false_suspicion_warning(plan)]
         .into_iter()
         .flatten()
+        .chain(closed_loop_notes(plan))
         .collect()
+}
+
+/// Says what the figures of a closed loop leave out, and that it does not use the plan's rate.
+fn closed_loop_notes(plan: &Plan) -> Vec<String> {
+    if !plan.client.is_closed_loop() {
+        return Vec::new();
+    }
+    let hidden_waiting = "A closed loop hides waiting time: while the store is slow, its clients send less, so few operations show the \
+        delay (coordinated omission). Users who arrive at their own pace would see longer latencies.";
+    let mut notes = vec![hidden_waiting.to_owned()];
+    if plan.client.rate > 0.0 {
+        notes.push("In a closed loop, client.rate is not used; client.count and client.think set the load.".to_owned());
+    }
+    notes
 }
 
 /// Suggests `sim.bulk_load` if the plan has enough initial keys for that option to save seconds.

@@ -1,5 +1,6 @@
 //! The plan's `[client]` options: how many clients there are, at what rate they ask, which nodes, and how they write.
 
+use crate::delay::Delay;
 use crate::stages::{LoadStage, RateCurve};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,18 +14,23 @@ pub struct ClientOptions {
     /// Number of clients, named c1, c2 …
     #[schemars(range(min = 1, max = 1_000))]
     pub count: u16,
-    /// Total arrival rate per second across all clients (open loop). A `script` or a `trace` has its own times.
+    /// Total arrival rate per second across all clients (open loop). A closed loop, a `script` and a `trace` do not use it.
     #[serde(default, skip_serializing_if = "is_zero")]
-    #[schemars(extend("exclusiveMinimum" = 0, "maximum" = 10_000_000))]
+    #[schemars(range(min = 0, max = 10_000_000))]
     pub rate: f64,
     /// Changes of the rate, one after another from the end of the warm-up, like `[{ duration = "5s", target = 800 }]`. The first
-    /// starts at `rate`, and the last target stays.
+    /// starts at `rate`, which may be 0, and the last target stays.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-fuzz" = false))]
     pub stages: Vec<LoadStage>,
-    /// How arrivals are spaced.
+    /// When operations begin.
     #[serde(default)]
     pub arrivals: ArrivalProcess,
+    /// In a closed loop: how long a client waits between an answer and its next operation, like `"10ms"` or `{ exponential = "10ms" }`;
+    /// by default not at all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-fuzz" = false))]
+    pub think: Option<Delay>,
     /// Which node a client asks.
     #[serde(default)]
     pub route: RoutingPolicy,
@@ -72,7 +78,7 @@ pub enum MoveAfter {
     Time(Span),
 }
 
-/// How arrivals are spaced.
+/// When operations begin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ArrivalProcess {
@@ -81,6 +87,9 @@ pub enum ArrivalProcess {
     Poisson,
     /// At equal intervals.
     Fixed,
+    /// In a closed loop: each client begins an operation when its previous one has ended, and it has waited for `think`.
+    #[schemars(extend("x-fuzz" = false))]
+    Closed,
 }
 
 /// Which context a write carries.
@@ -108,9 +117,21 @@ pub enum SiblingReconciliation {
 }
 
 impl ClientOptions {
-    /// The arrival rate over time, from `rate` and `stages`.
+    /// True if each client waits for its answer before it begins another operation.
+    #[must_use]
+    pub fn is_closed_loop(&self) -> bool {
+        self.arrivals == ArrivalProcess::Closed
+    }
+
+    /// The arrival rate over time, from `rate` and `stages`. For a closed loop this is only a guess, because the store's speed decides
+    /// the rate.
     #[must_use]
     pub fn rates(&self) -> RateCurve {
+        if self.is_closed_loop() {
+            let think_time = self.think.as_ref().map(|think| think.quantile(0.5));
+            let turn = GUESSED_LATENCY + think_time.unwrap_or_default();
+            return RateCurve::new(f64::from(self.count) / turn.as_secs_f64(), &[]);
+        }
         RateCurve::new(self.rate, &self.stages)
     }
 
@@ -143,6 +164,7 @@ impl ClientOptions {
             stage.duration = stage.duration.scaled(scale);
             stage.target /= scale;
         }
+        self.think = self.think.as_ref().map(|think| think.scaled(scale));
         self.failback_after = self.failback_delay().map(|span| span.scaled(scale));
         for span in [&mut self.timeout, &mut self.backoff] {
             *span = span.scaled(scale);
@@ -182,3 +204,6 @@ pub enum RoutingPolicy {
     /// Writes go to the first node, and each read to a random other node, as in a store with a primary and read replicas.
     Primary,
 }
+
+/// The latency from which the rate of a closed loop is guessed before its run.
+const GUESSED_LATENCY: Duration = Duration::from_millis(10);

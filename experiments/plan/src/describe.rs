@@ -75,7 +75,15 @@ pub fn repair(plan: &Plan) -> Option<String> {
 #[must_use]
 pub fn load(plan: &Plan) -> String {
     let clients = counted(plan.client.count.into(), "clients");
+    let start = time(plan.warmup.0);
     let end = time(plan.duration.0);
+    if plan.client.is_closed_loop() {
+        let think_time = match &plan.client.think {
+            Some(think) => format!("think time {think}"),
+            None => "no think time".to_owned(),
+        };
+        return format!("{clients} in a closed loop, {think_time}, from {start} to {end}");
+    }
     let targets = plan.client.stages.iter().map(|stage| stage.target);
     let lowest = targets.fold(plan.client.rate, f64::min);
     let highest = plan.client.rates().peak();
@@ -96,7 +104,6 @@ pub fn load(plan: &Plan) -> String {
         }
         _ => number(highest),
     };
-    let start = time(plan.warmup.0);
     format!("{rate} operations a second from {clients}, from {start} to {end}")
 }
 

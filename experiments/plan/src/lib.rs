@@ -14,6 +14,7 @@ mod builtin;
 mod check;
 pub mod client;
 pub mod cost;
+pub mod delay;
 pub mod describe;
 mod draft;
 mod durability;

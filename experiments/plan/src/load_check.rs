@@ -1,4 +1,4 @@
-//! Checks that the load of a plan fits its run: its rate and stages, its trace, and how its initial keys are stored.
+//! Checks that the load of a plan fits its run: its rate and stages or its closed loop, its trace, and how its initial keys are stored.
 
 use crate::Plan;
 use crate::errors::at;
@@ -10,8 +10,9 @@ use tidemark_support::diagnostic::error::PlanError;
 
 /// Returns the first conflict between the load (its rate, stages, bulk load or trace) and the rest of the plan.
 pub(super) fn check(plan: &Plan, workload: &dyn Workload) -> Option<PlanError> {
-    let refuse =
-        |path: &str, reason: String| Some(PlanError::new(at(path), format!("{path} {reason}")));
+    if let Some(error) = check_closed_loop(plan, workload) {
+        return Some(error);
+    }
     let kind = &plan.workload.kind;
     let stages = &plan.client.stages;
     let load = Span(plan.duration.0.saturating_sub(plan.warmup.0));
@@ -34,9 +35,12 @@ pub(super) fn check(plan: &Plan, workload: &dyn Workload) -> Option<PlanError> {
     }
     if !has_own_times && plan.client.rates().peak() == 0.0 {
         let reason = format!(
-            "client.rate is missing; only a script or a trace can omit it, and this is {kind:?}"
+            "client.rate is missing or 0, so the workload {kind:?} would have no operations"
         );
-        return Some(PlanError::new(at("client"), reason).label("rate is missing here"));
+        let error = PlanError::new(at("client.rate"), reason).label("the clients need a rate");
+        return Some(
+            error.help("set a rate, add stages that raise it, or set arrivals = \"closed\""),
+        );
     }
     if plan.sim.bulk_load && !plan.can_bulk_load() {
         let store = if plan.system.kind == OWN {
@@ -78,6 +82,43 @@ pub(super) fn check(plan: &Plan, workload: &dyn Workload) -> Option<PlanError> {
         .into_iter()
         .find(|(_, limit, needed)| u64::from(*limit) < *needed)?;
     refuse(path, format!("is {limit}, but the trace needs {needed}"))
+}
+
+/// Refuses options that contradict a closed loop, and a think time without one.
+///
+/// A `rate` is not refused, because a plan often inherits one. A note in the report says that it was not used.
+fn check_closed_loop(plan: &Plan, workload: &dyn Workload) -> Option<PlanError> {
+    let client = &plan.client;
+    if !client.is_closed_loop() {
+        let think = client.think.as_ref()?;
+        return refuse(
+            "client.think",
+            format!(
+                "is {think}, but only clients in a closed loop think; set client.arrivals = \"closed\", or leave it out"
+            ),
+        );
+    }
+    let kind = &plan.workload.kind;
+    if kind == "visibility-probe" || workload.script().is_some() || workload.trace().is_some() {
+        return refuse(
+            "client.arrivals",
+            format!(
+                "is \"closed\", but the workload {kind:?} has its own times; choose \"poisson\", or another workload"
+            ),
+        );
+    }
+    if !client.stages.is_empty() {
+        return refuse(
+            "client.stages",
+            "is set, but a closed loop has no rate to change; write stages = [], and vary client.count".to_owned(),
+        );
+    }
+    None
+}
+
+/// An error at `path`, whose text is that path followed by `reason`.
+fn refuse(path: &str, reason: String) -> Option<PlanError> {
+    Some(PlanError::new(at(path), format!("{path} {reason}")))
 }
 
 impl Plan {

@@ -1,7 +1,13 @@
 //! The table `sim` of a plan: what only the simulator needs.
 
+use crate::delay::Delay;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::{Map, Value};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_core::message::Method;
 use tidemark_network::Distribution;
 
 /// Options for the simulator only.
@@ -15,6 +21,14 @@ pub struct SimOptions {
     /// How long a node takes to process one message; zero by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service: Option<Distribution>,
+    /// Times that replace `service` for some types of message, like `{ Get = "1ms", "Custom.push" = { exponential = "5ms" } }`. The names
+    /// are those of `methods` in network rules.
+    #[serde(
+        skip_serializing_if = "BTreeMap::is_empty",
+        deserialize_with = "deserialize_service_times"
+    )]
+    #[schemars(with = "BTreeMap<String, Delay>", extend("x-fuzz" = false))]
+    pub service_by_method: BTreeMap<Method, Delay>,
     /// How long a disk sync takes; by default no time. Messages that arrive meanwhile are handled as one batch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sync_latency: Option<Distribution>,
@@ -29,14 +43,62 @@ pub struct SimOptions {
     pub bulk_load: bool,
 }
 
+impl SimOptions {
+    /// The `p`-quantile of the service time of the slowest type of message; zero if the plan sets no service time.
+    #[must_use]
+    pub fn slowest_service(&self, p: f64) -> Duration {
+        let by_method = self
+            .service_by_method
+            .values()
+            .map(|delay| delay.quantile(p));
+        let default = self.service.as_ref().map(|service| service.quantile(p));
+        by_method.chain(default).max().unwrap_or_default()
+    }
+}
+
 impl Default for SimOptions {
     fn default() -> Self {
         Self {
             happenings: 10_000_000_000,
             service: None,
+            service_by_method: BTreeMap::new(),
             sync_latency: None,
             draw_by_time: false,
             bulk_load: false,
         }
     }
+}
+
+/// Reads the table `service_by_method`.
+fn deserialize_service_times<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<BTreeMap<Method, Delay>, D::Error> {
+    let mut times = BTreeMap::new();
+    for (name, time) in with_full_names(Map::deserialize(deserializer)?) {
+        let method = name.parse().map_err(|error| {
+            D::Error::custom(format!("unknown type of message: {error}, or Custom.NAME"))
+        })?;
+        let delay = Delay::deserialize(time)
+            .map_err(|error| D::Error::custom(format!("the time for {name} is wrong: {error}")))?;
+        times.insert(method, delay);
+    }
+    Ok(times)
+}
+
+/// Without quotes, TOML takes `Custom.push` for the key `push` in a table `Custom`. This gives such keys their full names.
+fn with_full_names(table: Map<String, Value>) -> Map<String, Value> {
+    let mut flat = Map::new();
+    for (name, value) in table {
+        match value {
+            Value::Object(custom_times) if name == "Custom" => {
+                for (message_type, time) in custom_times {
+                    flat.insert(format!("{name}.{message_type}"), time);
+                }
+            }
+            time => {
+                flat.insert(name, time);
+            }
+        }
+    }
+    flat
 }

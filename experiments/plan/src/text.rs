@@ -139,6 +139,7 @@ fn setup(plans: &[&Plan]) -> String {
     ];
     let rate = each(&arrival_rate);
     let arrivals = match rate.as_str() {
+        _ if plans.iter().all(|plan| plan.client.is_closed_loop()) => "closed loop, ".to_owned(),
         "" => String::new(),
         rate => format!("{rate} arrivals/s, "),
     };
@@ -157,6 +158,8 @@ fn setup(plans: &[&Plan]) -> String {
 fn arrival_rate(plan: &Plan) -> String {
     if plan.workload.kind == "trace" {
         String::new()
+    } else if plan.client.is_closed_loop() {
+        "closed-loop".to_owned()
     } else if !plan.client.stages.is_empty() {
         format!("up to {}", plan.client.rates().peak())
     } else if plan.client.rate == 0.0 {

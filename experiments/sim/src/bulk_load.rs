@@ -103,7 +103,7 @@ impl World {
 
         let has_keys = !data.keys.is_empty();
         self.store_initial_data(data)?;
-        self.touched_keys = has_keys.then_some(touched_keys);
+        self.touched_keys = touched_keys.filter(|_| has_keys);
         Ok(())
     }
 

@@ -19,6 +19,7 @@ mod network;
 mod nodes;
 mod operator;
 mod remarks;
+mod service_times;
 mod world;
 
 pub use after_run::ReadAndWrite;
@@ -36,6 +37,7 @@ use tidemark_plan::cost::{preloaded, size};
 use tidemark_plan::{Plan, workload};
 use tidemark_replica::plugin::PluginTrace;
 use tidemark_replica::replica::Replica;
+use tidemark_verdict::Incident;
 use world::{RemarkCollector, World};
 
 /// Carries out a run in virtual time, and returns the milestone with which it ended. `sink` gets every event that the plan keeps, in
@@ -152,6 +154,19 @@ impl Simulation {
             self.end
         );
         Ok(final_milestone)
+    }
+
+    /// The ways in which the run has differed from its plan, as far as its events do not show them.
+    #[must_use]
+    pub fn incidents(&self) -> Vec<Incident> {
+        let mut incidents = Vec::from_iter(self.world.clients.incident());
+        if let Some(service_times) = &self.world.service_times {
+            for method in service_times.unused_methods() {
+                let method = method.name().to_owned();
+                incidents.push(Incident::UnusedServiceTime { method });
+            }
+        }
+        incidents
     }
 
     /// The stored copies that do not match their checksums, whether or not their nodes have noticed.

@@ -1,5 +1,6 @@
 //! A simulated machine: a node's process, what survives a crash of it, and how busy it is.
 
+use super::service_times::ServiceTimes;
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -264,11 +265,12 @@ impl Machine {
     pub(super) fn reserve_service_time(
         &mut self,
         now: Duration,
-        service: &Distribution,
+        input: &Input,
+        service_times: &mut ServiceTimes,
     ) -> Duration {
         self.inputs_accepted += 1;
         let mut rng = MessageRng::new(self.service_seed, self.inputs_accepted);
-        let time = service.sample(&mut rng);
+        let time = service_times.draw(input, &mut rng);
         self.busy_until = self.busy_until.max(now) + time;
         self.busy_until
     }

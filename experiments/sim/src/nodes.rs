@@ -36,12 +36,12 @@ impl World {
         machine.observe_queue_delay(self.now);
 
         // Without a service time in the plan, nodes are infinitely fast.
-        let Some(service_time) = &self.options.service else {
+        let Some(service_times) = &mut self.service_times else {
             self.process_or_wait_for_disk(node, input, origin);
             return;
         };
         let life = machine.life;
-        let done_at = machine.reserve_service_time(self.now, service_time);
+        let done_at = machine.reserve_service_time(self.now, &input, service_times);
         let event = SimEvent::ServiceDone {
             node,
             life,

@@ -32,6 +32,7 @@ use super::connections::{Endpoints, TcpConnections};
 use super::event::SimEvent;
 use super::lanes::Lanes;
 use super::machine::{EPOCH, Machine, MessageOrigin};
+use super::service_times::ServiceTimes;
 use super::{ConcurrentStates, EventCount, MessageFilter, Remarks};
 use bytes::Bytes;
 use std::collections::BTreeSet;
@@ -72,6 +73,8 @@ pub(super) struct World {
     pub(super) connections: Option<TcpConnections>,
     /// One machine for each node, then one for each gateway.
     pub(super) machines: Vec<Machine>,
+    /// `None` if nodes take no time for any input.
+    pub(super) service_times: Option<ServiceTimes>,
     pub(super) clients: Clients,
     /// The time of the clients' current alarm.
     pub(super) clients_alarm: Option<Duration>,
@@ -115,6 +118,7 @@ impl World {
             lanes: Lanes::new(node_count, gateway_count, usize::from(plan.client.count)),
             connections: TcpConnections::of(plan),
             machines: Vec::with_capacity(node_count + gateway_count),
+            service_times: ServiceTimes::of(&plan.sim),
             clients: Self::create_clients(plan)?,
             clients_alarm: None,
             administrator: MembershipAdmin::of(plan),

@@ -166,7 +166,7 @@ released_struct! {
     }
     // The built-in plan `dynamo` has a failover, and must still load.
     drops { failover: false, failback_after: None, }
-    refuses { stages: Vec::new(), }
+    refuses { stages: Vec::new(), think: None, }
 }
 
 released_traits!(ClientOptions: Serialize, DeserializeLossless, JsonSchema);

@@ -67,7 +67,7 @@ released_struct! {
         service: Option<Distribution>,
         sync_latency: Option<Distribution>,
     }
-    refuses { draw_by_time: false, bulk_load: false, }
+    refuses { draw_by_time: false, bulk_load: false, service_by_method: std::collections::BTreeMap::new(), }
 }
 
 released_traits!(SimOptions: Default, Serialize, Deserialize, JsonSchema);

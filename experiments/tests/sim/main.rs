@@ -3,6 +3,7 @@
 mod answers;
 mod bulk_load;
 mod causes;
+mod closed_loop;
 mod connections;
 mod counts;
 mod dead_members;
@@ -27,6 +28,7 @@ mod questions;
 mod replays;
 mod role_faults;
 mod scripts;
+mod service_times;
 mod site_faults;
 mod site_figures;
 mod stored_plans;

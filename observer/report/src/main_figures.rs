@@ -9,6 +9,7 @@ mod upkeep;
 
 pub(crate) use causes::{failure_cause, stale_read_cause};
 
+use crate::overview::RunOverview;
 use tidemark_metrics::figures::Figures;
 use tidemark_metrics::oracle::RUNNING;
 use tidemark_metrics::selection::LEFT_OUT;
@@ -16,6 +17,7 @@ use tidemark_metrics::selection::LEFT_OUT;
 /// What a row of the table is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Topic {
+    Throughput,
     Availability,
     StaleReads,
     TStaleness,
@@ -44,6 +46,7 @@ impl Topic {
     /// The name of the row.
     pub(crate) const fn label(self) -> &'static str {
         match self {
+            Self::Throughput => "throughput",
             Self::Availability => "availability",
             Self::StaleReads => "stale reads",
             Self::TStaleness => "t-staleness",
@@ -90,6 +93,16 @@ impl MainFigure {
             is_alarming: false,
         }
     }
+}
+
+/// The rows of a run's table: its [`main_figures`], after the throughput if the plan does not fix that.
+pub(crate) fn main_figures_of_run(run: RunOverview<'_>) -> Vec<MainFigure> {
+    let mut rows = Vec::new();
+    if run.setup.is_closed_loop {
+        rows.extend(service::throughput(run.figures));
+    }
+    rows.extend(main_figures(run.figures));
+    rows
 }
 
 /// The rows of the table, the most important first. Empty for a run without operations.

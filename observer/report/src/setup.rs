@@ -17,6 +17,8 @@ pub struct Setup {
     pub repair: String,
     /// How many operations the clients send, and when.
     pub load: String,
+    /// True if each client waits for its answer. The throughput is then a result of the run, and not a setting.
+    pub is_closed_loop: bool,
     /// What those operations are: their keys and their share of reads.
     pub workload: String,
     /// The network conditions outside faults, one rule each.

@@ -98,6 +98,16 @@ pub enum Incident {
         /// The kind of that fault.
         kind: String,
     },
+    /// Simulated operations took no time, so closed-loop clients had to pause for the run to end.
+    InstantOperations {
+        /// How many times a client paused.
+        pauses: u64,
+    },
+    /// The plan gives a service time to a type of message that no node received.
+    UnusedServiceTime {
+        /// The type of message, as the plan names it.
+        method: String,
+    },
 }
 
 /// How a machine fell behind.
@@ -146,6 +156,13 @@ impl Incident {
                 (false, matches!(property, ClaimKind::Bound))
             }
             Self::Overload(_) => (false, true),
+            // The pauses decide how many operations there are, so they can move any rate or share in either direction.
+            Self::InstantOperations { .. } => {
+                let is_figure = matches!(property, ClaimKind::Bound);
+                (is_figure, is_figure)
+            }
+            // The name may be right: a sweep can share one table of service times among protocols with different messages.
+            Self::UnusedServiceTime { .. } => (false, false),
         };
         match status {
             Status::Held { .. } => may_hide_violation,
@@ -214,6 +231,21 @@ impl Incident {
                 ReasonKind::Overload,
                 format!("this machine did not keep up: {}", overload.symptom()),
                 "run again on an idle machine, or at a lower rate",
+            ),
+            Self::InstantOperations { pauses } => (
+                ReasonKind::OutsideConditions,
+                format!(
+                    "operations took no time, so the load depends on {} that the simulator added to the closed loop",
+                    counted(*pauses, "pauses")
+                ),
+                "set `client.think`, or give the clients' links a latency",
+            ),
+            Self::UnusedServiceTime { method } => (
+                ReasonKind::NoOpportunity,
+                format!(
+                    "no node received a message of type {method}, so its service time had no effect"
+                ),
+                "check the name in `sim.service_by_method`",
             ),
             Self::IdleFault { fault } => (
                 ReasonKind::IdleFault,

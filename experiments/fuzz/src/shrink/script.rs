@@ -1,6 +1,6 @@
 //! Replaces a random load with a script of the same operations, which can then be removed one by one.
 
-use crate::candidate::CandidatePlan;
+use crate::candidate::{CandidatePlan, open_the_loop};
 use crate::trial_run::TrialRun;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -21,6 +21,7 @@ pub(super) fn scripts(candidate: &CandidatePlan) -> Vec<CandidatePlan> {
         let mut script = candidate.clone();
         script.table["workload"] = json!({ "kind": "script", "keys": 1, "value_bytes": 1, "step": script_steps(&trial, unit) });
         script.remove_at(&"client.rate".parse().expect("it is written like a path"));
+        open_the_loop(&mut script.table);
         script
     };
     [

@@ -49,12 +49,13 @@ impl ArrivalTimes {
         }
     }
 
-    /// The next arrival after `last`; `None` if there are no more.
+    /// The next arrival after `last`; `None` if there are no more. A closed loop has no such arrivals at all.
     pub(super) fn after(&mut self, last: Duration) -> Option<Duration> {
         // The gap to the next arrival, as a multiple of the mean gap.
         let gap = match self.spacing {
             ArrivalProcess::Fixed => 1.0,
             ArrivalProcess::Poisson => exponential(&mut self.rng),
+            ArrivalProcess::Closed => return None,
         };
         let next = match &mut self.stages {
             Some(stages) => {

@@ -8,6 +8,7 @@ use super::value::total_of;
 use super::{ClientAction, Clients, ScheduledTask, returned};
 use std::time::Duration;
 use tidemark_core::event::{Operation, OperationKind, Purpose};
+use tidemark_core::id::NodeId;
 use tidemark_plan::client::{ContextPolicy, SiblingReconciliation};
 use tidemark_replica::request::{
     Answer, Refusal, Reply, RequestKind, ReturnSiblings, StatusCode, WriteQuorumOptions,
@@ -29,18 +30,35 @@ impl Clients {
         }
         self.keep_token(&mut pending);
         self.update_failover(now, &pending, &reply);
+        let client = pending.operation.id.issuer();
         match reply {
             Reply::Got(answer) | Reply::Written(answer) => {
                 self.succeed(now, pending, answer, actions);
+                self.end_operation(now, client);
             }
-            Reply::Updated(reply) => actions.push(returned(record_update(now, *pending, &reply))),
-            Reply::Scanned(page) => self.on_scan_page(now, &pending, page, actions),
+            Reply::Updated(reply) => {
+                actions.push(returned(record_update(now, *pending, &reply)));
+                self.end_operation(now, client);
+            }
+            Reply::Scanned(page) => {
+                self.on_scan_page(now, &pending, page, actions);
+                self.end_operation(now, client);
+            }
             Reply::Changes(_) | Reply::Watched(_) => {
                 let refusal =
                     Refusal::new(StatusCode::Unavailable, "the reply is for another method");
                 self.fail(now, pending, &refusal, actions);
             }
             Reply::Refused(refusal) => self.fail(now, pending, &refusal, actions),
+        }
+    }
+
+    /// Tells a closed loop that an operation has ended. Whatever follows the operation, such as the write after a read, must have begun
+    /// before this call, or the client would seem idle.
+    fn end_operation(&mut self, now: Duration, client: NodeId) {
+        if let Some(closed_loop) = &mut self.closed_loop {
+            closed_loop.on_operation_ended(client);
+            self.schedule_turn_if_idle(now, client);
         }
     }
 
@@ -240,5 +258,6 @@ impl Clients {
         });
         let operations = pending.operations(operation).into_iter();
         actions.extend(operations.chain(unsent).map(returned));
+        self.end_operation(now, pending.operation.id.issuer());
     }
 }

@@ -23,13 +23,18 @@ pub struct InitialKey {
 }
 
 impl Clients {
-    /// Hands every initial key to `store`, before the clients first act. Returns the keys that the load touches.
+    /// Hands every initial key to `store`, before the clients first act. Returns the keys that the load touches; `None` if it may
+    /// touch any key.
     pub fn bulk_load(
         &mut self,
         plan: &Plan,
         store: &mut dyn FnMut(InitialKey),
-    ) -> anyhow::Result<BTreeSet<Bytes>> {
-        let touched = self.touched_keys(plan)?;
+    ) -> anyhow::Result<Option<BTreeSet<Bytes>>> {
+        // How many operations a closed loop draws depends on the replies, so its keys cannot be known in advance.
+        let touched = match self.closed_loop {
+            Some(_) => None,
+            None => Some(self.touched_keys(plan)?),
+        };
         // No client reads an untouched key, so all untouched keys of one size can share a value.
         let mut filler_values = BTreeMap::new();
         for key in self.initial_keys() {
@@ -37,7 +42,7 @@ impl Clients {
             let length = self
                 .recorded_size(&key)
                 .unwrap_or_else(|| self.draw_value_bytes()) as usize;
-            if touched.contains(&key) {
+            if touched.as_ref().is_none_or(|keys| keys.contains(&key)) {
                 store(self.initial_key_with_write(key, replicas, length));
             } else {
                 let filler = filler_values

@@ -49,6 +49,37 @@ impl Clients {
         }
     }
 
+    /// Has a client of a closed loop begin the workload's next operation, which was due at `intended`.
+    pub(super) fn on_turn(
+        &mut self,
+        now: Duration,
+        intended: Duration,
+        client: NodeId,
+        actions: &mut Vec<ClientAction>,
+    ) {
+        let Some(closed_loop) = &mut self.closed_loop else {
+            return;
+        };
+        closed_loop.begin_turn(now, client);
+        // A client that is still writing initial keys spends its first turn waiting for them.
+        if closed_loop.is_idle(client)
+            && let Some(intent) = self.workload.next(&mut self.workload_rng)
+        {
+            self.begin_planned(now, intended, client, intent, actions);
+        }
+        // A scan of no keys sends nothing, so no reply would ever end the turn.
+        self.schedule_turn_if_idle(now, client);
+    }
+
+    /// In a closed loop, schedules a client's next turn if its current one has nothing left to wait for.
+    pub(super) fn schedule_turn_if_idle(&mut self, now: Duration, client: NodeId) {
+        if let Some(closed_loop) = &mut self.closed_loop
+            && let Some(next_turn) = closed_loop.end_turn_if_idle(now, client)
+        {
+            self.schedule(next_turn, ScheduledTask::Turn(client));
+        }
+    }
+
     /// Has a client begin the requests for an operation of the workload, which was due at `intended`.
     pub(super) fn begin_planned(
         &mut self,

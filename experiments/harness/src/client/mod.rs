@@ -2,12 +2,13 @@
 //! see the same load.
 //!
 //! A back-end calls [`Clients::act`] at the time that [`Clients::next_due`] gives, and [`Clients::answered`] for each reply. An operation
-//! begins at an arrival time, whether or not earlier ones have ended (an open loop). The workload chooses what it does (`intent.rs`), and
-//! the router chooses the node (`route.rs`). When an attempt ends, the operation is recorded, retried, or followed by another one, such as
-//! the write after a read (`completion.rs`).
+//! begins at an arrival time, whether or not earlier ones have ended (`arrivals.rs`), or else after its client's previous one
+//! (`closed_loop.rs`). The workload chooses what it does (`intent.rs`), and the router chooses the node (`route.rs`). When an attempt ends,
+//! the operation is recorded, retried, or followed by another one, such as the write after a read (`completion.rs`).
 
 mod arrivals;
 mod change;
+mod closed_loop;
 mod completion;
 mod failover;
 mod initial_keys;
@@ -28,6 +29,7 @@ pub use value::{is_intact, writer_of};
 
 use arrivals::ArrivalTimes;
 use bytes::Bytes;
+use closed_loop::ClosedLoop;
 use pending_operation::{FollowUp, LastRead, OperationStart, PendingOperation};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use request_options::ClientClocks;
@@ -43,6 +45,7 @@ use tidemark_plan::workload::{ObjectKind, ScheduledStep, Workload};
 use tidemark_plan::{Plan, workload};
 use tidemark_replica::random;
 use tidemark_replica::request::{Refusal, Reply, Request, StatusCode, WriteQuorumOptions};
+use tidemark_verdict::Incident;
 
 /// What the clients ask the back-end to do.
 #[derive(Debug)]
@@ -77,6 +80,8 @@ pub struct Clients {
     /// Drives the workload's choice of operations and keys.
     workload_rng: Xoshiro256PlusPlus,
     arrivals: ArrivalTimes,
+    /// Set if each client waits for its answers. There are then no arrivals.
+    closed_loop: Option<ClosedLoop>,
     value_length_rng: Xoshiro256PlusPlus,
     /// N, the number of replicas of a key. The write of an initial key waits for all of them.
     all_replicas: u32,
@@ -149,6 +154,8 @@ enum ScheduledTask {
     },
     /// Reads a key, after a probe's write or at the end of the workload.
     ProbeRead { client: NodeId, key: Bytes },
+    /// Begins a client's next operation in a closed loop.
+    Turn(NodeId),
     /// Runs a step of a script.
     Step(Box<ScheduledStep>),
     /// Replays a row of a trace.
@@ -170,6 +177,7 @@ impl ScheduledTask {
             Self::Preload(_)
             | Self::ProbeWrite { .. }
             | Self::ProbeRead { .. }
+            | Self::Turn(_)
             | Self::Step(_)
             | Self::TraceRow(_)
             | Self::ClockChange(..) => None,
@@ -210,6 +218,7 @@ impl Clients {
                 arrivals_end,
                 stream("arrivals"),
             ),
+            closed_loop: ClosedLoop::of(plan, arrivals_start..arrivals_end),
             all_replicas: u32::try_from(plan.replicas())?,
             scan_method: ScanMethod::of(plan),
             clocks: ClientClocks::of(plan),
@@ -242,6 +251,13 @@ impl Clients {
         if !has_script && clients.trace.is_none() {
             clients.next_arrival = clients.arrivals.after(arrivals_start);
         }
+        for client in plan.clients() {
+            if let Some(closed_loop) = &clients.closed_loop
+                && let Some(first_turn) = closed_loop.first_turn(client)
+            {
+                clients.schedule(first_turn, ScheduledTask::Turn(client));
+            }
+        }
         Ok(clients)
     }
 
@@ -265,6 +281,13 @@ impl Clients {
     /// The number of probes that were skipped while the clients were [held](Self::hold).
     pub fn left_out(&self) -> u64 {
         self.left_out
+    }
+
+    /// Says so if the clients of a closed loop had to pause, because their operations took no time.
+    #[must_use]
+    pub fn incident(&self) -> Option<Incident> {
+        let pauses = self.closed_loop.as_ref()?.forced_pauses;
+        (pauses > 0).then_some(Incident::InstantOperations { pauses })
     }
 
     /// Does everything that is due by `now`: begins the operations that have arrived, runs scheduled tasks, and times out attempts.
@@ -352,6 +375,7 @@ impl Clients {
                 let read = self.new_operation(now, intended, client, key);
                 self.get(read, actions);
             }
+            ScheduledTask::Turn(client) => self.on_turn(now, intended, client, actions),
             ScheduledTask::TraceRow(operation) => self.replay(now, *operation, actions),
             ScheduledTask::Step(scheduled) => self.run_step(now, intended, *scheduled, actions),
             ScheduledTask::ClockChange(node, change) => {

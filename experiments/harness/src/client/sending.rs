@@ -57,6 +57,9 @@ impl Clients {
     pub(super) fn begin(&mut self, mut pending: PendingOperation, actions: &mut Vec<ClientAction>) {
         let Operation { id, invoked, .. } = pending.operation;
         self.session(id.issuer()).latest = Some(LatestOperation { id, invoked });
+        if let Some(closed_loop) = &mut self.closed_loop {
+            closed_loop.on_operation_begun(id.issuer());
+        }
         self.set_options(&mut pending);
         if pending.operation.kind != OperationKind::Get {
             // `may_repeat` makes a key remember the write, so that a copy is not applied twice. Clients never fail over with an update, so

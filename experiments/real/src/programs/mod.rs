@@ -39,8 +39,8 @@ use tidemark_core::id::NodeId;
 use tidemark_core::span::Span;
 use tidemark_harness::backend::{FaultTarget as _, LiveFaultInjector, Progress, RunContext};
 use tidemark_harness::client::{ClientAction, Clients};
-use tidemark_harness::run_dir::RunDir;
 use tidemark_harness::run_dir::recorder::HistoryRecorder;
+use tidemark_harness::run_dir::{INCIDENTS, RunDir};
 use tidemark_network::{LaneId, Network};
 use tidemark_plan::Plan;
 use tidemark_plan::machine::{FaultEffect, Injection, injections};
@@ -111,7 +111,7 @@ fn run_or_test(
         seed: run.plan.seed,
     };
     let ended = World::start(run, options, &data, &mut note)
-        .and_then(|world| world.run_to_end(run, live_faults));
+        .and_then(|world| world.run_to_end(run, folder, live_faults));
     for node in run.plan.nodes() {
         let log = folder.path().join(format!("{node}.log"));
         if log.metadata().is_ok_and(|metadata| metadata.len() == 0) {
@@ -256,6 +256,7 @@ impl<'a> World<'a> {
     fn run_to_end(
         mut self,
         run: &RunContext,
+        folder: &RunDir,
         live_faults: &mut dyn LiveFaultInjector,
     ) -> anyhow::Result<Milestone> {
         if let Some(clock) = self.host.begin() {
@@ -276,6 +277,9 @@ impl<'a> World<'a> {
             milestone: *ended.as_ref().unwrap_or(&Milestone::Aborted),
         });
         let host_ended = self.host.end();
+        if let Some(incident) = self.clients.incident() {
+            folder.write_json(INCIDENTS, &[incident])?;
+        }
         ended.and_then(|ended| host_ended.map(|()| ended))
     }
 

@@ -265,6 +265,9 @@ fn workload(plan: &Plan) -> Option<String> {
 
 /// Names the service time of simulated nodes, if the plan sets one.
 fn service(plan: &Plan) -> Option<String> {
+    if !plan.sim.service_by_method.is_empty() {
+        return Some("`sim.service_by_method` is set".to_owned());
+    }
     let service = plan.sim.service.as_ref()?;
     Some(format!("`sim.service` is {service}"))
 }

@@ -14,6 +14,7 @@ pub fn setup_of_run(record: &RunManifest, figures: &Figures) -> Setup {
     if figures.run.by_hand {
         setup.load = "operations sent by hand".to_owned();
         setup.workload.clear();
+        setup.is_closed_loop = false;
     }
     if figures.run.by_hand || setup.faults.is_empty() {
         setup.faults = Setup::of_figures(figures).faults;
@@ -36,6 +37,7 @@ fn described(plan: &Plan) -> Setup {
         quorum_legend: describe::quorum_legend(plan).unwrap_or_default().to_owned(),
         repair: describe::repair(plan).unwrap_or_default(),
         load: describe::load(plan),
+        is_closed_loop: plan.client.is_closed_loop(),
         workload: describe::workload(plan).unwrap_or_default(),
         network: describe::network(plan),
         faults: describe::faults(plan),

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, FaultSpan, Milestone};
 use tidemark_harness::administrator::MembershipAdmin;
 use tidemark_harness::backend::RunContext;
-use tidemark_harness::run_dir::{HistoryRetention, RunManifest};
+use tidemark_harness::run_dir::{HistoryRetention, INCIDENTS, RunManifest};
 use tidemark_history::fingerprint::Fingerprint;
 use tidemark_metrics::observe::{OnlineObserver, RunFacts, RunObserver, RunResults};
 use tidemark_plan::Plan;
@@ -85,6 +85,7 @@ impl RunFolder {
         let mut fingerprint = Fingerprint::default();
         let mut simulate = |pass: &mut dyn FnMut(&mut Vec<Event>)| {
             simulate_in_batches(
+                self,
                 &recording(run, detail),
                 &record.manifest.replay,
                 &mut |events| {
@@ -220,8 +221,9 @@ fn ended_membership_changes(run: &RunContext) -> Vec<FaultSpan> {
 }
 
 /// Simulates a run, and passes its events to `consume` in batches, including those before an error. `replay` is the command that repeats
-/// the run, for the message if a node panics.
+/// the run, for the message if a node panics. The run's incidents are written to `folder`.
 fn simulate_in_batches(
+    folder: &RunFolder,
     run: &RunContext,
     replay: &str,
     consume: &mut dyn FnMut(&mut Vec<Event>),
@@ -243,6 +245,10 @@ fn simulate_in_batches(
         });
         consume(&mut events);
         if let Some(ended) = ended? {
+            let incidents = simulation.incidents();
+            if !incidents.is_empty() {
+                folder.write_json(INCIDENTS, &incidents)?;
+            }
             return Ok(ended);
         }
     }

@@ -220,7 +220,10 @@ pub(super) fn of_cell(runs: &[Verdict]) -> Verdict {
     let mut kept: Vec<Incident> = Vec::new();
     for incident in runs.iter().flat_map(Verdict::incidents) {
         let keeps = match incident {
-            Incident::IdleFault { .. } | Incident::SilentNode { .. } | Incident::NoAnswers => {
+            Incident::IdleFault { .. }
+            | Incident::SilentNode { .. }
+            | Incident::NoAnswers
+            | Incident::UnusedServiceTime { .. } => {
                 let is_in_run = |run: &Verdict| run.incidents().any(|other| other == incident);
                 !kept.contains(incident) && runs.iter().all(is_in_run)
             }

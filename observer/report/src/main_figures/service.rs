@@ -1,11 +1,23 @@
-//! The main figures that clients see directly: availability, stale reads, latency, siblings and broken guarantees.
+//! The main figures that clients see directly: throughput, availability, stale reads, latency, siblings and broken guarantees.
 
 use super::{MainFigure, Topic, causes};
 use tidemark_core::event::{OperationKind, Outcome};
 use tidemark_metrics::figures::{Figures, WHOLE};
 use tidemark_metrics::metric::effect_before_cause::EFFECT_BEFORE_CAUSE;
 use tidemark_stats::rate::Rate;
-use tidemark_stats::words::{count, counted, level, milliseconds, percent, seconds};
+use tidemark_stats::words::{count, counted, level, milliseconds, number, percent, seconds};
+
+/// `None` if the run ended before its load began.
+pub(super) fn throughput(figures: &Figures) -> Option<MainFigure> {
+    let mut rates = figures.rates.iter();
+    let served = rates.find(|rate| rate.metric == "served_load" && rate.phase == WHOLE)?;
+    let detail = "operations of the workload succeeded each second";
+    Some(MainFigure::new(
+        Topic::Throughput,
+        number(served.value?),
+        detail,
+    ))
+}
 
 pub(super) fn availability(figures: &Figures) -> MainFigure {
     let whole = &figures.whole;

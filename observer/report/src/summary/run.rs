@@ -2,7 +2,7 @@
 
 use super::{block, heading, incidents, joined, open_claims, warnings, wrapped};
 use crate::findings;
-use crate::main_figures::{MainFigure, main_figures};
+use crate::main_figures::{MainFigure, main_figures_of_run};
 use crate::overview::RunOverview;
 use crate::pages::{nodes, sites};
 use crate::style::{BOLD, COLUMNS, ColourMode, DIM, YELLOW, hanging};
@@ -46,7 +46,7 @@ pub fn text(run: RunOverview<'_>, appendix: &str, state: RunState, style: Colour
         run.setup.lines(style),
         problems,
         block(&open_claims(run.verdict, style)),
-        figure_lines(&main_figures(figures), style),
+        figure_lines(&main_figures_of_run(run), style),
         of_phases(figures, style),
         of_sites(figures, style),
         of_nodes(figures, style),

@@ -134,6 +134,7 @@ fn with_marks(first: &Setup, all: &[&Setup]) -> Setup {
         quorum_legend: first.quorum_legend.clone(),
         repair: marked(repair).concat(),
         load: marked(load).concat(),
+        is_closed_loop: first.is_closed_loop,
         workload: marked(workload).join("; "),
         network: marked(network),
         faults: marked(faults),

@@ -2,7 +2,7 @@
 //!
 //! The plan's options override those of its preset or file, which override YCSB's defaults. Popularity, keys and lengths
 //! are drawn as in YCSB. It departs from YCSB in this:
-//! - The load is open: `client.rate` says how often operations begin, and the plan's `duration` when they end.
+//! - The load is an open loop unless the plan sets `client.arrivals = "closed"`, and it ends with the plan's `duration`.
 //! - Updates are written as `client.update` says: by default after a read, so that siblings are resolved. YCSB overwrites blindly;
 //!   for that, set `update = "blind"`. A read-modify-write always reads first.
 //! - A record is one value, read and written whole. The history records a scan as one read of each key in its range.

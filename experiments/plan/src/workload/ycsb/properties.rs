@@ -269,7 +269,7 @@ const IGNORED_PROPERTIES: &[(&str, &str)] = &[
     ("maxexecutiontime", "the load ends with the plan's duration"),
     (
         "threadcount",
-        "client.count says how many clients there are",
+        "client.count says how many clients there are; with client.arrivals = \"closed\", they act like YCSB's threads",
     ),
     (
         "target",

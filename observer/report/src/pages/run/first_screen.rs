@@ -4,7 +4,7 @@
 
 use super::RunDetails;
 use crate::findings;
-use crate::main_figures::{MainFigure, main_figures};
+use crate::main_figures::{MainFigure, main_figures_of_run};
 use crate::overview::RunOverview;
 use crate::pages::figure;
 use crate::plot::render_overview;
@@ -21,7 +21,7 @@ pub(super) fn of_run(overview: RunOverview<'_>, details: RunDetails<'_>) -> Mark
     let figures = overview.figures;
     let plan = &figures.run.plan;
     let facts = findings::facts(figures, overview.manifest);
-    let rows = main_figures(figures);
+    let rows = main_figures_of_run(overview);
     let notes = findings::notes(figures);
     html! {
         header {

@@ -1,0 +1,177 @@
+//! Clients that wait for each answer, and stages as k6 writes them.
+
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tidemark_core::event::{Event, Operation, Outcome, Purpose};
+use tidemark_core::id::NodeId;
+use tidemark_harness::backend::RunContext;
+use tidemark_plan::{Plan, load};
+use tidemark_sim::{EventCount, simulate};
+use tidemark_testing::output::{spaced, tidemark};
+use tidemark_testing::released::TestFolder;
+
+/// If this fails, the reported throughput and latency do not fit the number of clients, or the oracles would not notice that.
+#[test]
+fn the_oracles_of_littles_law_hold_only_for_the_right_think_time() {
+    let folder = TestFolder::empty();
+    let run = "run littles-law --seeds 1 --set duration=6s --set figures=reported";
+    folder.said(run);
+    let mut wrong = folder.command(&format!("{run} --set client.think=8ms"));
+    assert_eq!(wrong.output().unwrap().status.code(), Some(9));
+}
+
+/// If this fails, random think times have the wrong distribution, or depend on each other.
+#[test]
+fn random_think_times_give_the_throughput_of_the_machine_repairman_model() {
+    let operations = load_operations(
+        "littles-law",
+        &[
+            "client.count=10",
+            "client.think={ exponential = '9ms' }",
+            "sim.service_by_method.Get={ exponential = '1ms' }",
+            "duration=31s",
+        ],
+    );
+    // Mean value analysis: a request finds the queue that the system would have without its client.
+    let mut queue_length = 0.0;
+    let mut expected_per_ms = 0.0;
+    for clients in 1..=10 {
+        let latency_ms = 1.0 + queue_length;
+        expected_per_ms = f64::from(clients) / (latency_ms + 9.0);
+        queue_length = expected_per_ms * latency_ms;
+    }
+    let per_ms = operations.len() as f64 / 30_000.0;
+    assert!(
+        (per_ms / expected_per_ms - 1.0).abs() < 0.02,
+        "{per_ms}, not {expected_per_ms}"
+    );
+}
+
+/// If this fails, some kind of operation or failure makes a client go on too early, too late, or never.
+#[test]
+fn a_client_thinks_exactly_once_between_its_turns() {
+    let faults = "fault=[{ at = '1200ms', for = '300ms', links = 'all', loss = 0.3 }, { at = '1500ms', crash = 'n1', restart_after = '200ms' }]";
+    let closed = [
+        "client={ count = 5, arrivals = 'closed', think = '7ms', timeout = '50ms' }",
+        "duration=2s",
+        faults,
+    ];
+    for variant in [
+        "client.update=read-first",
+        "client.retries=2",
+        "client.failover=true",
+        "sim.bulk_load=true",
+        "workload={ kind = 'ycsb', preset = 'e', records = 20 }",
+        "workload={ kind = 'ycsb', preset = 'f', records = 20 }",
+    ] {
+        let operations = load_operations("quickstart", &[&closed[..], &[variant]].concat());
+        assert!(
+            operations
+                .iter()
+                .any(|operation| operation.outcome != Outcome::Ok),
+            "{variant}"
+        );
+
+        // All operations of a turn share their intended start.
+        let mut turn_ends = BTreeMap::<NodeId, BTreeMap<Duration, Duration>>::new();
+        for operation in operations {
+            let turns = turn_ends.entry(operation.id.issuer()).or_default();
+            let end = turns.entry(operation.intended).or_default();
+            *end = operation.returned.max(*end);
+        }
+        assert_eq!(turn_ends.len(), 5, "{variant}");
+        let think_time = Duration::from_millis(7);
+        for turns in turn_ends.values() {
+            for (end, next_start) in turns.values().zip(turns.keys().skip(1)) {
+                assert_eq!(*end + think_time, *next_start, "{variant}");
+            }
+            let (last_start, last_end) = turns.last_key_value().unwrap();
+            let load_end = Duration::from_secs(2);
+            assert!(
+                *last_start < load_end && *last_end + think_time >= load_end,
+                "{variant}"
+            );
+        }
+    }
+}
+
+/// If this fails, the simulator hangs, or its own pauses pass for the speed of the store.
+#[test]
+fn operations_that_take_no_time_end_the_run_with_a_warning() {
+    let folder = TestFolder::empty();
+    let run = "run quickstart --backend sim --no-history --set duration=2s --set fault=[] --set network=[] \
+        --set client.arrivals=closed --set client.count=2 --set goal=[{metric='served_load',at_least=10}]";
+    let (code, text) = tidemark(&folder.path(""), &Vec::from_iter(run.split_whitespace()));
+    let text = spaced(&text);
+    assert_eq!(code, Some(10), "{text}");
+    for expected in [
+        "took no time",
+        "2 clients in a closed loop",
+        "A closed loop hides waiting time",
+        "client.rate is not used",
+        " throughput ",
+    ] {
+        assert!(text.contains(expected), "{expected}: {text}");
+    }
+}
+
+/// If this fails, an option is silently ignored.
+#[test]
+fn options_that_contradict_the_loop_are_refused() {
+    for (setting, expected) in [
+        (
+            "client.arrivals=fixed",
+            "only clients in a closed loop think",
+        ),
+        (
+            "client.stages=[{ duration = '1s', target = 5 }]",
+            "a closed loop has no rate",
+        ),
+        (
+            "workload={ kind = 'visibility-probe', immediate = 0.5, range = '1ms', value_bytes = 1 }",
+            "has its own times",
+        ),
+    ] {
+        let error = plan("littles-law", &[setting]).unwrap_err();
+        assert!(format!("{error:#}").contains(expected), "{error:#}");
+    }
+}
+
+/// If this fails, stages that were copied from a k6 script are refused, or give another load.
+#[test]
+fn stages_may_start_at_zero_and_last_minutes_and_seconds() {
+    let stages =
+        "client={ rate = 0, arrivals = 'fixed', stages = [{ duration = '1m30s', target = 2 }] }";
+    let operations = load_operations(
+        "quickstart",
+        &[stages, "duration=1m31s100ms", "workload.reads=1"],
+    );
+    assert_eq!(operations.len(), 90);
+}
+
+/// Simulates a built-in plan with these settings, and returns the operations after the initial writes.
+pub(super) fn load_operations(name: &str, settings: &[&str]) -> Vec<Operation> {
+    let run = RunContext {
+        plan: plan(name, settings).unwrap().scaled(),
+        progress: Arc::default(),
+    };
+    let mut operations = Vec::new();
+    let mut keep = |event| {
+        if let Event::Returned(operation) = event
+            && operation.purpose != Purpose::Preload
+        {
+            operations.push(*operation);
+        }
+    };
+    simulate(&run, &mut EventCount::default(), &mut keep).unwrap();
+    operations
+}
+
+pub(super) fn plan(name: &str, settings: &[&str]) -> anyhow::Result<Plan> {
+    let settings: Vec<_> = settings.iter().map(ToString::to_string).collect();
+    let (_, plan) = load(name, "sim", &settings)?;
+    Ok(plan)
+}
