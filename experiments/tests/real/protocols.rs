@@ -293,6 +293,39 @@ fn the_residue_of_rumor_mongering_falls_exponentially_with_its_traffic() {
     }
 }
 
+/// If this fails, closed loops or the service times of a protocol's own messages no longer give the results of van Renesse and
+/// Schneider, §5.1.
+#[test]
+fn chain_replication_has_the_latency_and_the_throughput_of_its_paper() {
+    let folder = Folder::with_starter();
+    folder.write("chain.py", include_str!("../../papers/chain.py"));
+    folder.write("chain.toml", include_str!("../../papers/chain.toml"));
+    let run = |scheme: &str, clients: u16| {
+        let cell = format!("--cell t-3-{scheme}-9 --seed 1 --no-history");
+        folder.ends_with(
+            0,
+            &format!("run chain.toml {cell} --set duration=21s --set client.count={clients}"),
+        );
+    };
+    run("chain", 1);
+    assert_eq!(
+        folder.figure("whole", "latency_put_ok_mean_ms").round(),
+        94.0
+    );
+    assert_eq!(
+        folder.figure("whole", "latency_get_ok_mean_ms").round(),
+        7.0
+    );
+    for (scheme, published) in [("chain", 157.0), ("p-b", 112.0)] {
+        run(scheme, 25);
+        let throughput = folder.figure("whole", "served_load");
+        assert!(
+            (throughput / published - 1.0).abs() < 0.1,
+            "{scheme}: {throughput}"
+        );
+    }
+}
+
 #[test]
 fn a_program_as_a_node_has_a_cost() {
     let folder = Folder::with_starter();
