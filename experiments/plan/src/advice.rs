@@ -1,7 +1,7 @@
 //! What `plan check` and reports say about settings that matter in a large run.
 
 use crate::backends::SIM;
-use crate::{Plan, Sweep, cost, workload};
+use crate::{Plan, Sweep, run_time, workload};
 use tidemark_core::span::Span;
 use tidemark_stats::words::count;
 use tidemark_store::system::OWN;
@@ -48,7 +48,7 @@ pub fn reported_figures(sweep: &Sweep) -> Option<&'static str> {
     let would_help = sweep.varies()
         && sweep.cells.iter().all(|cell| cell.backend == SIM.0)
         && plans.iter().all(|plan| plan.figures.is_all())
-        && cost::duration(&plans, SIM.0, sweep.seeds.len(), 1) >= LONG_SWEEP_S;
+        && run_time::duration(&plans, SIM.0, sweep.seeds.len(), 1) >= LONG_SWEEP_S;
     would_help.then_some(
         "The sweep is faster with figures = \"reported\", which leaves out the figures that its report, goals and plots do not need.",
     )

@@ -1,16 +1,13 @@
-//! Estimates what a plan takes to run, so that a run that no machine can finish is refused beforehand.
+//! Estimates the events, memory and disk space that a plan takes, so that a run that no machine can finish is refused beforehand.
 
 use super::Plan;
 use super::backends::is_real;
-use crate::client::ContextPolicy;
 use crate::errors::at;
-use crate::workload::PlannedOperation;
+use crate::load_sample::LoadSample;
 use crate::workload::{self, Workload};
 use tidemark_core::event::DetailLevel;
-use tidemark_core::id::NodeId;
 use tidemark_core::span::{Period, Span};
-use tidemark_metrics::judge::{ConflictModel, HORIZON};
-use tidemark_replica::random;
+use tidemark_metrics::judge::HORIZON;
 use tidemark_support::diagnostic::error::PlanError;
 
 /// Refuses a plan that no machine can run with this back-end, or not in reasonable time.
@@ -22,46 +19,30 @@ pub(super) fn in_backend(plan: &Plan, backend: &str) -> Option<PlanError> {
     }
 }
 
-/// Says how long these plans run with `seeds` seeds each, `jobs` runs at a time, and how much disk space they take.
-#[must_use]
-pub fn describe(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> String {
-    let runs = plans.len() * seeds;
+/// Says how much disk space `runs` runs of these plans take.
+pub(crate) fn describe_disk(plans: &[&Plan], backend: &str, runs: usize) -> String {
     let history = plans
         .iter()
         .map(|plan| history_bytes(plan))
         .fold(0.0, f64::max);
-    let time = time(duration(plans, backend, seeds, jobs));
     let disk = |bytes: f64| size((REPORT_BYTES + bytes) as u64);
-    let text = match (runs, backend) {
-        (0 | 1, _) => format!(
-            "a run in {backend} takes about {time} and {} of disk",
+    match runs {
+        0 | 1 => format!("its results take {} of disk", disk(history)),
+        _ if is_real(backend) => format!(
+            "each run uses {} of disk until it is analysed",
             disk(history)
-        ),
-        (_, "sim") => format!(
-            "{runs} runs in sim take about {time}, {jobs} at a time, and {} of disk",
-            disk(runs as f64 * FIGURES_BYTES)
         ),
         _ => format!(
-            "{runs} runs in {backend} take about {time}, {jobs} at a time; each uses {} of disk until it is analysed",
-            disk(history)
+            "their results take {} of disk",
+            disk(runs as f64 * FIGURES_BYTES)
         ),
-    };
-    if is_real(backend) {
-        return text;
-    }
-    match plans.iter().map(|plan| memory(plan)).max() {
-        Some(bytes) => format!("{text}; a run needs about {} of memory", size(bytes)),
-        None => text,
     }
 }
 
 /// Estimates how many bytes of memory a simulated run needs at its peak.
 #[must_use]
 pub fn memory(plan: &Plan) -> u64 {
-    let value_bytes = workload::of(&plan.workload).map_or(0, |workload| {
-        let lengths = workload.value_bytes();
-        lengths.least().midpoint(lengths.greatest())
-    }) as f64;
+    let value_bytes = mean_value_bytes(plan);
     let nodes = plan.members().len() as f64;
     let tracked_operations = operations(plan).min(HORIZON as f64);
     let key_memory = match workload::trace_of(&plan.workload) {
@@ -74,7 +55,9 @@ pub fn memory(plan: &Plan) -> u64 {
             keys * (plan.replicas() as f64 * COPY_MEMORY + KEY_MEMORY) + 1.5 * all_value_bytes
         }
         None => {
-            let Growth { inserts, siblings } = growth(plan);
+            let sample = LoadSample::of(plan);
+            let inserts = sample.inserts * operations(plan);
+            let siblings = sample.lasting_writes * operations(plan);
             (initial_copies(plan) + inserts * plan.replicas() as f64) * COPY_MEMORY
                 + (initial_keys(plan) + inserts) * (KEY_MEMORY + 1.5 * value_bytes)
                 + siblings * value_bytes
@@ -87,77 +70,23 @@ pub fn memory(plan: &Plan) -> u64 {
         + tracked_operations * memory_per_operation) as u64
 }
 
-/// How much the stored data grows during the load.
-#[derive(Default)]
-struct Growth {
-    /// The number of new keys.
-    inserts: f64,
-    /// The number of writes that stay as siblings, because no later write supersedes them.
-    siblings: f64,
-}
-
-/// Estimates how much the stored data grows, from a sample of the workload's operations.
-fn growth(plan: &Plan) -> Growth {
-    let Ok(mut workload) = workload::of(&plan.workload) else {
-        return Growth::default();
-    };
-    let updates_add_siblings =
-        plan.client.update == ContextPolicy::Blind && plan.view() == ConflictModel::Siblings;
-    let mut rng = random::stream(1, "cost", NodeId::client(1));
-    let mut sampled = Growth::default();
-    for operation in std::iter::from_fn(|| workload.next(&mut rng)).take(SAMPLED_OPERATIONS) {
-        match operation {
-            PlannedOperation::Insert(_) => sampled.inserts += 1.0,
-            PlannedOperation::Update(_) if updates_add_siblings => sampled.siblings += 1.0,
-            _ => {}
-        }
+/// Roughly the mean length of a written value.
+pub(crate) fn mean_value_bytes(plan: &Plan) -> f64 {
+    if let Some(trace) = workload::trace_of(&plan.workload)
+        && let Some(bytes) = trace.summary().bytes
+    {
+        return bytes as f64 / trace.summary().keys.max(1) as f64;
     }
-    let extrapolate = |count: f64| count / SAMPLED_OPERATIONS as f64 * operations(plan);
-    Growth {
-        inserts: extrapolate(sampled.inserts),
-        siblings: extrapolate(sampled.siblings),
-    }
+    workload::of(&plan.workload).map_or(0.0, |workload| {
+        let lengths = workload.value_bytes();
+        lengths.least().midpoint(lengths.greatest()) as f64
+    })
 }
 
 /// The number of stored copies of the initial keys, over all nodes.
-fn initial_copies(plan: &Plan) -> f64 {
+pub(crate) fn initial_copies(plan: &Plan) -> f64 {
     workload::of(&plan.workload).map_or(0, |workload| workload.records()) as f64
         * plan.replicas() as f64
-}
-
-/// Estimates how many seconds it takes to run these plans with `seeds` seeds each, `jobs` runs at a time.
-pub fn duration(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> f64 {
-    let runs = plans.len() * seeds;
-    let time_of = |plan: &&Plan| {
-        if is_real(backend) {
-            (seconds(plan.duration) + seconds(plan.settle)) * plan.time_scale
-        } else {
-            simulation_seconds(plan, runs == 1)
-        }
-    };
-    let total_seconds: f64 = plans.iter().map(time_of).sum::<f64>() * seeds as f64;
-    let report = if runs == 1 {
-        SECONDS_PER_RUN_REPORT
-    } else {
-        SECONDS_PER_SWEEP_REPORT
-    };
-    report + total_seconds / jobs.clamp(1, runs.max(1)) as f64
-}
-
-/// Estimates how many seconds it takes to simulate one run and compute its figures.
-fn simulation_seconds(plan: &Plan, keeps_history: bool) -> f64 {
-    let mut seconds_per_event = SECONDS_PER_EVENT;
-    if keeps_history && plan.events == DetailLevel::All {
-        seconds_per_event += SECONDS_TO_WRITE_EVENT;
-    }
-    if plan.check_promises {
-        seconds_per_event += SECONDS_TO_CHECK_EVENT;
-    }
-    let keys = initial_keys(plan);
-    SECONDS_PER_RUN
-        + (estimated(plan) + keys * events_per_operation(plan)) * seconds_per_event
-        + keys * SECONDS_PER_KEY
-        + initial_copies(plan) * SECONDS_PER_COPY
 }
 
 /// Estimates the size of one run's history on disk.
@@ -168,19 +97,20 @@ fn history_bytes(plan: &Plan) -> f64 {
         DetailLevel::Arrivals => ARRIVAL_SHARE,
         DetailLevel::Faults | DetailLevel::None => 0.0,
     };
-    let events = estimated(plan) + keys * events_per_operation(plan);
-    (operations(plan) + keys) * OPERATION_BYTES + events * share * EVENT_BYTES
+    let requests = requests(plan) + keys;
+    let events = requests * events_per_operation(plan) + background_events(plan);
+    requests * OPERATION_BYTES + events * share * EVENT_BYTES
 }
 
 /// How many keys get an initial value, either before the load begins or before each visibility probe.
-fn initial_keys(plan: &Plan) -> f64 {
+pub(crate) fn initial_keys(plan: &Plan) -> f64 {
     let Ok(workload) = workload::of(&plan.workload) else {
         return 0.0;
     };
     if !workload.lead().is_zero() {
         // Each probe has a key of its own.
         operations(plan)
-    } else if plan.sim.bulk_load {
+    } else if plan.sim.bulk_load && !plan.client.is_closed_loop() {
         // After a bulk load, only the keys that an operation touches are in the history.
         operations(plan).min(workload.records() as f64)
     } else {
@@ -189,7 +119,7 @@ fn initial_keys(plan: &Plan) -> f64 {
 }
 
 /// Estimates the events of one operation, at its coordinator and at all replicas.
-fn events_per_operation(plan: &Plan) -> f64 {
+pub(crate) fn events_per_operation(plan: &Plan) -> f64 {
     EVENTS_PER_PARTICIPANT * (1 + plan.replicas()) as f64
 }
 
@@ -226,7 +156,12 @@ pub fn size(bytes: u64) -> String {
 
 /// Refuses a simulation that would need more events than `sim.happenings` allows.
 fn check_event_limit(plan: &Plan) -> Option<PlanError> {
-    let needed = estimated(plan);
+    // The rate of a closed loop is only a guess, which is no reason to refuse a plan. The run itself still stops at the limit.
+    let needed = if plan.client.is_closed_loop() {
+        background_events(plan)
+    } else {
+        estimated(plan)
+    };
     let limit = plan.sim.happenings;
     let reason = format!(
         "duration is {}: the simulator would need {} events in {}, but sim.happenings is {}; \
@@ -254,6 +189,9 @@ fn check_ports(plan: &Plan) -> Option<PlanError> {
 
 /// Refuses a rate that real processes on one machine cannot handle, because the waiting requests would fill its memory.
 fn check_rate(plan: &Plan) -> Option<PlanError> {
+    if plan.client.is_closed_loop() {
+        return None;
+    }
     let rate = plan.client.rates().peak() / plan.time_scale;
     let reason = format!(
         "client.rate is {}, which is {rate:.0} per wall-clock second, but real processes handle \
@@ -265,7 +203,7 @@ fn check_rate(plan: &Plan) -> Option<PlanError> {
 }
 
 /// The expected number of operations in the load.
-fn operations(plan: &Plan) -> f64 {
+pub(crate) fn operations(plan: &Plan) -> f64 {
     match workload::trace_of(&plan.workload) {
         Some(trace) => trace.summary().operations() as f64,
         None => plan
@@ -275,9 +213,23 @@ fn operations(plan: &Plan) -> f64 {
     }
 }
 
+/// The expected number of reads and writes in the load. An operation can take several, such as a write and the read before it.
+pub(crate) fn requests(plan: &Plan) -> f64 {
+    if let Ok(workload) = workload::of(&plan.workload)
+        && let Some(script) = workload.script()
+    {
+        return script.operations() as f64;
+    }
+    operations(plan) * LoadSample::of(plan).requests
+}
+
 /// Estimates the events of a simulated run: those of the load, and those of the nodes' periodic work.
 pub fn estimated(plan: &Plan) -> f64 {
-    let operations = operations(plan) * events_per_operation(plan);
+    operations(plan) * events_per_operation(plan) + background_events(plan)
+}
+
+/// Estimates the events of the nodes' periodic work, such as gossip and anti-entropy.
+pub(crate) fn background_events(plan: &Plan) -> f64 {
     let options = [&plan.membership, &plan.deletion]
         .into_iter()
         .chain(&plan.repair);
@@ -299,12 +251,11 @@ pub fn estimated(plan: &Plan) -> f64 {
         let busy = (nodes / seconds(Span(stream.period.0))).min(plan.client.rates().peak() * nodes);
         nodes * (busy + nodes / seconds(Span(stream.heartbeat())))
     });
-    operations
-        + EVENTS_PER_ROUND
-            * run_seconds
-            * (rounds_per_second * plan.members().len() as f64
-                + log_heartbeats_per_second
-                + stream_messages_per_second)
+    EVENTS_PER_ROUND
+        * run_seconds
+        * (rounds_per_second * plan.members().len() as f64
+            + log_heartbeats_per_second
+            + stream_messages_per_second)
 }
 
 /// A count in words, like `3 million`.
@@ -337,21 +288,6 @@ const EVENTS_PER_SECOND: f64 = 1e6;
 const EVENTS_PER_PARTICIPANT: f64 = 3.0;
 /// Events per node and period of periodic work: messages to other nodes, and their replies.
 const EVENTS_PER_ROUND: f64 = 4.0;
-/// Seconds to simulate an event and compute figures from it.
-const SECONDS_PER_EVENT: f64 = 1.6e-6;
-/// Additional seconds per event if the history is written to files.
-const SECONDS_TO_WRITE_EVENT: f64 = 0.7e-6;
-/// Additional seconds per event if promises are checked.
-const SECONDS_TO_CHECK_EVENT: f64 = 10e-6;
-/// Seconds that each initial key adds to a simulation.
-const SECONDS_PER_KEY: f64 = 20e-6;
-/// Seconds that each stored copy of an initial key adds to a simulation.
-const SECONDS_PER_COPY: f64 = 1e-6;
-/// How many operations are drawn from a workload to estimate its mix.
-const SAMPLED_OPERATIONS: usize = 200;
-const SECONDS_PER_RUN: f64 = 0.01;
-const SECONDS_PER_RUN_REPORT: f64 = 0.15;
-const SECONDS_PER_SWEEP_REPORT: f64 = 0.05;
 const REPORT_BYTES: f64 = 0.7e6;
 /// The disk space that a run takes without its history.
 const FIGURES_BYTES: f64 = 0.25e6;

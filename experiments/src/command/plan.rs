@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use tidemark_harness::backend::{fitting_jobs, free_memory, jobs};
 use tidemark_plan::backends::PLANNED_FOR;
-use tidemark_plan::cost::describe;
+use tidemark_plan::run_time::describe;
 use tidemark_plan::starter::starter;
 use tidemark_plan::text::{explained, outline};
 use tidemark_plan::workload::unhonoured;

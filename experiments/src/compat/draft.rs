@@ -149,7 +149,7 @@ impl Cell {
 /// Says how long these plans run with `seeds` seeds each, `jobs` runs at a time, and how much disk space they take.
 pub fn told(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> String {
     let plans: Vec<_> = plans.iter().map(|plan| Plan::to_open(plan)).collect();
-    tidemark_plan::cost::describe(&plans.iter().collect::<Vec<_>>(), backend, seeds, jobs)
+    tidemark_plan::run_time::describe(&plans.iter().collect::<Vec<_>>(), backend, seeds, jobs)
 }
 
 /// Reads a plan, and returns its short name with the `Plan` for a back-end.

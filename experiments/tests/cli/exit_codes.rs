@@ -282,6 +282,33 @@ fn a_plan_is_told_what_it_takes_on_real_processes_and_simulated() {
     }
 }
 
+/// If this fails, `plan check` promises seconds for a run that may take hours.
+#[test]
+fn a_time_that_cannot_be_known_is_not_estimated() {
+    for (setting, reason) in [
+        ("client.arrivals=closed", "closed loop has"),
+        (
+            "client={ update = 'blind', rate = 5000 }",
+            "writes that replace nothing",
+        ),
+    ] {
+        let output = tidemark(&[
+            "plan",
+            "check",
+            "quickstart",
+            "--backend=sim",
+            "--set",
+            setting,
+        ]);
+        let said = String::from_utf8(output.stdout).unwrap();
+        assert!(
+            said.contains("no estimate") && said.contains(reason),
+            "{said}"
+        );
+        assert!(!said.contains("takes about"), "{said}");
+    }
+}
+
 fn tidemark(arguments: &[&str]) -> Output {
     let mut command = tidemark_testing::tidemark();
     command.args(arguments);

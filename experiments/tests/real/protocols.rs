@@ -34,6 +34,16 @@ fn the_starter_is_a_case_of_a_sweep_and_costs_what_the_built_in_quorums_cost() {
     );
 }
 
+/// If this fails, a sweep in Python is said to be as fast as the built-in store.
+#[test]
+fn the_time_of_a_python_protocol_is_not_estimated() {
+    let text = Folder::with_starter().ends_with(0, "plan check plan.toml");
+    assert!(
+        text.contains("no estimate") && !text.contains("take about"),
+        "{text}"
+    );
+}
+
 #[test]
 fn test_finds_a_promise_that_a_protocol_does_not_keep() {
     let folder = Folder::with_starter();

@@ -156,6 +156,15 @@ impl Script {
         &self.step
     }
 
+    /// The number of operations of the whole script, for all its keys.
+    pub(crate) fn operations(&self) -> u64 {
+        self.operations_per_key().saturating_mul(self.keys)
+    }
+
+    fn operations_per_key(&self) -> u64 {
+        self.step.iter().map(|step| u64::from(step.times)).sum()
+    }
+
     /// The consistency level of the step with this index, if it sets one.
     #[must_use]
     pub fn level(&self, step: usize) -> Option<Level> {
@@ -228,7 +237,7 @@ impl Script {
             let reason = format!("preference[{index}] repeats \"{node}\"; name it once");
             return Err(OptionError::of(format!("preference[{index}]"), reason));
         }
-        let repetitions: u64 = self.steps().iter().map(|step| u64::from(step.times)).sum();
+        let repetitions = self.operations_per_key();
         let operations = repetitions.saturating_mul(self.keys);
         if operations > MOST_RECORDS {
             let reason = format!(

@@ -1,0 +1,80 @@
+//! Draws some of a plan's operations, to estimate what its whole load will do.
+
+use crate::Plan;
+use crate::client::ContextPolicy;
+use crate::workload::{self, ObjectKind, PlannedOperation};
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use tidemark_core::id::NodeId;
+use tidemark_metrics::judge::ConflictModel;
+use tidemark_replica::random;
+
+/// What an average operation of a load does.
+pub(crate) struct LoadSample {
+    /// The number of reads and writes that it takes. A scan counts once for each key.
+    pub(crate) requests: f64,
+    /// The share of operations that create a key.
+    pub(crate) inserts: f64,
+    /// The share of operations that add a version which no later write replaces.
+    pub(crate) lasting_writes: f64,
+    /// The probability that two such writes go to the same key.
+    pub(crate) same_key: f64,
+}
+
+impl LoadSample {
+    /// Samples a random workload. A script or a trace cannot be sampled, and counts as one plain request for each operation.
+    pub(crate) fn of(plan: &Plan) -> Self {
+        let reads_first = plan.client.update == ContextPolicy::ReadFirst;
+        let writes_last = writes_replace_nothing(plan);
+        let mut extra_requests = 0;
+        let mut inserts = 0;
+        let mut lasting_writes_by_key = BTreeMap::<Bytes, usize>::new();
+        for operation in draw_operations(plan) {
+            match operation {
+                PlannedOperation::Read(_) => {}
+                PlannedOperation::Insert(_) => inserts += 1,
+                PlannedOperation::Update(key) if writes_last => {
+                    *lasting_writes_by_key.entry(key).or_default() += 1;
+                }
+                PlannedOperation::Update(_) | PlannedOperation::Delete(_) => {
+                    extra_requests += usize::from(reads_first);
+                }
+                PlannedOperation::ReadModifyWrite(_)
+                | PlannedOperation::Change(..)
+                | PlannedOperation::Probe { .. } => extra_requests += 1,
+                PlannedOperation::Scan(keys) | PlannedOperation::Range(keys) => {
+                    extra_requests += keys.len().saturating_sub(1);
+                }
+            }
+        }
+
+        let lasting_writes = lasting_writes_by_key.values().sum();
+        let pairs = |count: usize| count * count.saturating_sub(1) / 2;
+        let pairs_on_one_key: usize = lasting_writes_by_key.into_values().map(pairs).sum();
+        let per_operation = |count: usize| count as f64 / SAMPLE_SIZE as f64;
+        Self {
+            requests: 1.0 + per_operation(extra_requests),
+            inserts: per_operation(inserts),
+            lasting_writes: per_operation(lasting_writes),
+            same_key: pairs_on_one_key as f64 / pairs(lasting_writes).max(1) as f64,
+        }
+    }
+}
+
+/// True if each write adds a sibling to its key, or an element to its set.
+pub(crate) fn writes_replace_nothing(plan: &Plan) -> bool {
+    let adds_siblings =
+        plan.client.update == ContextPolicy::Blind && plan.view() == ConflictModel::Siblings;
+    adds_siblings || plan.object() == ObjectKind::Set
+}
+
+fn draw_operations(plan: &Plan) -> Vec<PlannedOperation> {
+    let Ok(mut workload) = workload::of(&plan.workload) else {
+        return Vec::new();
+    };
+    let mut rng = random::stream(1, "cost", NodeId::client(1));
+    let operations = std::iter::from_fn(|| workload.next(&mut rng));
+    operations.take(SAMPLE_SIZE).collect()
+}
+
+const SAMPLE_SIZE: usize = 200;
