@@ -3,16 +3,43 @@
 use crate::backends::SIM;
 use crate::{Plan, Sweep, run_time, workload};
 use tidemark_core::span::Span;
-use tidemark_stats::words::count;
+use tidemark_stats::words::{SPACE, count};
 use tidemark_store::system::OWN;
 
-/// Notes on the settings that a reader must know of to interpret the plan's figures.
+/// What `plan check` says about a plan's settings. A trace's note has several lines: its description, and then its warnings.
 #[must_use]
 pub fn notes(plan: &Plan) -> Vec<String> {
-    let trace = workload::trace_of(&plan.workload)
-        .map(|trace| format!("{} Its times replace client.rate.", trace.summary()));
-    let bulk_load_note = (plan.sim.bulk_load && !plan.client.is_closed_loop()).then(|| "In the simulator, sim.bulk_load limits figures of keys and lost writes to the keys that the load touches, and key_balance has no value.".to_owned());
-    [trace, bulk_load_note, false_suspicion_warning(plan)]
+    let trace = workload::trace_of(&plan.workload).map(|trace| {
+        let mut lines = vec![trace.description(plan)];
+        lines.extend(
+            trace
+                .warnings(plan)
+                .iter()
+                .map(|warning| format!("warning: {warning}")),
+        );
+        lines.join("\n").replace(SPACE, " ")
+    });
+    trace.into_iter().chain(setting_notes(plan)).collect()
+}
+
+/// The notes that the reader of a report must know of to interpret the plan's figures.
+#[must_use]
+pub fn report_notes(plan: &Plan) -> Vec<String> {
+    let trace = workload::trace_of(&plan.workload).map(|trace| trace.notes().join(" "));
+    trace.into_iter().chain(setting_notes(plan)).collect()
+}
+
+/// Signs that the plan's load is not what its user intends, each with its remedy.
+#[must_use]
+pub fn load_warnings(plan: &Plan) -> Vec<String> {
+    workload::trace_of(&plan.workload).map_or_else(Vec::new, |trace| trace.warnings(plan))
+}
+
+/// The notes that `plan check` and reports share.
+fn setting_notes(plan: &Plan) -> Vec<String> {
+    let hides_keys = plan.sim.bulk_load && !plan.client.is_closed_loop();
+    let bulk_load_note = hides_keys.then(|| "In the simulator, sim.bulk_load limits figures of keys and lost writes to the keys that the load touches, and key_balance has no value.".to_owned());
+    [bulk_load_note, false_suspicion_warning(plan)]
         .into_iter()
         .flatten()
         .chain(closed_loop_notes(plan))

@@ -74,6 +74,9 @@ pub fn repair(plan: &Plan) -> Option<String> {
 /// How much the clients ask for, and when, such as "15 clients send 400 operations a second, from 1 s to 9 s".
 #[must_use]
 pub fn load(plan: &Plan) -> String {
+    if let Some(trace) = crate::workload::trace_of(&plan.workload) {
+        return trace.load_line(plan);
+    }
     let clients = counted(plan.client.count.into(), "clients");
     let start = time(plan.warmup.0);
     let end = time(plan.duration.0);
@@ -89,7 +92,6 @@ pub fn load(plan: &Plan) -> String {
     let highest = plan.client.rates().peak();
     let rate = match plan.workload.kind.as_str() {
         "script" => return format!("a script for {clients}, until {end}"),
-        "trace" => return format!("a recorded trace from {clients}, until {end}"),
         _ if highest == 0.0 => return "none".to_owned(),
         _ if lowest < highest => {
             // The mean tells a short spike from a long plateau.

@@ -3,7 +3,6 @@
 use crate::Plan;
 use crate::errors::at;
 use crate::workload::Workload;
-use std::time::Duration;
 use tidemark_core::span::Span;
 use tidemark_store::system::OWN;
 use tidemark_support::diagnostic::error::PlanError;
@@ -54,18 +53,10 @@ pub(super) fn check(plan: &Plan, workload: &dyn Workload) -> Option<PlanError> {
         );
     }
     let trace = workload.trace()?;
-    let end = trace.end(plan.warmup.0, plan.time_scale);
-    let summary = trace.summary();
-    if end >= plan.duration.0 {
-        let enough = Span(Duration::from_secs(end.as_secs() + 1));
-        return refuse(
-            "duration",
-            format!(
-                "is {}, but the trace needs {enough}; raise it or workload.speed, or take only the first workload.rows",
-                plan.duration
-            ),
-        );
+    if let Some(reason) = trace.overrun(plan) {
+        return refuse("duration", reason);
     }
+    let summary = trace.summary();
     let limits = [
         (
             "limits.key_bytes",

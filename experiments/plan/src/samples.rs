@@ -8,9 +8,10 @@ mod table;
 mod text;
 mod unit;
 
-pub(crate) use format::sheet::{Sheet, fields};
-pub(crate) use numbers::{number, split};
+pub(crate) use format::sheet::{fields, unit_row};
+pub(crate) use numbers::{is_number, number, split};
 pub use table::LatencyTable;
+pub(crate) use unit::words;
 pub use {column::LatencyColumn, table::subject, unit::Unit};
 
 use serde_json::{Map, Value, json};

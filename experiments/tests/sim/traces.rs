@@ -10,6 +10,27 @@ fn with_trace(content: impl AsRef<[u8]>) -> Workbench {
     bench
 }
 
+/// Like [`with_trace`], with more `options` for the workload. Writes are blind, and clients reach their nodes in no time.
+fn with_options(content: &str, options: &str) -> Workbench {
+    let bench = Workbench::with_plan(&format!(
+        "duration = '5s'\nfault = []\nnetwork = []\nclient.update = 'blind'\n[workload]\nkind = 'trace'\nfile = 't.csv'\n{options}"
+    ));
+    bench.write("t.csv", content);
+    bench
+}
+
+/// Asserts that the output has each phrase, however its lines are wrapped and aligned.
+#[track_caller]
+fn assert_has(output: &str, phrases: &[&str]) {
+    let unwrapped = Vec::from_iter(output.split_whitespace()).join(" ");
+    for phrase in phrases {
+        assert!(
+            unwrapped.contains(phrase),
+            "{phrase:?} is not in:\n{output}"
+        );
+    }
+}
+
 /// The load of a run: time in ms, client, kind, key and bytes.
 fn replayed(bench: &Workbench, line: &str) -> Vec<String> {
     bench.says(line, 0);
@@ -184,6 +205,203 @@ fn operations_by_hand_keep_their_siblings() {
         Vec::from_iter(reads.map(|it| format!("{}: {}", it["asked"], it["versions"]))),
         ["n3: c1.1 c2.1", "n4: c1.2", "n4: c2.3"]
     );
+}
+
+/// If this fails, a published format must be rewritten before it can be replayed, or loses its header or its first row.
+#[test]
+fn options_are_enough_for_published_formats() {
+    for (content, options) in [
+        (
+            "time,op,key\n2024-05-01T10:00:00Z,get,a|b;c\n\n2024-05-01T12:00:01+02:00,put,b\n",
+            "",
+        ),
+        (
+            "7,R,4096,1\n7,W,8192,2\n",
+            "columns = { time = 'column 4', operation = 'column 2', key = 'column 3' }",
+        ),
+        (
+            "when;what;who\n1;R;a\n2;W;b\n",
+            "columns = { time = 1, operation = 2, key = 3 }",
+        ),
+        ("# time op key\n  1  get a,b\n  2\tput b\n", ""),
+        ("time,op,key\nms,,\n0,get,a\n1000,put,b\n", ""),
+        ("time:op:key\n0:get:a\n1:put:b\n", "separator = ':'"),
+        (
+            "20160201235959 r a\n20160202000000 w b\n",
+            "columns = { time = 1, operation = 2, key = 3 }",
+        ),
+        (
+            "2024-05-01 10:00:00 r a/b c\n2024-05-01 10:00:01 w a b/c\n",
+            "columns = { time = [1, 2], operation = 3, key = [4, 5] }",
+        ),
+        (
+            "0 GET a\n1000 PUT b 70 0 69\n",
+            "columns = { time = 1, operation = 2, key = 3, size = 4 }\noptional_fields = true\ntime_unit = 'ms'",
+        ),
+        // This has the shape of a Twitter trace.
+        (
+            "1,R,5,0,0,0,0\n2,W,6,0,0,0,0\n",
+            "columns = { time = 1, operation = 2, key = 3 }",
+        ),
+    ] {
+        let output = with_options(content, options).says("plan check plan.toml", 0);
+        assert_has(
+            &output,
+            &["1 get, 1 put and 0 deletes of 2 keys", "length 2 s,"],
+        );
+    }
+
+    // `time_scale` must stretch the times, but not their unit too.
+    let blocks = with_options(
+        "128166385290000000,hm,4096,2\n128166385295000001,web,4096,1\n",
+        "columns = { time = 1, key = [2, 3], client = 2, size = 4, operation = false }\ntime_unit = '100ns'\nsize_unit = 512",
+    );
+    assert_eq!(
+        replayed(&blocks, "run plan.toml --set time_scale=2"),
+        ["2000 c1 get hm/4096 1024", "3000.0002 c2 get web/4096 512"]
+    );
+}
+
+/// If this fails, an option that does not fit the file is ignored, or its error does not name the remedy.
+#[test]
+fn options_that_do_not_fit_the_file_are_refused() {
+    let numbered = "columns = { time = 1, operation = 2, key = 3 }";
+    for (content, options, reason) in [
+        (TABLE, "columns.key = 0", "counted from 1"),
+        (TABLE, "columns.size = 6", "the last is column 5"),
+        (TABLE, "columns.time = false", "names no column"),
+        (TABLE, "columns.size = [4, 5]", "choose one"),
+        ("#REF!,get,a\n1,get,b\n", numbered, "t.csv:1: the time"),
+        ("soon,get,a\n1,get,b\n", numbered, "t.csv:1: the time"),
+        ("0,get,a,9\n1,get,b\n", numbered, "workload.optional_fields"),
+        ("time,op,key,repeat\n0,get,a,-1\n", "", "the repeat count"),
+        (
+            "time,op,key\n1714557600000,get,a\n",
+            "",
+            "time_unit = \"ms\"",
+        ),
+        (
+            "time,op,key\n0,get,a\n2000,get,a\n",
+            "",
+            "workload.time_unit",
+        ),
+        (
+            "time,op,key\n2024-05-01T10:00:00Z,get,a\n",
+            "time_unit = 'ms'",
+            "its times are dates",
+        ),
+    ] {
+        assert_has(
+            &with_options(content, options).says("plan check plan.toml", 3),
+            &[reason],
+        );
+    }
+}
+
+/// If this fails, a row that stands for several operations is replayed once, or the description of a trace is wrong.
+#[test]
+fn rows_repeat_as_often_as_their_count_says() {
+    let bench = with_options(
+        "op_time,key,op,op_count,size,ttl\n7,a,GET_LEASE,3,50,0\n7,a,SET,1,60,0\n8,a,GET,1,60,0\n",
+        "spread = true",
+    );
+    assert_has(
+        &bench.says("plan check plan.toml", 0),
+        &[
+            "mean 2.5 and peak 4 operations",
+            "op_count turns 3 rows into 5 operations",
+            "not used ttl",
+        ],
+    );
+    assert_eq!(
+        replayed(
+            &bench,
+            "run plan.toml --set client.count=1 --set client.update=read-first"
+        ),
+        [
+            "1000 c1 get a 50",
+            "1250 c1 get a 50",
+            "1500 c1 get a 50",
+            "1750 c1 put a 60",
+            "2000 c1 get a 60"
+        ]
+    );
+}
+
+/// If this fails, a result from before repeat counts were recognized repeats with other operations, or does not mention the counts.
+#[test]
+fn an_earlier_result_repeats_without_its_repeat_counts() {
+    let bench = with_options(
+        "time,op,key,op_count\n0,get,a,3\n1,get_lease,a,1\n",
+        "skip_bad_rows = true\nfound = { file = 't.csv', sha256 = '2b2cf89e2b4231de704518f254fd14af8c4fb0dc1db6ed3e30f6a58123041a3a' }",
+    );
+    for line in ["run plan.toml", "plan check results/latest"] {
+        assert_has(
+            &bench.says(line, 0),
+            &["gives 1 get,", "workload.columns.repeat = \"op_count\""],
+        );
+    }
+}
+
+/// If this fails, the first rows of a trace are not counted, or the idle time after its end lowers the rates.
+#[test]
+fn rates_cover_all_rows_and_only_the_time_of_the_trace() {
+    let rows = (0..20).map(|index| format!("{},put,k{index}\n", index * 100));
+    let bench = with_options(
+        &format!("time_ms,op,key\n{}", String::from_iter(rows)),
+        "[[phase]]\nname = 'late'\nat = '2s'",
+    );
+    for line in ["run plan.toml", "observe results/latest"] {
+        assert_has(
+            &bench.says(line, 0),
+            &["lasts 2 s", "ends early, at 3 s", "duration = \"3s\""],
+        );
+        for phase in ["whole", "late"] {
+            assert_eq!(bench.figure(phase, "offered_load"), 10.0, "{line}");
+            assert_eq!(bench.figure(phase, "goodput"), 10.0, "{line}");
+        }
+    }
+
+    bench.write("sweep.toml", "extends = 'plan.toml'\ntime_scale = 2\nreport = ['goodput']\nvary.'workload.speed' = [1, 4]");
+    assert_has(&bench.says("run sweep.toml --seeds 1", 0), &["ends early"]);
+    assert_eq!(bench.figure("1", "goodput"), 10.0);
+    assert_eq!(bench.figure("4", "goodput"), 40.0);
+}
+
+/// If this fails, a wrong unit, a burst or a possible repeat count passes unnoticed, or a sound trace gets a warning.
+#[test]
+fn doubtful_traces_are_named_before_and_after_the_run() {
+    let burst = "time,op,key,repeat\n0,get,a,150\n3,get,a,1\n";
+    for (content, options, remedy) in [
+        (burst, "", "workload.spread = true"),
+        (
+            "time,op,key\n1714557600,get,a\n1714559600,get,a\n",
+            "time_unit = 'ms'",
+            "time_unit = \"s\"",
+        ),
+        (
+            "time,op,key\n0,get,a\n3,get,a\n",
+            "time_unit = 'us'",
+            "set workload.time_unit",
+        ),
+        (
+            "time,op,key\n0,get,a\n3000,get,a\n",
+            "speed = 1000",
+            "set workload.time_unit",
+        ),
+        (
+            "time,op,key,count\n0,get,a,5\n",
+            "",
+            "columns.repeat = \"count\"",
+        ),
+    ] {
+        let bench = with_options(content, options);
+        for line in ["plan check plan.toml", "run plan.toml"] {
+            assert_has(&bench.says(line, 0), &[remedy]);
+        }
+    }
+    let output = with_options(burst, "spread = true").says("plan check plan.toml", 0);
+    assert!(!output.contains("warning"), "{output}");
 }
 
 const TABLE: &str = "time,operation,key,size,client\n10,get,a,50,x\n10.5,put,b,30,y\n11,get,b,30,x\n11.5,delete,a,,y\n";

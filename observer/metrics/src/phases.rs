@@ -17,6 +17,9 @@ pub(crate) struct Phases {
     started: Option<Duration>,
     healed: Option<Duration>,
     last: Option<Milestone>,
+    /// When the load begins and ends, as far as that is known before the run.
+    load_start: Option<Duration>,
+    load_end: Option<Duration>,
 }
 
 /// A span of the measured time in which the same faults are in force.
@@ -82,6 +85,14 @@ impl PhaseKind<'_> {
 }
 
 impl Phases {
+    pub(crate) fn new(load_start: Option<Duration>, load_end: Option<Duration>) -> Self {
+        Self {
+            load_start,
+            load_end,
+            ..Self::default()
+        }
+    }
+
     /// Records a fault or a milestone, and recomputes where phases begin.
     pub(crate) fn observe(&mut self, event: &Event) {
         match event {
@@ -93,17 +104,24 @@ impl Phases {
             }
             Event::Milestone { at, milestone } => {
                 match milestone {
-                    Milestone::Started => self.started = Some(*at),
+                    Milestone::Started => self.started = self.load_start.or(Some(*at)),
                     Milestone::Healed => self.healed = Some(*at),
                     Milestone::Ended | Milestone::Interrupted | Milestone::Aborted => {}
                 }
                 self.last = Some(*milestone);
             }
+            // The first operations can return before the milestone: they may take no time, or the milestone may be recorded late.
+            Event::Returned(operation)
+                if self.started.is_none()
+                    && self
+                        .load_start
+                        .is_some_and(|start| start <= operation.invoked) =>
+            {
+                self.started = self.load_start;
+            }
             _ => return,
         }
-        let inside = |cut: &Duration| {
-            *cut > self.started() && self.healed.is_none_or(|healed| *cut < healed)
-        };
+        let inside = |cut: &Duration| *cut > self.started() && !self.is_after_load(*cut);
         let edges = self.spans.iter().flat_map(|span| {
             let (from, until) = span.extent();
             [from, until]
@@ -122,11 +140,12 @@ impl Phases {
         })
     }
 
-    /// The first time later than `after` at which a phase begins.
+    /// The first time later than `after` at which a phase begins, or the load runs out.
     pub(crate) fn next_cut(&self, after: Duration) -> Option<Duration> {
         self.cuts
             .get(self.cuts.partition_point(|cut| *cut <= after))
             .copied()
+            .or(self.load_end.filter(|end| *end > after))
     }
 
     /// The index of the block that contains `at`, or 0 before the measured time.
@@ -139,7 +158,28 @@ impl Phases {
         self.started.unwrap_or_default()
     }
 
-    /// When the measured time ended, if it has.
+    /// When the measured time ends, in a run whose latest event is at `end`.
+    pub(crate) fn measured_until(&self, end: Duration) -> Duration {
+        let until = self.healed.unwrap_or(end);
+        self.load_end.map_or(until, |load_end| load_end.min(until))
+    }
+
+    /// True if the measured time is over at `at`.
+    pub(crate) fn is_after_load(&self, at: Duration) -> bool {
+        at >= self.measured_until(Duration::MAX)
+    }
+
+    /// True if an event that has just been observed, with the time `at`, is within the measured time.
+    pub(crate) fn is_measuring(&self, at: Duration) -> bool {
+        self.place(at).is_some() && self.healed.is_none() && !self.is_after_load(at)
+    }
+
+    /// True if the load has run out at `at`, but the plan's faults may still be in force.
+    pub(crate) fn is_idle(&self, at: Duration) -> bool {
+        self.healed.is_none() && self.is_after_load(at)
+    }
+
+    /// When the plan's duration was over and all faults were healed, if that has happened.
     pub(crate) fn healed(&self) -> Option<Duration> {
         self.healed
     }
@@ -156,7 +196,7 @@ impl Phases {
 
     /// The phases so far, each with a unique name. If the measured time has not ended, the last phase lasts until `end`.
     pub(crate) fn all(&self, end: Duration) -> Vec<Phase> {
-        let until = self.healed.unwrap_or(end).max(self.started());
+        let until = self.measured_until(end).max(self.started());
         // Later cuts are only planned: a fault may still end at another time.
         let cuts = self.cuts.iter().copied().filter(|cut| *cut < until);
         let starts = std::iter::once(self.started()).chain(cuts.clone());

@@ -25,6 +25,8 @@ pub struct Setup {
     pub network: Vec<String>,
     /// The faults with their times, one each.
     pub faults: Vec<String>,
+    /// Signs that the set-up is not what the user intends. A single run shows them among its problems.
+    pub warnings: Vec<String>,
 }
 
 /// One part of a set-up, such as the store, with the lines that describe it.

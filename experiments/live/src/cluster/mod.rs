@@ -171,6 +171,7 @@ fn load_plan(request: &UpRequest) -> anyhow::Result<(String, Plan)> {
     );
     plan.duration = request.length.scaled(1.0 / plan.time_scale);
     plan.warmup = Span::default();
+    tidemark_plan::workload::trace::mark_unused(&mut plan.workload.options);
     plan.question.clear();
     // The checks know only the faults of a plan, not those made by hand.
     plan.check_promises = false;

@@ -183,7 +183,7 @@ impl Cells {
 }
 
 /// Whether a text is a number, with or without a unit of time.
-pub(super) fn is_number(text: &str) -> bool {
+pub(crate) fn is_number(text: &str) -> bool {
     let text: String = text
         .chars()
         .filter(|letter| !letter.is_whitespace())

@@ -90,7 +90,7 @@ impl Display for Unit {
 }
 
 /// The words of a name, in lower case: `rttMs`, `rtt_ms` and `rttms` have the same.
-pub(super) fn words(name: &str) -> Vec<String> {
+pub(crate) fn words(name: &str) -> Vec<String> {
     let mut spaced = String::new();
     let mut last = ' ';
     for letter in name.chars() {

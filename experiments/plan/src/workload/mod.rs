@@ -222,13 +222,17 @@ pub fn of(workload: &StrategyChoice) -> Result<Box<dyn Workload>, OptionError> {
     (entry.build)(&workload.options)
 }
 
-/// The trace that a resolved workload replays; `None` for any other kind of workload.
+/// The trace that a resolved workload replays; `None` for any other kind of workload, and after [`trace::mark_unused`].
 #[must_use]
 pub fn trace_of(workload: &StrategyChoice) -> Option<trace::Trace> {
     if workload.kind != trace::ENTRY.name {
         return None;
     }
-    of(workload).ok()?.trace().cloned()
+    of(workload)
+        .ok()?
+        .trace()
+        .filter(|trace| trace.summary().operations() > 0)
+        .cloned()
 }
 
 /// The data type from another crate that a resolved workload uses, if any.

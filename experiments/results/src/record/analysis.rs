@@ -17,7 +17,7 @@ use tidemark_metrics::figures::Figures;
 use tidemark_metrics::hlog;
 use tidemark_metrics::observe::{RunFacts, RunResults, observe_files};
 use tidemark_metrics::rows::rows;
-use tidemark_plan::workload::ObjectKind;
+use tidemark_plan::workload::{ObjectKind, trace_of};
 use tidemark_report::explain::{StaleReadTrace, completed_scenes};
 use tidemark_report::pages::counterexample::Counterexample;
 use tidemark_report::timeline::Timeline;
@@ -150,6 +150,18 @@ impl RunFolder {
 
     /// What the metrics need to know of the run besides its events.
     pub fn facts(&self, record: &RunManifest) -> anyhow::Result<RunFacts> {
+        let plan = &record.plan;
+        let trace_span = trace_of(&plan.workload).map(|trace| trace.span_in_run(plan));
+        // Only the simulator ends the warm-up at exactly the planned time.
+        let simulated_start =
+            (record.backend == "sim").then(|| plan.warmup.scaled(plan.time_scale).0);
+        let mut windows = plan.windows();
+        if let Some(trace_span) = &trace_span {
+            for window in &mut windows {
+                let start = window.span.start.max(trace_span.start);
+                window.span = start..window.span.end.min(trace_span.end).max(start);
+            }
+        }
         Ok(RunFacts {
             plan: record.name.clone(),
             backend: record.backend.clone(),
@@ -162,11 +174,18 @@ impl RunFolder {
             sites: record.plan.cluster.sites.clone(),
             oracles: record.oracles.clone(),
             nodes: record.plan.cluster.nodes,
-            has_hidden_keys: record.plan.sim.bulk_load && record.backend == "sim",
+            has_hidden_keys: plan.sim.bulk_load
+                && !plan.client.is_closed_loop()
+                && record.backend == "sim",
             store: Some(store_traits(&record.plan)),
             layout: layout(&record.plan),
             selection: None,
-            windows: record.plan.windows(),
+            windows,
+            load_start: trace_span
+                .as_ref()
+                .map(|span| span.start)
+                .or(simulated_start),
+            load_end: trace_span.map(|span| span.end),
             time_step: record
                 .plan
                 .time_step

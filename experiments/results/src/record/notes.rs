@@ -2,6 +2,7 @@
 
 use super::RunFolder;
 use crate::ring::uneven_ring;
+use std::collections::BTreeSet;
 use tidemark_core::event::DetailLevel;
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::figure::FigureDefinition;
@@ -16,7 +17,7 @@ impl RunFolder {
     /// The notes for a run's report: those that its back-end left, advice on its settings, and a warning if its ring is uneven.
     pub fn all_notes(&self, record: &RunManifest) -> anyhow::Result<Vec<String>> {
         let mut notes = self.notes()?;
-        notes.extend(advice::notes(&record.plan));
+        notes.extend(advice::report_notes(&record.plan));
         notes.extend(uneven_ring([&record.plan], &[record.plan.seed]));
         Ok(notes)
     }
@@ -24,9 +25,11 @@ impl RunFolder {
 
 /// The notes for the report of a sweep whose cells have these `plans`. A sweep that ranks choices also says what the ranking depends on.
 pub(super) fn of_sweep(plans: &[Plan], figures: &SweepFigures) -> Vec<String> {
-    let mut notes = Vec::from_iter(uneven_ring(plans, &figures.facts.seeds));
-    notes.extend(std::collections::BTreeSet::from_iter(
-        plans.iter().flat_map(advice::notes),
+    let warnings = BTreeSet::from_iter(plans.iter().flat_map(advice::load_warnings));
+    let mut notes = Vec::from_iter(warnings);
+    notes.extend(uneven_ring(plans, &figures.facts.seeds));
+    notes.extend(BTreeSet::from_iter(
+        plans.iter().flat_map(advice::report_notes),
     ));
     if ChoiceTable::of(figures).is_some() {
         let built_in = || plans.iter().filter(|plan| plan.system.kind == OWN);

@@ -2,13 +2,14 @@
 
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::figures::Figures;
-use tidemark_plan::{Plan, describe};
+use tidemark_plan::{Plan, advice, describe};
 use tidemark_report::setup::Setup;
 
 /// The set-up of a single run. Its times are those of the run, and so stretched by the plan's `time_scale`.
 #[must_use]
 pub fn setup_of_run(record: &RunManifest, figures: &Figures) -> Setup {
     let mut setup = described(&record.plan.clone().scaled());
+    setup.warnings = advice::load_warnings(&record.plan);
 
     // The plan does not know the operations and the faults that a user adds to a cluster by hand.
     if figures.run.by_hand {
@@ -41,5 +42,6 @@ fn described(plan: &Plan) -> Setup {
         workload: describe::workload(plan).unwrap_or_default(),
         network: describe::network(plan),
         faults: describe::faults(plan),
+        warnings: Vec::new(),
     }
 }

@@ -70,8 +70,7 @@ impl Metric for Detection {
         match seen.event {
             Event::Upkeep(upkeep) => {
                 if let Some(peer) = upkeep.peer {
-                    let is_measured =
-                        seen.phases.place(upkeep.at).is_some() && seen.phases.healed().is_none();
+                    let is_measured = seen.phases.is_measuring(upkeep.at);
                     self.on_belief(upkeep, peer, is_measured);
                 }
             }

@@ -181,7 +181,10 @@ impl FaultExposure {
     }
     /// Counts a message, and attributes it to every fault that touched it.
     fn on_fate(&mut self, seen: &ObservedEvent<'_>, message_record: &MessageRecord) {
-        if let Some(place) = seen.phases.place(message_record.at) {
+        // A fault after the end of the load has no phase, and must not count against the last one.
+        if let Some(place) = seen.phases.place(message_record.at)
+            && !seen.phases.is_idle(message_record.at)
+        {
             let messages = self.messages.at(place.phase);
             messages.all += 1;
             messages.touched += u64::from(message_record.faulty);

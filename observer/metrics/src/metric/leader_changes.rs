@@ -43,16 +43,15 @@ impl Metric for LeaderChanges {
             && upkeep.kind == MaintenanceKind::Elected
             && !self.led.insert(upkeep.key.clone())
         {
-            let is_measured =
-                seen.phases.place(upkeep.at).is_some() && seen.phases.healed().is_none();
+            let is_measured = seen.phases.is_measuring(upkeep.at);
             self.changes += u64::from(is_measured);
         }
     }
 
     fn report(&self, run: &RunContext<'_>) -> Vec<Value> {
         let measured = run
-            .healed
-            .unwrap_or(run.end)
+            .course
+            .measured_until(run.end)
             .saturating_sub(run.course.started());
         let seconds = measured.as_secs_f64();
         if self.led.is_empty() || measured.is_zero() {

@@ -265,7 +265,7 @@ impl OverTime {
         at: Duration,
     ) -> impl Iterator<Item = &mut Counts> {
         // `place` assigns the time after the load to the last phase, but the rates of that phase must not include it.
-        let is_settling = seen.phases.healed().is_some_and(|healed| at >= healed);
+        let is_settling = seen.phases.is_after_load(at);
         let phase = match seen.phases.place(at) {
             Some(place) if !is_settling => grown(&mut self.phases, place.phase),
             Some(_) | None => &mut self.settling,

@@ -40,6 +40,10 @@ pub struct RunFacts {
     pub has_hidden_keys: bool,
     /// The spans of time that the plan names in its `[[phase]]` tables, in the run's time.
     pub windows: Vec<Window>,
+    /// When the load begins, if that is known exactly. Otherwise the measured time begins when the end of the warm-up is recorded.
+    pub load_start: Option<Duration>,
+    /// When the load ends, if it can run out before the plan's duration, as a trace does. The measured time ends with it.
+    pub load_end: Option<Duration>,
     /// The length of a bin in the timeline, in the run's time, if the plan sets one.
     pub time_step: Option<Duration>,
     /// The kind of store; `None` if the run has no plan.

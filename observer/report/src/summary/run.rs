@@ -35,6 +35,7 @@ pub fn text(run: RunOverview<'_>, appendix: &str, state: RunState, style: Colour
     }
 
     let mut problems = incidents(run.verdict, style);
+    problems.extend(warnings(&run.setup.warnings, style));
     problems.extend(warnings(&findings::warnings(figures), style));
     let mut notes = findings::notes(figures);
     if run.verdict.claims().is_empty() && figures.whole.stale.count > 0 {

@@ -138,6 +138,7 @@ fn with_marks(first: &Setup, all: &[&Setup]) -> Setup {
         workload: marked(workload).join("; "),
         network: marked(network),
         faults: marked(faults),
+        warnings: Vec::new(),
     }
 }
 

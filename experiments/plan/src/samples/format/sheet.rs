@@ -187,7 +187,7 @@ fn names_without_header(first_row: &[String], comment: Option<&str>, separator: 
 }
 
 /// The unit of each column, if `row` has nothing but units; a column without a unit has an empty string. A dash counts as no unit.
-fn unit_row(mut row: Vec<String>, column_count: usize) -> Option<Vec<String>> {
+pub(crate) fn unit_row(mut row: Vec<String>, column_count: usize) -> Option<Vec<String>> {
     for field in &mut row {
         if ["-", "–", "—"].contains(&field.as_str()) {
             field.clear();

@@ -1,87 +1,41 @@
 //! The file formats of traces: which column holds what, and how a row is parsed.
 
+use super::columns::{ColumnChoice, ColumnChoices, ColumnRole, TraceColumns};
+use super::header::{Header, is_content, split_fields};
+use super::history::{HistoryColumns, history_columns, history_header, unreadable};
 use super::options::TraceOptions;
-use crate::samples::{Sheet, Unit, fields, number, split, subject};
+use super::profile::TraceProfile;
+use super::row::TraceRow;
+use super::time::{TimeFormat, TimeUnit};
+use crate::samples::Unit;
 use bytes::Bytes;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::time::UNIX_EPOCH;
 use tidemark_core::event::OperationKind;
-use tidemark_core::id::{NodeId, OperationId, Role};
-use tidemark_history::Key;
-
-/// One recorded operation.
-#[derive(Clone, Debug)]
-pub struct TraceRow {
-    /// When the operation began, on the trace's own clock.
-    pub(super) time_ns: i64,
-    pub kind: OperationKind,
-    pub key: Bytes,
-    /// The size of the value, if the trace gives it.
-    pub value_bytes: Option<u64>,
-    /// The name of the client, if the trace gives it.
-    pub(super) client: Option<String>,
-    /// Set if a person issued the operation by hand in a recorded run.
-    pub by_hand: Option<ManualRequest>,
-    /// True if the recorded operation did more than `kind` says, such as a compare-and-set that is replayed as a put.
-    pub(super) is_simplified: bool,
-    /// True if the operation wrote an initial key of a recorded run.
-    pub(super) is_preload: bool,
-}
-
-/// The details of a request that a person issued by hand. For a plan's clients, the plan decides these.
-#[derive(Clone, Copy, Debug)]
-pub struct ManualRequest {
-    pub id: OperationId,
-    /// The node that was asked.
-    pub node: NodeId,
-    /// The operation whose context the request carried.
-    pub context_from: Option<OperationId>,
-    /// True if the reply had siblings, so that its context covers them.
-    pub saw_siblings: bool,
-    /// When the request began and ended, on the trace's own clock.
-    pub span_ns: [i64; 2],
-}
 
 /// How to parse the rows of one trace file.
 pub(super) struct TraceLayout {
     pub(super) format: TraceFormat,
-    /// The number of lines above the first row.
-    pub(super) head: u64,
-    separator: u8,
+    pub(super) header: Header,
     /// The number of columns.
     width: usize,
+    /// True if a row may end after its last required column.
+    has_optional_fields: bool,
     pub(super) columns: TraceColumns,
-    /// The nanoseconds in one unit of the time column.
-    unit_ns: f64,
-    /// The plan's own words for operations, in lower case, each with `get`, `put` or `delete`.
+    times: TimeFormat,
+    /// The unit in the name of the time column.
+    header_unit: Option<TimeUnit>,
+    /// True if the times are numbers whose unit could be mistaken.
+    needs_time_unit: bool,
+    /// The bytes in one unit of the size column.
+    size_unit: u64,
+    /// Further words for operations, in lower case, each with the known word that it stands for.
     words: BTreeMap<String, String>,
-}
-
-/// The index of each column that every format of trace can have.
-#[derive(Clone, Copy)]
-pub(super) struct TraceColumns {
-    time: usize,
-    operation: usize,
-    key: usize,
-    pub(super) size: Option<usize>,
-    client: Option<usize>,
-}
-
-/// The indices of the further columns in a run's `ops.csv`.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct HistoryColumns {
-    id: usize,
-    purpose: usize,
-    asked_node: usize,
-    context_from: usize,
-    versions: usize,
-    returned_ns: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum TraceFormat {
-    /// Any table with named columns.
+    /// Any table.
     Table,
     /// One of Twitter's cache traces, which have fixed columns without names.
     ///
@@ -94,70 +48,180 @@ pub(super) enum TraceFormat {
 impl TraceLayout {
     /// Detects the layout from `head`, the beginning of a file.
     pub(super) fn of(head: &str, options: &TraceOptions) -> Result<Self, String> {
-        let head = head.replace("\r\n", "\n");
-        let words = options
-            .operations
-            .iter()
-            .map(|(word, kind)| (word.to_lowercase(), kind.clone()))
-            .collect();
-        let twitter = Self {
-            format: TraceFormat::Twitter,
-            head: 0,
-            separator: b',',
-            width: 7,
-            columns: TraceColumns {
-                time: 0,
-                operation: 5,
-                key: 1,
-                size: Some(3),
-                client: Some(4),
-            },
-            unit_ns: 1e9,
-            words,
-        };
-        let first = head
-            .lines()
-            .map(str::trim)
-            .find(|line| !line.is_empty() && !line.starts_with('#'))
-            .ok_or("it has no rows")?;
-        let is_twitter = |cells: Vec<Cow<'_, str>>| {
-            TWITTER_NUMERIC_COLUMNS
+        let mut lines = Vec::from_iter(head.lines());
+        let limit = (0..lines.len())
+            .filter(|index| is_content(lines[*index]))
+            .nth(EXAMINED_LINES);
+        lines.truncate(limit.unwrap_or(usize::MAX));
+
+        let mut layout = Self::detect(&lines, options)?;
+        let rows = Vec::from_iter(
+            lines[layout.header.lines..]
                 .iter()
-                .all(|column| cells[*column].parse::<u64>().is_ok())
-        };
-        if twitter.cells(first).is_ok_and(is_twitter) {
-            if !options.columns.is_empty() {
-                return Err("it is one of Twitter's traces, whose columns have no names; leave out workload.columns".to_owned());
-            }
-            return Ok(twitter);
+                .copied()
+                .filter(|line| is_content(line)),
+        );
+        if options.size_unit.is_some() && layout.columns.size.is_none() {
+            return Err(
+                "workload.size_unit is set, but no column gives sizes; set workload.columns.size"
+                    .to_owned(),
+            );
+        }
+        layout.find_width(&rows)?;
+        layout.find_time_unit(&rows, options.time_unit)?;
+        Ok(layout)
+    }
+
+    /// Finds the format, the header and the columns.
+    fn detect(lines: &[&str], options: &TraceOptions) -> Result<Self, String> {
+        let mut choices: ColumnChoices = options.columns.clone();
+        if options.uses_first_format() {
+            choices
+                .entry(ColumnRole::Repeat.name().to_owned())
+                .or_insert(ColumnChoice::Absent(false));
         }
 
-        let sheet = Sheet::of(&head)
-            .map_err(|error| format!("line {error}"))?
+        // Another table can look like Twitter's by chance. Its plan then gives the columns by number.
+        let first = lines
+            .iter()
+            .find(|line| is_content(line))
             .ok_or("it has no rows")?;
-        let table = Self {
-            format: TraceFormat::Table,
-            head: sheet.header_lines,
-            separator: sheet.separator,
-            width: sheet.names.len(),
-            ..twitter
-        };
-        if let Some((columns, history)) = history_columns(&sheet) {
-            return Ok(Self {
-                format: TraceFormat::History(history),
-                columns,
-                unit_ns: 1.0,
-                ..table
-            });
+        if is_twitter_row(first) && TraceColumns::find(&[], &choices).is_err() {
+            if choices.values().any(|choice| !choice.columns().is_empty()) {
+                return Err("it looks like one of Twitter's traces, whose columns have no names; leave out workload.columns, or give time, operation and key by number".to_owned());
+            }
+            let header = Header {
+                separator: b',',
+                names: TWITTER_NAMES.map(str::to_owned).into(),
+                lines: 0,
+            };
+            let columns = TraceColumns::find(&header.names, &choices)?;
+            return Ok(Self::new(TraceFormat::Twitter, header, columns, options));
         }
-        let columns = table_columns(&sheet, options)?;
-        // Times are in seconds, unless the column's name has a unit.
-        let unit_ns = Unit::of(&sheet.names[columns.time])?.map_or(1e9, |unit| unit.ns);
-        Ok(Self {
+        if let Some(header) = history_header(lines)
+            && let Some((columns, history)) = history_columns(&header.names)
+        {
+            return Ok(Self::new(
+                TraceFormat::History(history),
+                header,
+                columns,
+                options,
+            ));
+        }
+        let separator = options
+            .separator
+            .as_ref()
+            .and_then(|text| text.bytes().next());
+        let header = Header::find(lines, separator, &choices)?;
+        let columns = TraceColumns::find(&header.names, &choices)?;
+        Ok(Self::new(TraceFormat::Table, header, columns, options))
+    }
+
+    fn new(
+        format: TraceFormat,
+        header: Header,
+        columns: TraceColumns,
+        options: &TraceOptions,
+    ) -> Self {
+        let mut words = BTreeMap::new();
+        if !options.uses_first_format() {
+            words.extend(LEASE_WORDS.map(|(word, known)| (word.to_owned(), known.to_owned())));
+        }
+        words.extend(
+            options
+                .operations
+                .iter()
+                .map(|(word, kind)| (word.to_lowercase(), kind.clone())),
+        );
+        Self {
+            format,
+            width: header.names.len(),
+            has_optional_fields: options.optional_fields == Some(true),
             columns,
-            unit_ns,
-            ..table
-        })
+            times: TimeFormat {
+                unit: None,
+                has_commas: header.separator == b',',
+            },
+            header_unit: None,
+            needs_time_unit: false,
+            size_unit: options.size_unit.map_or(1, u64::from),
+            words,
+            header,
+        }
+    }
+
+    /// Takes the number of columns from the first `rows` if the file has no header. Fails if the plan names a column beyond the last.
+    fn find_width(&mut self, rows: &[&str]) -> Result<(), String> {
+        let needed = self.columns.used().max().map_or(0, |last| last + 1);
+        if self.header.names.is_empty() {
+            let widths = Vec::from_iter(
+                rows.iter()
+                    .map(|row| split_fields(row, self.header.separator).len()),
+            );
+            let widest = widths.iter().copied().max().unwrap_or(0);
+            self.width = if self.has_optional_fields {
+                widest.max(needed)
+            } else {
+                widths
+                    .into_iter()
+                    .find(|width| *width >= needed)
+                    .unwrap_or(widest)
+            };
+        }
+        if needed > self.width {
+            return Err(format!(
+                "workload.columns names column {needed}, but the last is column {}; correct it, or set workload.separator",
+                self.width
+            ));
+        }
+        Ok(())
+    }
+
+    /// Settles the unit of the times: the one that the plan has `chosen`, or else the one in the column's name.
+    fn find_time_unit(&mut self, rows: &[&str], chosen: Option<TimeUnit>) -> Result<(), String> {
+        self.header_unit = match Unit::of(&self.column_name(self.columns.time[0])) {
+            Ok(unit) => unit.and_then(TimeUnit::of),
+            Err(_) if chosen.is_some() => None,
+            Err(reason) => return Err(format!("{reason}; set workload.time_unit")),
+        };
+        self.times.unit = chosen.or(self.header_unit);
+
+        let first_row = rows.iter().find_map(|row| self.cells(row).ok());
+        let has_own_unit = first_row.is_some_and(|cells| {
+            self.times
+                .is_self_describing(&joined(&cells, &self.columns.time, " "))
+        });
+        self.needs_time_unit = !has_own_unit && !matches!(self.format, TraceFormat::History(_));
+        if chosen.is_some() && !self.needs_time_unit {
+            return Err(
+                "its times are dates, or have a unit of their own; leave out workload.time_unit"
+                    .to_owned(),
+            );
+        }
+        Ok(())
+    }
+
+    /// The part of the trace's profile that follows from its columns.
+    pub(super) fn profile(&self) -> TraceProfile {
+        // The other columns of `ops.csv` are the results of its run, and no replay is expected to use them.
+        let is_history = matches!(self.format, TraceFormat::History(_));
+        let unused = (0..self.width)
+            .filter(|column| !is_history && !self.columns.used().any(|used| used == *column));
+        TraceProfile {
+            time_unit: self
+                .needs_time_unit
+                .then(|| self.times.unit.unwrap_or(TimeUnit::Seconds)),
+            header_unit: self.header_unit,
+            repeat_column: self.columns.repeat.map(|column| self.column_name(column)),
+            unused_columns: unused.map(|column| self.column_name(column)).collect(),
+            ..TraceProfile::default()
+        }
+    }
+
+    fn column_name(&self, index: usize) -> String {
+        let name = self.header.names.get(index).filter(|name| !name.is_empty());
+        name.cloned()
+            .unwrap_or_else(|| format!("column {}", index + 1))
     }
 
     /// Parses one line. Returns `None` for an operation that the replaying clients add by themselves, such as the read before a write.
@@ -165,22 +229,23 @@ impl TraceLayout {
         let cells = self.cells(line)?;
         let optional_cell =
             |column: Option<usize>| Some(&*cells[column?]).filter(|cell| !cell.is_empty());
-        let time = &*cells[self.columns.time];
-        let key = &*cells[self.columns.key];
-        let (kind, is_simplified) = self.operation(&cells[self.columns.operation])?;
-        let Some(time_ns) = self.time(time) else {
-            return Err(format!(
-                "the time “{time:.40}” cannot be read; write seconds with a decimal point, or a date in UTC, or name the column like time_ms"
-            ));
-        };
+        let key = joined(&cells, &self.columns.key, "/");
+        let client = joined(&cells, &self.columns.client, "/");
+        let word = self
+            .columns
+            .operation
+            .map_or("get", |column| &*cells[column]);
+        let (kind, is_simplified) = self.operation(word)?;
         let mut row = TraceRow {
-            time_ns,
+            time_ns: self.times.parse(&joined(&cells, &self.columns.time, " "))?,
             kind,
             key: Bytes::copy_from_slice(key.as_bytes()),
             value_bytes: optional_cell(self.columns.size)
                 .map(|size| self.size(size))
                 .transpose()?,
-            client: optional_cell(self.columns.client).map(str::to_owned),
+            client: (!client.is_empty()).then(|| client.into_owned()),
+            repeats: optional_cell(self.columns.repeat)
+                .map_or(Ok(1), |count| self.repeats(count))?,
             by_hand: None,
             is_simplified,
             is_preload: false,
@@ -192,7 +257,7 @@ impl TraceLayout {
                 "read-first" | "reconcile" => return Ok(None),
                 _ => return Err(unreadable("purpose")),
             }
-            columns.complete_row(&mut row, &cells, key)?;
+            columns.complete_row(&mut row, &cells, &key)?;
         }
         if row.key.is_empty() {
             Err("the key is empty".to_owned())
@@ -215,202 +280,131 @@ impl TraceLayout {
         ))
     }
 
-    /// Parses a size in bytes, which may have separators of thousands, or a trailing `.0`.
+    /// Parses a size into bytes.
     fn size(&self, size: &str) -> Result<u64, String> {
-        // A size is whole, so a mark before three digits separates thousands, unless it must be a decimal mark.
-        let groups = Vec::from_iter(size.split([',', '.', ' ', '\u{a0}', '\u{202f}']));
-        let is_fraction = size.starts_with('0')
-            || size.ends_with(".000")
-            || self.separator == b',' && size.contains('.');
+        let bytes = self.whole_number(size).map(|units| units * self.size_unit);
+        bytes.filter(|bytes| *bytes <= u64::from(u32::MAX)).ok_or_else(|| {
+            format!("the size “{size:.40}” is no number of bytes below 4 GiB; workload.columns.size = false ignores sizes")
+        })
+    }
+
+    /// Parses how many operations a row stands for.
+    fn repeats(&self, count: &str) -> Result<u64, String> {
+        let repeats = self.whole_number(count).filter(|repeats| *repeats > 0);
+        repeats.ok_or_else(|| {
+            format!(
+                "the repeat count “{count:.40}” is not a whole number from 1 to {}",
+                u32::MAX
+            )
+        })
+    }
+
+    /// Parses a number of at most 32 bits, which may have separators of thousands, or a trailing `.0`.
+    fn whole_number(&self, text: &str) -> Option<u64> {
+        if let Ok(plain) = text.parse::<u32>() {
+            return Some(plain.into());
+        }
+        // The number is whole, so a mark before three digits separates thousands, unless it must be a decimal mark.
+        let groups = Vec::from_iter(text.split([',', '.', ' ', '\u{a0}', '\u{202f}']));
+        let is_fraction = text.starts_with('0')
+            || text.ends_with(".000")
+            || self.header.separator == b',' && text.contains('.');
         let is_grouped = groups[1..].iter().all(|group| group.len() == 3) && !is_fraction;
         let digits = if is_grouped {
             groups.concat()
         } else {
-            size.trim_end_matches(".0").to_owned()
+            text.trim_end_matches(".0").to_owned()
         };
-        digits
-            .parse::<u32>()
-            .map(u64::from)
-            .map_err(|_| format!("the size “{size:.40}” is no number of bytes"))
+        digits.parse::<u32>().ok().map(u64::from)
     }
 
-    /// Splits a line into its cells. Fails unless there is one for each column.
+    /// Splits a line into one cell for each column. The cells of optional fields that the line lacks are empty.
     fn cells<'a>(&self, line: &'a str) -> Result<Vec<Cow<'a, str>>, String> {
-        let mut cells = Vec::with_capacity(self.width);
-        if self.format == TraceFormat::Twitter {
-            // Nothing is quoted, and the key in the second column may have commas, so the later columns are split off from the right.
-            let (time, rest) = line.split_once(',').unwrap_or((line, ""));
-            cells.extend(
-                rest.rsplitn(6, ',')
-                    .chain([time])
-                    .map(|cell| cell.trim().into()),
-            );
-            cells.reverse();
+        let mut cells = if self.format == TraceFormat::Twitter {
+            twitter_cells(line)
         } else if line.matches('"').count() % 2 == 1 {
             return Err("a quote is not closed".to_owned());
-        } else if line.contains('"') || self.separator == b' ' {
-            cells.extend(fields(line, self.separator).into_iter().map(Cow::Owned));
         } else {
-            cells.extend(
-                line.split(char::from(self.separator))
-                    .map(|cell| cell.trim().into()),
-            );
+            split_fields(line, self.header.separator)
+        };
+        if cells.len() == self.width {
+            return Ok(cells);
         }
-        if cells.len() != self.width {
-            return Err(format!(
-                "there are {} fields, but {} columns",
-                cells.len(),
-                self.width
-            ));
-        }
-        Ok(cells)
-    }
 
-    /// Parses a time into nanoseconds: a number with or without a unit, or a date in UTC. `None` if it is invalid, ambiguous or out of
-    /// range.
-    fn time(&self, text: &str) -> Option<i64> {
-        let (digits, word) = split(text);
-        // In a file with commas, "1,500" may be thousands or a fraction.
-        if self.separator == b','
-            && !digits.contains('.')
-            && digits
-                .rsplit_once(',')
-                .is_some_and(|(_, last_group)| last_group.len() == 3)
-        {
-            return None;
+        // A row with more fields than the header has names is damaged. Without a header, any row may be the widest so far.
+        let differs_in_optional_fields = cells.len() >= self.columns.required_width()
+            && (cells.len() < self.width || self.header.names.is_empty());
+        if differs_in_optional_fields && self.has_optional_fields {
+            cells.resize(self.width, Cow::Borrowed(""));
+            return Ok(cells);
         }
-        let unit = if word.is_empty() {
-            Some(self.unit_ns)
+        let remedy = if differs_in_optional_fields {
+            "; set workload.optional_fields = true if the last fields are optional"
         } else {
-            Unit::named(word).map(|unit| unit.ns)
+            ""
         };
-        let decimal_mark = if digits.contains(',') && !digits.contains('.') {
-            ','
-        } else {
-            '.'
-        };
-        let ns = match unit.zip(number(digits.trim(), decimal_mark)) {
-            // A float has too few digits for nanoseconds since 1970.
-            Some((unit, _)) if let Ok(whole) = digits.parse::<i64>() => {
-                whole.saturating_mul(unit as i64)
-            }
-            Some((unit, value)) => (value * unit).round() as i64,
-            None => humantime::parse_rfc3339_weak(text)
-                .ok()?
-                .duration_since(UNIX_EPOCH)
-                .ok()?
-                .as_nanos()
-                .try_into()
-                .ok()?,
-        };
-        // This bound lets the difference of any two times fit into an `i64`.
-        (ns.unsigned_abs() < 1 << 62).then_some(ns)
+        Err(format!(
+            "there are {} fields, but {} columns{remedy}",
+            cells.len(),
+            self.width
+        ))
     }
 }
 
-impl HistoryColumns {
-    /// Fills in the parts of `row` that only a run's `ops.csv` has. `key` is the text of the row's key.
-    fn complete_row(
-        &self,
-        row: &mut TraceRow,
-        cells: &[Cow<'_, str>],
-        key: &str,
-    ) -> Result<(), String> {
-        let id: OperationId = cells[self.id]
-            .parse()
-            .map_err(|_| unreadable("operation"))?;
-        let context_from = cells[self.context_from].parse().ok();
-        let node = cells[self.asked_node]
-            .parse()
-            .map_err(|_| unreadable("asked node"))?;
-        row.key = Key::parse(key).ok_or_else(|| unreadable("key"))?;
-        row.client = Some(id.issuer().number().to_string());
-        row.is_simplified = context_from == Some(id);
-        if id.issuer().role() != Role::Client {
-            row.by_hand = Some(ManualRequest {
-                id,
-                node,
-                context_from,
-                saw_siblings: !cells[self.versions].is_empty(),
-                span_ns: [row.time_ns, cells[self.returned_ns].parse().unwrap_or(0)],
-            });
-        }
-        // A write that was never sent has no size.
-        if row.value_bytes == Some(0) {
-            row.value_bytes = None;
-        }
-        Ok(())
-    }
+/// Splits a row of a Twitter trace. Nothing is quoted, and the key in the second column may have commas, so the later columns are split
+/// off from the right.
+fn twitter_cells(line: &str) -> Vec<Cow<'_, str>> {
+    let (time, rest) = line.split_once(',').unwrap_or((line, ""));
+    let mut cells: Vec<_> = rest
+        .rsplitn(6, ',')
+        .chain([time])
+        .map(|cell| Cow::Borrowed(cell.trim()))
+        .collect();
+    cells.reverse();
+    cells
 }
 
-/// The error for a cell of `ops.csv` that cannot be parsed.
-fn unreadable(name: &str) -> String {
-    format!("its {name} cannot be read")
-}
-
-/// Finds the columns of a run's `ops.csv`; `None` if the table lacks any of them.
-fn history_columns(sheet: &Sheet<'_>) -> Option<(TraceColumns, HistoryColumns)> {
-    let columns = TraceColumns {
-        time: sheet.place("intended_ns")?,
-        operation: sheet.place("kind")?,
-        key: sheet.place("key")?,
-        size: sheet.place("value_bytes"),
-        client: None,
-    };
-    let history = HistoryColumns {
-        id: sheet.place("operation")?,
-        purpose: sheet.place("purpose")?,
-        asked_node: sheet.place("asked")?,
-        context_from: sheet.place("context_from")?,
-        versions: sheet.place("versions")?,
-        returned_ns: sheet.place("returned_ns")?,
-    };
-    Some((columns, history))
-}
-
-/// Finds the columns of a plain table, by the names in `workload.columns` or else by their usual names.
-fn table_columns(sheet: &Sheet<'_>, options: &TraceOptions) -> Result<TraceColumns, String> {
-    let missing = |role: &str| {
-        let name = options.columns.get(role).map_or(role, String::as_str);
-        let names = sheet.names.join(", ");
-        format!(
-            "no column is called {name:?}, only {names:.200}; name it in the first row, or set workload.columns.{role}"
-        )
-    };
-    let find_usual = |usual: &str| {
-        sheet
-            .names
+fn is_twitter_row(line: &str) -> bool {
+    let cells = twitter_cells(line);
+    cells.len() == TWITTER_NAMES.len()
+        && TWITTER_NUMERIC_COLUMNS
             .iter()
-            .position(|name| subject(name).concat() == usual)
-    };
-    // A column that the plan names must exist, even if it is optional.
-    let optional = |(role, usual_names): (&str, &str)| match options.columns.get(role) {
-        Some(name) => sheet.place(name).map(Some).ok_or_else(|| missing(role)),
-        None => Ok(usual_names.split(' ').find_map(find_usual)),
-    };
-    let required =
-        |(role, usual_names)| optional((role, usual_names))?.ok_or_else(|| missing(role));
-    let [time, operation, key, size, client] = COLUMNS;
-    Ok(TraceColumns {
-        time: required(time)?,
-        operation: required(operation)?,
-        key: required(key)?,
-        size: optional(size)?,
-        client: optional(client)?,
-    })
+            .all(|column| cells[*column].parse::<u64>().is_ok())
 }
 
+/// The cells of several `columns` as one text, with a `joint` between them. Different cells never give the same text.
+fn joined<'a>(cells: &'a [Cow<'_, str>], columns: &[usize], joint: &str) -> Cow<'a, str> {
+    if let [only] = columns {
+        return Cow::Borrowed(&cells[*only]);
+    }
+    if columns.iter().all(|column| cells[*column].is_empty()) {
+        return Cow::Borrowed("");
+    }
+    let escaped_joint = format!("\\{joint}");
+    let parts = columns.iter().map(|column| {
+        cells[*column]
+            .replace('\\', "\\\\")
+            .replace(joint, &escaped_joint)
+    });
+    Cow::Owned(Vec::from_iter(parts).join(joint))
+}
+
+/// How many lines, not counting comments, are examined to find the layout.
+const EXAMINED_LINES: usize = 100;
+const TWITTER_NAMES: [&str; 7] = [
+    "time",
+    "key",
+    "key size",
+    "value size",
+    "client",
+    "operation",
+    "TTL",
+];
 /// The columns of a Twitter trace that are always whole numbers: the time, the key's size, the value's size and the TTL.
 const TWITTER_NUMERIC_COLUMNS: [usize; 4] = [0, 2, 3, 6];
 
-/// Each role that a column can have, with the usual names of such a column, separated by spaces.
-pub(super) const COLUMNS: [(&str, &str); 5] = [
-    ("time", "time timestamp ts at"),
-    ("operation", "operation op command cmd kind method type"),
-    ("key", "key anonymizedkey object objectid objid"),
-    ("size", "valuesize valuebytes size sizebytes bytes"),
-    ("client", "client clientid"),
-];
+/// The words of Meta's cache traces for operations with a lease, each with a word that is replayed in the same way.
+const LEASE_WORDS: [(&str, &str); 2] = [("get_lease", "get"), ("set_lease", "cas")];
 
 /// The words that traces use for operations. Each entry has the kind of operation to replay, true if the recorded operation did
 /// more than that kind does, and the words, separated by spaces.

@@ -1,20 +1,30 @@
 //! Replays recorded operations. Its memory use grows with the number of keys in a trace, but not with the number of rows.
 
+mod columns;
+mod description;
+mod header;
+mod history;
 mod layout;
 mod options;
+mod profile;
 mod reader;
+mod row;
 mod scan;
+mod time;
+mod warnings;
 
-pub use layout::{ManualRequest, TraceRow};
+pub use row::{ManualRequest, TraceRow};
 pub use scan::TraceScan;
 
 use super::{Build, PlannedOperation, Workload};
+use crate::Plan;
 use crate::request::LengthDistribution;
 use options::{TraceOptions, TraceSummary};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use reader::TraceReader;
-use scan::{SECOND_NS, scan};
+use scan::scan;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 use std::time::Duration;
@@ -68,11 +78,38 @@ impl Trace {
     /// The latest time at which the last operation can begin. `warmup` and the result are the plan's times, before `time_scale` is
     /// applied.
     pub(crate) fn end(&self, warmup: Duration, time_scale: f64) -> Duration {
-        // Spreading can move a row to the very end of its second.
-        let last_ns = self.summary.last_ns + i64::from(self.summary.is_spread) * (SECOND_NS - 1);
+        // Spreading can move a row to the very end of its step.
+        let last_ns = self.summary.last_ns + (self.summary.spread_ns() - 1).max(0);
         let scaled_warmup = Span(warmup).scaled(time_scale).0;
         self.time_in_run(last_ns, scaled_warmup, time_scale)
             .div_f64(time_scale.max(1e-9))
+    }
+
+    /// The time in which the trace runs, in the run's time. `plan` is not scaled yet.
+    #[must_use]
+    pub fn span_in_run(&self, plan: &Plan) -> Range<Duration> {
+        let scale = plan.time_scale;
+        self.span(
+            plan.warmup.scaled(scale).0..plan.duration.scaled(scale).0,
+            scale,
+        )
+    }
+
+    /// Like [`Self::span_in_run`], but in the plan's time.
+    fn planned_span(&self, plan: &Plan) -> Range<Duration> {
+        let span = self.span_in_run(plan);
+        let unscaled = |time| Span(time).scaled(1.0 / plan.time_scale).0;
+        unscaled(span.start)..unscaled(span.end)
+    }
+
+    /// The part of `load` in which the trace runs. `load` lasts from the end of the warm-up to the plan's duration, in the run's time.
+    fn span(&self, load: Range<Duration>, time_scale: f64) -> Range<Duration> {
+        let in_run = |ns| self.time_in_run(ns, load.start, time_scale);
+        let end_ns = self.summary.end_ns();
+        // At a high speed, rounding could put the last operation at the very end, which is outside the span.
+        let after_last = in_run((end_ns - 1).max(self.summary.last_ns)) + Duration::from_nanos(1);
+        let end = in_run(end_ns).max(after_last).min(load.end);
+        in_run(self.summary.first_ns).min(end)..end
     }
 
     /// The trace's operations in order of time. A thread reads ahead, so that a real run does not wait for the disk.
@@ -130,22 +167,27 @@ impl Trace {
                 && *earliest.key() < watermark_ns
             {
                 let rows = earliest.remove();
-                // With `spread`, the rows of one second are spaced evenly over that second.
-                let gap_ns = i64::from(self.summary.is_spread) * SECOND_NS / rows.len() as i64;
-                for (mut row, index) in rows.into_iter().zip(0..) {
+                // With `spread`, the operations of one step of the clock are spaced evenly over that step.
+                let operations: u64 = rows.iter().map(|row| row.repeats).sum();
+                let gap_ns = self.summary.spread_ns() / operations as i64;
+                let repeated = rows.into_iter().flat_map(|row| {
+                    let repeats = row.repeats as usize;
+                    std::iter::repeat_n(row, repeats)
+                });
+                for (mut row, index) in repeated.zip(0..) {
                     let client = row
                         .client
                         .take()
                         .map(|name| self.client_index(name, &mut client_indices));
                     let at = self.time_in_run(row.time_ns + index * gap_ns, warmup, time_scale);
                     batch.push(TraceOperation { at, client, row });
+                    if batch.len() == BATCH_SIZE && !take(std::mem::take(&mut batch)) {
+                        return Ok(());
+                    }
                 }
             }
-            let is_batch_ready = batch.len() >= BATCH_SIZE || watermark_ns == i64::MAX;
-            if is_batch_ready && !take(std::mem::take(&mut batch)) {
-                break;
-            }
         }
+        take(batch);
         Ok(())
     }
 
@@ -168,7 +210,10 @@ impl Trace {
         } else {
             (self.summary.first_ns, time_scale)
         };
-        warmup + Duration::from_nanos(((ns - origin) as f64 * scale / self.options.speed) as u64)
+        warmup
+            + Duration::from_nanos(
+                (ns.saturating_sub(origin) as f64 * scale / self.options.speed) as u64,
+            )
     }
 }
 
@@ -190,30 +235,15 @@ impl Workload for Trace {
     }
 }
 
+/// Marks a trace as not replayed, for a cluster that has no load. Reports then neither describe the trace nor end their rates with it.
+pub fn mark_unused(workload: &mut Options) {
+    workload.remove("found");
+}
+
 /// Checks the options, makes the file's path absolute, and records a summary of the file under `found`.
 fn resolve(options: &Options) -> Result<Options, OptionError> {
     let mut options: TraceOptions = parse(options)?;
-    let roles = layout::COLUMNS.map(|(role, _)| role);
-    if let Some(role) = options
-        .columns
-        .keys()
-        .find(|role| !roles.contains(&role.as_str()))
-    {
-        return Err(OptionError::of(
-            "columns",
-            format!("columns has {role:?}; choose among: {}", roles.join(", ")),
-        ));
-    }
-    if let Some(kind) = options
-        .operations
-        .values()
-        .find(|kind| !["get", "put", "delete"].contains(&kind.as_str()))
-    {
-        return Err(OptionError::of(
-            "operations",
-            format!("operations has the value {kind:?}; choose get, put or delete"),
-        ));
-    }
+    options.check()?;
     // A path through `results/latest` must be resolved now, because that link will soon point to the results of the replay itself.
     if let Ok(path) = std::fs::canonicalize(&options.file) {
         options.file = path.display().to_string();

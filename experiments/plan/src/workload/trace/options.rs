@@ -1,11 +1,14 @@
 //! What a plan says about a trace, and what a first pass finds in it.
 
+use super::columns::{self, ColumnChoices};
+use super::profile::TraceProfile;
+use super::time::{SECOND_NS, TimeUnit};
 use crate::request::LengthDistribution;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fmt::{Display, Formatter};
-use tidemark_stats::words::{count, counted};
+use std::path::Path;
+use tidemark_core::registry::OptionError;
 
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -23,15 +26,32 @@ pub(super) struct TraceOptions {
     /// How many rows to read; by default all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) rows: Option<u64>,
-    /// Whether rows of the same whole second are spread evenly over it; by default only in Twitter's traces.
+    /// Whether operations with the same time are spread evenly over one step of the trace's clock, such as a second; by default only in
+    /// Twitter's traces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) spread: Option<bool>,
     /// Whether a bad row or an unknown operation is left out and counted, instead of being an error.
     #[serde(default)]
     pub(super) skip_bad_rows: bool,
-    /// The file's own names for time, operation, key, size or client, like `{ key = "lbn" }`.
+    /// The unit of times that are plain numbers; by default the unit in the column's name, or else seconds. A tick is 100 ns.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>", extend("enum" = ["min", "s", "ms", "us", "ns", "100ns", "ticks"]))]
+    pub(super) time_unit: Option<TimeUnit>,
+    /// The bytes in one unit of the size column, such as 512 for sectors; by default 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub(super) size_unit: Option<u32>,
+    /// The character between fields. By default, Tidemark detects commas, semicolons, tabs, vertical bars and spaces.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) separator: Option<String>,
+    /// Whether a row may lack the fields after its time, operation and key; by default such a row is bad.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) optional_fields: Option<bool>,
+    /// The columns for time, operation, key, size, client or repeat, like `{ time = 1, key = ["disk", "offset"], size = false }`. Numbers
+    /// count from 1, a list joins columns, and `false` means that there is none.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) columns: BTreeMap<String, String>,
+    #[schemars(with = "BTreeMap<String, serde_json::Value>")]
+    pub(super) columns: ColumnChoices,
     /// The file's own words for get, put or delete, like `{ lookup = "get" }`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) operations: BTreeMap<String, String>,
@@ -42,6 +62,37 @@ pub(super) struct TraceOptions {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<BTreeMap<String, serde_json::Value>>")]
     pub(super) found: Option<TraceSummary>,
+}
+
+impl TraceOptions {
+    /// Checks what can be checked without the file.
+    pub(super) fn check(&self) -> Result<(), OptionError> {
+        columns::check(&self.columns).map_err(|reason| OptionError::of("columns", reason))?;
+        let mut kinds = self.operations.values();
+        if let Some(kind) = kinds.find(|kind| !["get", "put", "delete"].contains(&kind.as_str())) {
+            return Err(OptionError::of(
+                "operations",
+                format!("operations has the value {kind:?}; choose get, put or delete"),
+            ));
+        }
+        if let Some(separator) = self.separator.as_ref().filter(|text| text.len() != 1) {
+            return Err(OptionError::of(
+                "separator",
+                format!(
+                    "separator is {separator:?}; choose one ASCII character, like \" \" or \"\\t\""
+                ),
+            ));
+        }
+        Ok(())
+    }
+
+    /// True if the options come from a stored result of this file whose summary has format 0.
+    pub(super) fn uses_first_format(&self) -> bool {
+        self.found.as_ref().is_some_and(|found| {
+            found.format == 0
+                && Path::new(&found.file).file_name() == Path::new(&self.file).file_name()
+        })
+    }
 }
 
 /// What the first pass over a trace has found. It is stored in the resolved plan.
@@ -72,52 +123,46 @@ pub struct TraceSummary {
     pub(super) last_ns: i64,
     /// The largest time by which a row is earlier than a row above it.
     pub(super) disorder_ns: i64,
-    /// True if the rows of each whole second are spread evenly over that second.
+    /// True if the operations with the same time are spread evenly over one step of the trace's clock.
     pub(super) is_spread: bool,
     /// True if the trace is the `ops.csv` of a run, so that its times count from the start of that run.
     pub(super) is_history: bool,
+    /// The version of the rules by which the file is read. Version 0 does not recognize repeat counts or leases by their names. A stored
+    /// result keeps its version, so that it repeats with the same operations.
+    pub(super) format: u32,
+    /// Empty in results from releases that did not record it.
+    pub(super) profile: TraceProfile,
 }
 
 impl TraceSummary {
     pub(crate) fn operations(&self) -> u64 {
         self.gets + self.puts + self.deletes
     }
-}
 
-impl Display for TraceSummary {
-    fn fmt(&self, f: &mut Formatter<'_>) -> std::fmt::Result {
-        let [gets, puts, deletes, keys] = [
-            (self.gets, "gets"),
-            (self.puts, "puts"),
-            (self.deletes, "deletes"),
-            (self.keys, "keys"),
-        ]
-        .map(|(number, noun)| counted(number, noun));
-        let name = self.file.rsplit('/').next().unwrap_or_default();
-        write!(
-            f,
-            "The trace {name} (SHA-256 {}) gives {gets}, {puts} and {deletes} of {keys}.",
-            self.sha256
-        )?;
-        let others = [
-            (self.initial_keys, "Keys that exist at the start"),
-            (self.simplified, "Other writes, replayed as puts"),
-            (self.not_sampled, "Rows outside the sample"),
-            (self.bad_rows, "Bad rows, left out"),
-        ];
-        for (number, what) in others.into_iter().filter(|(number, _)| *number > 0) {
-            write!(f, " {what}: {}.", count(number))?;
+    /// The time over which operations with the same time are spread; 0 if they are not.
+    pub(super) fn spread_ns(&self) -> i64 {
+        match self.profile.resolution_ns {
+            _ if !self.is_spread => 0,
+            // The releases that recorded no profile spread only whole seconds.
+            0 => SECOND_NS,
+            resolution_ns => resolution_ns,
         }
-        if self.bytes.is_none() {
-            write!(
-                f,
-                " It has no column “size”, so value_bytes applies; workload.columns.size names another."
-            )?;
-        }
-        match self.bad_rows {
-            0 => Ok(()),
-            _ => write!(f, " The first bad row is on line {}.", self.first_bad_row),
-        }
+    }
+
+    /// When the trace ends on its own clock. That is one step after its last time: rows at 0 s, 1 s and 2 s are three seconds of load.
+    pub(super) fn end_ns(&self) -> i64 {
+        let instants = match self.profile.instants {
+            0 => self.operations(),
+            counted => counted,
+        };
+        let step_ns = if self.is_spread {
+            self.spread_ns()
+        } else if self.first_ns == self.last_ns {
+            SECOND_NS
+        } else {
+            ((self.last_ns - self.first_ns) / (instants as i64 - 1).max(1)).min(SECOND_NS)
+        };
+        self.last_ns + step_ns
     }
 }
 
@@ -128,3 +173,6 @@ fn one() -> f64 {
 fn default_value_bytes() -> LengthDistribution {
     LengthDistribution::constant(100)
 }
+
+/// The current value of [`TraceSummary::format`].
+pub(super) const FORMAT: u32 = 1;

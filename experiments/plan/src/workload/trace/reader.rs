@@ -1,7 +1,9 @@
 //! Reads the rows of a trace as a stream, whether it is plain, or packed with gzip or zstd.
 
-use super::layout::{TraceLayout, TraceRow};
+use super::header::is_blank;
+use super::layout::TraceLayout;
 use super::options::TraceOptions;
+use super::row::TraceRow;
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
@@ -62,11 +64,8 @@ impl TraceReader {
             .is_none_or(|max_rows| self.rows < max_rows)
         {
             let Some(line) = self.read_line()? else { break };
-            let is_header = self.line <= self.layout.head;
-            let is_blank = line
-                .chars()
-                .all(|letter| letter.is_whitespace() || ",;|".contains(letter));
-            if is_header || is_blank {
+            let is_header = self.line <= self.layout.header.lines as u64;
+            if is_header || is_blank(&line) {
                 continue;
             }
             let row = self.layout.row(line.trim_end_matches(['\r', '\n']));

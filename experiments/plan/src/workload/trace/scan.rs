@@ -1,8 +1,11 @@
 //! The first pass over a trace, before anything runs. It finds bad rows, counts the operations, and lists the keys.
 
-use super::layout::{TraceFormat, TraceRow};
-use super::options::{TraceOptions, TraceSummary};
+use super::layout::TraceFormat;
+use super::options::{FORMAT, TraceOptions, TraceSummary};
+use super::profile::ProfileCounter;
 use super::reader::TraceReader;
+use super::row::TraceRow;
+use super::time::SECOND_NS;
 use crate::request::MOST_RECORDS;
 use bytes::Bytes;
 use sha2::{Digest as _, Sha256};
@@ -40,7 +43,7 @@ pub(super) fn scan(options: &TraceOptions) -> Result<Arc<TraceScan>, String> {
             options.file
         ));
     }
-    // `found` and `speed` do not affect the pass, so they are left out of the key.
+    // `speed` does not affect the pass, and of `found` only the format does, so the rest is left out of the key.
     let cache_key = format!(
         "{:?}",
         (
@@ -49,6 +52,7 @@ pub(super) fn scan(options: &TraceOptions) -> Result<Arc<TraceScan>, String> {
                 speed: 1.0,
                 ..options.clone()
             },
+            options.uses_first_format(),
             metadata.len(),
             metadata.modified().ok()
         )
@@ -79,17 +83,24 @@ fn scan_file(options: &TraceOptions) -> Result<TraceScan, String> {
         first_ns: i64::MAX,
         last_ns: i64::MIN,
         is_history: matches!(reader.layout.format, TraceFormat::History(_)),
-        is_spread: options
-            .spread
-            .unwrap_or(reader.layout.format == TraceFormat::Twitter),
+        format: if options.uses_first_format() {
+            0
+        } else {
+            FORMAT
+        },
         ..TraceSummary::default()
     };
+    let mut profile = ProfileCounter::new(reader.layout.profile());
     while let Some(row) = reader.next()? {
         let TraceRow {
             time_ns,
             value_bytes,
             ..
         } = row;
+        if !row.is_preload {
+            summary.count_row(&row);
+            profile.add(time_ns, row.repeats);
+        }
         // A key must exist beforehand if it is first read or deleted, unless that read found nothing (no bytes). A recorded run marks its
         // initial keys itself.
         let implies_existing_key = row.kind != OperationKind::Put && value_bytes != Some(0);
@@ -113,22 +124,28 @@ fn scan_file(options: &TraceOptions) -> Result<TraceScan, String> {
         if is_written {
             summary.longest_value = summary.longest_value.max(value_bytes.unwrap_or(0));
         }
-        if !row.is_preload {
-            summary.count_operation(row.kind, time_ns, row.is_simplified);
-        }
     }
     summary.not_sampled = reader.not_sampled;
     summary.bad_rows = reader.bad_rows;
     summary.first_bad_row = reader.first_bad_row.unwrap_or_default();
     if summary.operations() == 0 {
+        let first = match summary.bad_rows {
+            0 => String::new(),
+            _ => format!("; the first bad row is on line {}", summary.first_bad_row),
+        };
         return Err(format!(
-            "{file} has no operation to replay: {} rows are bad, and {} outside the sample",
+            "{file} has no operation to replay: {} rows are bad, and {} outside the sample{first}",
             summary.bad_rows, summary.not_sampled
         ));
     }
-    if options.spread == Some(true) && !summary.is_spread {
+    summary.profile = profile.finish();
+    let has_whole_seconds = summary.profile.resolution_ns == SECOND_NS;
+    summary.is_spread = options
+        .spread
+        .unwrap_or(has_whole_seconds && reader.layout.format == TraceFormat::Twitter);
+    if summary.is_spread && !has_whole_seconds && summary.profile.busiest_instant == 1 {
         return Err(format!(
-            "{file} has times that are no whole seconds; leave out workload.spread"
+            "{file} has no whole seconds and no equal times, so there is nothing to spread; leave out workload.spread"
         ));
     }
     summary.keys = keys.len() as u64;
@@ -141,16 +158,17 @@ fn scan_file(options: &TraceOptions) -> Result<TraceScan, String> {
 }
 
 impl TraceSummary {
-    /// Adds one operation that will be replayed to the counts and the times.
-    fn count_operation(&mut self, kind: OperationKind, time_ns: i64, is_simplified: bool) {
-        match kind {
-            OperationKind::Get => self.gets += 1,
-            OperationKind::Put => self.puts += 1,
-            OperationKind::Delete => self.deletes += 1,
+    /// Adds a row that will be replayed to the counts and the times.
+    fn count_row(&mut self, row: &TraceRow) {
+        let time_ns = row.time_ns;
+        match row.kind {
+            OperationKind::Get => self.gets += row.repeats,
+            OperationKind::Put => self.puts += row.repeats,
+            OperationKind::Delete => self.deletes += row.repeats,
         }
-        self.simplified += u64::from(is_simplified);
-        // Rows are spread only if all times are whole seconds.
-        self.is_spread &= time_ns % SECOND_NS == 0;
+        if row.is_simplified {
+            self.simplified += row.repeats;
+        }
         self.first_ns = self.first_ns.min(time_ns);
         self.last_ns = self.last_ns.max(time_ns);
         self.disorder_ns = self.disorder_ns.max(self.last_ns - time_ns);
@@ -167,5 +185,3 @@ fn sha256(file: &str) -> std::io::Result<String> {
     }
     Ok(Vec::from_iter(hash.finalize().iter().map(|byte| format!("{byte:02x}"))).concat())
 }
-
-pub(super) const SECOND_NS: i64 = 1_000_000_000;

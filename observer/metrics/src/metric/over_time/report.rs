@@ -72,7 +72,7 @@ impl OverTime {
             format: FORMAT,
             step_s: self.step_ns as f64 / 1e9,
             from_s: run.course.started().as_secs_f64(),
-            until_s: run.healed.unwrap_or(run.end).as_secs_f64(),
+            until_s: run.course.measured_until(run.end).as_secs_f64(),
             ended_s: run.end.as_secs_f64(),
             ..Timeline::default()
         };

@@ -41,6 +41,7 @@ pub(super) fn of_run(overview: RunOverview<'_>, details: RunDetails<'_>) -> Mark
             }
             div.problems {
                 (overview.verdict.opening())
+                @for warning in &overview.setup.warnings { p.incident { (warning) } }
                 @for warning in findings::warnings(figures) { p.incident { (warning) } }
                 (unconfirmed_predictions(figures))
             }

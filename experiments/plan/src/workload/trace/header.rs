@@ -1,0 +1,252 @@
+//! Finds the separator, the column names and the first row of a trace.
+//!
+//! Keys can hold any text, so the look of a line does not show whether it is a header. The header is the line that has the names of the
+//! columns that a replay needs.
+
+use super::columns::{ColumnChoices, ColumnRole, TraceColumns};
+use crate::samples::{fields, is_number, unit_row, words};
+use std::borrow::Cow;
+use std::cmp::Reverse;
+
+/// What the first lines of a table say about its rows.
+pub(super) struct Header {
+    pub(super) separator: u8,
+    /// The names of the columns; empty if the file has none.
+    pub(super) names: Vec<String>,
+    /// The number of lines above the first row.
+    pub(super) lines: usize,
+}
+
+impl Header {
+    /// Finds the header in the first `lines` of a file. `separator` is the plan's, if it has one.
+    pub(super) fn find(
+        lines: &[&str],
+        separator: Option<u8>,
+        choices: &ColumnChoices,
+    ) -> Result<Self, String> {
+        // Excel's first line `sep=;` declares the separator.
+        let declared = lines
+            .first()
+            .and_then(|line| line.trim_matches('"').strip_prefix("sep=")?.bytes().next());
+        let separators = separator
+            .or(declared)
+            .map_or(SEPARATORS.to_vec(), |only| vec![only]);
+        let mut header = match TraceColumns::find(&[], choices) {
+            Ok(numbered) => Self::above_first_row(lines, &separators, &numbered)?,
+            Err(_) => Self::with_needed_names(lines, &separators, choices)?,
+        };
+        header.take_unit_row(lines);
+        for (index, name) in header.names.iter().enumerate() {
+            if !name.is_empty() && header.names[..index].contains(name) {
+                return Err(format!(
+                    "line {}: two columns are called {name:?}",
+                    header.lines
+                ));
+            }
+        }
+        Ok(header)
+    }
+
+    /// Takes the line with this index as the header. NumPy and gnuplot write that line as a comment.
+    fn at(lines: &[&str], index: usize, separator: u8) -> Self {
+        let line = lines[index].trim_start_matches('#');
+        Self {
+            separator,
+            names: split_fields(line, separator)
+                .into_iter()
+                .map(Cow::into_owned)
+                .collect(),
+            lines: index + 1,
+        }
+    }
+
+    /// Finds the line that names every column which the plan does not give by number.
+    fn with_needed_names(
+        lines: &[&str],
+        separators: &[u8],
+        choices: &ColumnChoices,
+    ) -> Result<Self, String> {
+        let mut fallback = None;
+        for (index, line) in lines.iter().enumerate() {
+            for &separator in separators {
+                let header = Self::at(lines, index, separator);
+                let Ok(columns) = TraceColumns::find(&header.names, choices) else {
+                    continue;
+                };
+                // A comment or a title may mention the names too, so a later line can still be the better one.
+                let has_rows = lines[index + 1..]
+                    .iter()
+                    .any(|row| is_row(row, separator, &columns));
+                if line.starts_with('#') || !has_rows {
+                    fallback = Some(header);
+                    break;
+                }
+                if !lines[..index]
+                    .iter()
+                    .any(|row| is_row(row, separator, &columns))
+                {
+                    return Ok(header);
+                }
+            }
+        }
+        let closest = fallback
+            .or_else(|| Self::closest(lines, separators))
+            .ok_or("it has no rows")?;
+        let columns = TraceColumns::find(&closest.names, choices)?;
+        if lines[..closest.lines - 1]
+            .iter()
+            .any(|row| is_row(row, closest.separator, &columns))
+        {
+            return Err(format!(
+                "line {} names the columns, but rows come before it; give numbers in workload.columns",
+                closest.lines
+            ));
+        }
+        Ok(closest)
+    }
+
+    /// The line that looks most like a header, so that an error can list its names.
+    fn closest(lines: &[&str], separators: &[u8]) -> Option<Self> {
+        let indices = (0..lines.len()).filter(|index| is_content(lines[*index]));
+        let candidates = indices.flat_map(|index| {
+            separators
+                .iter()
+                .map(move |separator| Self::at(lines, index, *separator))
+        });
+        candidates.min_by_key(|header| {
+            let roles = ColumnRole::ALL
+                .into_iter()
+                .filter_map(|role| role.find_usual(&header.names));
+            (Reverse(roles.count()), header.names.len() < 2)
+        })
+    }
+
+    /// Finds the first row of a table whose `columns` are all given by number. A line above that row may still name them.
+    fn above_first_row(
+        lines: &[&str],
+        separators: &[u8],
+        columns: &TraceColumns,
+    ) -> Result<Self, String> {
+        // If no separator gives valid rows, the one that gives most fields leads to the clearest error.
+        let best = separators.iter().copied().min_by_key(|separator| {
+            let rows = lines
+                .iter()
+                .filter(|line| is_row(line, *separator, columns))
+                .count();
+            let fields: usize = lines
+                .iter()
+                .map(|line| split_fields(line, *separator).len())
+                .sum();
+            Reverse((rows, if rows == 0 { fields } else { 0 }))
+        });
+        let separator = best.expect("there is a separator to try");
+
+        // Any number or date makes a line a row, and so does the operation of another row. A damaged first row is thus reported, and not
+        // taken for a header.
+        let operation = |line: &str| {
+            Some(
+                split_fields(line, separator)
+                    .get(columns.operation?)?
+                    .to_string(),
+            )
+        };
+        let rows = lines.iter().filter(|line| is_row(line, separator, columns));
+        let operations = Vec::from_iter(rows.filter_map(|row| operation(row)));
+        let is_data = |line: &str| {
+            let has_value = split_fields(line, separator)
+                .iter()
+                .any(|field| is_value(field));
+            let has_operation = operation(line).is_some_and(|word| operations.contains(&word));
+            // A key or a spreadsheet's error can begin with `#` too.
+            (has_value && is_content(line))
+                || (has_operation && !line.starts_with("# "))
+                || is_row(line, separator, columns)
+        };
+        let first_row = lines
+            .iter()
+            .position(|line| !is_blank(line) && is_data(line))
+            .ok_or(
+                "none of its first rows has a time; check workload.columns and workload.separator",
+            )?;
+        let width = split_fields(lines[first_row], separator).len();
+        let mut lines_above = (0..first_row)
+            .rev()
+            .map(|index| Self::at(lines, index, separator));
+        let named = lines_above.find(|header| {
+            let has_room = if lines[header.lines - 1].starts_with('#') {
+                header.names.len() == width
+            } else {
+                header.names.len() >= width
+            };
+            has_room && unit_row(header.names.clone(), header.names.len()).is_none()
+        });
+        Ok(named.unwrap_or(Self {
+            separator,
+            names: Vec::new(),
+            lines: first_row,
+        }))
+    }
+
+    /// If a row of units follows the names, adds each unit to its name, and counts that row as part of the header.
+    fn take_unit_row(&mut self, lines: &[&str]) {
+        let Some(next) = (self.lines..lines.len()).find(|index| !is_blank(lines[*index])) else {
+            return;
+        };
+        let Some(units) = unit_row(fields(lines[next], self.separator), self.names.len()) else {
+            return;
+        };
+        self.lines = next + 1;
+        for (name, unit) in self.names.iter_mut().zip(units) {
+            if !unit.is_empty() {
+                *name = format!("{name} ({})", words(&unit).concat());
+            }
+        }
+    }
+}
+
+/// Splits a line into trimmed fields, with CSV's rules for quotes. If the separator is a space, any run of spaces and tabs counts as one.
+pub(super) fn split_fields(line: &str, separator: u8) -> Vec<Cow<'_, str>> {
+    // Most lines have no quotes, and are split much faster without a CSV reader.
+    if line.contains('"') {
+        fields(line, separator)
+            .into_iter()
+            .map(Cow::Owned)
+            .collect()
+    } else if separator == b' ' {
+        line.split_ascii_whitespace().map(Cow::Borrowed).collect()
+    } else {
+        line.split(char::from(separator))
+            .map(|field| field.trim().into())
+            .collect()
+    }
+}
+
+/// True if a line has only separators and whitespace.
+pub(super) fn is_blank(line: &str) -> bool {
+    line.chars()
+        .all(|letter| letter.is_whitespace() || ",;|".contains(letter))
+}
+
+/// True if a line is neither blank nor a comment.
+pub(super) fn is_content(line: &str) -> bool {
+    !is_blank(line) && !line.trim_start().starts_with('#')
+}
+
+/// True if a line has the required `columns`, and a number or a date where the time belongs.
+fn is_row(line: &str, separator: u8, columns: &TraceColumns) -> bool {
+    let fields = split_fields(line, separator);
+    !line.starts_with("# ")
+        && fields.len() >= columns.required_width()
+        && is_value(&fields[columns.time[0]])
+}
+
+/// True if a field is a number, or begins like a date.
+fn is_value(field: &str) -> bool {
+    is_number(field)
+        || field
+            .split_once(['-', '/', ':'])
+            .is_some_and(|(first, _)| first.parse::<u16>().is_ok())
+}
+
+/// The separators that are detected, in order of preference.
+const SEPARATORS: &[u8] = b"\t;|, ";

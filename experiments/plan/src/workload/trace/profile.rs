@@ -1,0 +1,89 @@
+//! How a trace's operations are distributed over time, and which of its columns were read.
+
+use super::time::{SECOND_NS, TimeUnit};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// What the first pass finds besides the counts of operations and keys. All times are on the trace's own clock.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct TraceProfile {
+    /// The number of rows that are replayed. A row that repeats counts once.
+    pub(super) rows: u64,
+    /// The number of different times.
+    pub(super) instants: u64,
+    /// The largest number of operations with the same time.
+    pub(super) busiest_instant: u64,
+    /// The largest number of operations in one second.
+    pub(super) busiest_second: u64,
+    /// The largest power of ten that divides all times, up to a second.
+    pub(super) resolution_ns: i64,
+    /// The unit in which the times were read; `None` if they leave no doubt, as dates do.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) time_unit: Option<TimeUnit>,
+    /// The unit in the name of the time column.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) header_unit: Option<TimeUnit>,
+    /// The name of the column that says how often a row repeats.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) repeat_column: Option<String>,
+    pub(super) unused_columns: Vec<String>,
+}
+
+/// Adds up the rows of a trace for its [`TraceProfile`].
+pub(super) struct ProfileCounter {
+    profile: TraceProfile,
+    instants: RecentCounts,
+    seconds: RecentCounts,
+}
+
+impl ProfileCounter {
+    /// Starts from a profile that only describes the columns.
+    pub(super) fn new(columns: TraceProfile) -> Self {
+        Self {
+            profile: TraceProfile {
+                resolution_ns: SECOND_NS,
+                ..columns
+            },
+            instants: RecentCounts::default(),
+            seconds: RecentCounts::default(),
+        }
+    }
+
+    /// Adds a row that stands for this number of `operations`.
+    pub(super) fn add(&mut self, time_ns: i64, operations: u64) {
+        let profile = &mut self.profile;
+        let at_instant = self.instants.add(time_ns, operations);
+        let in_second = self.seconds.add(time_ns.div_euclid(SECOND_NS), operations);
+        profile.rows += 1;
+        profile.instants += u64::from(at_instant == operations);
+        profile.busiest_instant = profile.busiest_instant.max(at_instant);
+        profile.busiest_second = profile.busiest_second.max(in_second);
+        while time_ns % profile.resolution_ns != 0 {
+            profile.resolution_ns /= 10;
+        }
+    }
+
+    pub(super) fn finish(self) -> TraceProfile {
+        self.profile
+    }
+}
+
+/// Counts operations by time. Only the latest times are kept, so that memory does not grow with the rows. The counts are exact unless a
+/// row is out of order by more than [`KEPT_TIMES`] different times.
+#[derive(Default)]
+struct RecentCounts(BTreeMap<i64, u64>);
+
+impl RecentCounts {
+    /// Adds operations at a time, and returns the total for that time.
+    fn add(&mut self, time: i64, operations: u64) -> u64 {
+        if self.0.len() >= KEPT_TIMES && !self.0.contains_key(&time) {
+            self.0.pop_first();
+        }
+        let total = self.0.entry(time).or_default();
+        *total += operations;
+        *total
+    }
+}
+
+const KEPT_TIMES: usize = 1 << 16;
