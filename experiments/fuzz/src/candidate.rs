@@ -4,7 +4,8 @@ use super::allowed_words::AllowedWords;
 use super::random::RandomChoices;
 use serde_json::Value;
 use std::cmp::Reverse;
-use tidemark_plan::Plan;
+use std::sync::Arc;
+use tidemark_plan::{Plan, sources};
 use tidemark_support::diagnostic::error::PlanError;
 use tidemark_support::diagnostic::path::{Path, PathSegment};
 
@@ -13,6 +14,9 @@ use tidemark_support::diagnostic::path::{Path, PathSegment};
 pub(super) struct CandidatePlan {
     /// The keys and values of the plan, as in a plan file.
     pub(super) table: Value,
+    /// The sources of the Python protocol in a user's plan, whose file may be missing or have changed. They are kept out of `table`, so
+    /// that they are neither shrunk nor saved.
+    pub(super) sources: Option<Arc<Value>>,
 }
 
 /// A candidate that has passed validation, with the plan that it resolves to.
@@ -24,12 +28,21 @@ pub(super) struct ValidPlan {
 
 impl CandidatePlan {
     pub(super) fn new(table: Value) -> Self {
-        Self { table }
+        Self {
+            table,
+            sources: None,
+        }
     }
 
     /// Validates the table, and fills in the defaults for a simulated run.
     pub(super) fn plan(&self) -> Result<Plan, Vec<PlanError>> {
-        Plan::simulated(self.table.clone())
+        let mut table = self.table.clone();
+        if let Some(stored) = &self.sources
+            && table["replication"]["kind"] == sources::KIND
+        {
+            table["replication"][sources::KEY] = Value::clone(stored);
+        }
+        Plan::simulated(table)
     }
 
     /// Edits the table until it is a valid plan. A refused word is replaced by one that the error allows, and any other refused value is
@@ -57,6 +70,8 @@ impl CandidatePlan {
                 match error.path.steps() {
                     // The error is about the whole plan or a top-level key, which is never removed.
                     [] | [_] => return Err(last_error),
+                    // No edit can mend a file, such as a protocol with a syntax error. Removing its key would only hide the reason.
+                    [_, PathSegment::Key(key)] if key == "file" => return Err(last_error),
                     // If a part of a fault or a rule is refused, the whole element of the list is removed.
                     [_, PathSegment::Index(index), ..] => {
                         let element = (*index, error.path.first(2));

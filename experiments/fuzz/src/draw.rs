@@ -11,15 +11,16 @@ use super::quorum_plan::{QuorumPlan, SETTLE, draw_quorum_plan};
 use super::random::{RandomChoices, time_text};
 use super::{healing, levels, logs, plugins};
 use serde_json::{Value, json};
+use std::sync::Arc;
 use std::time::Duration;
 use tidemark_core::span::Span;
-use tidemark_plan::{Plan, to_toml};
+use tidemark_plan::{Plan, sources, to_toml};
 
 /// What all plans of a search have in common.
 pub(super) enum BasePlan {
     /// All plans are this one, except for their seeds and their faults.
     Plan {
-        table: Value,
+        candidate: CandidatePlan,
         fault_context: FaultContext,
     },
     /// All plans replicate with a log.
@@ -43,8 +44,14 @@ impl BasePlan {
         table["events"] = "all".into();
         table["time_scale"] = 1.0.into();
         let fault_context = FaultContext::of(plan);
+        let sources = plan
+            .replication
+            .options
+            .get(sources::KEY)
+            .cloned()
+            .map(Arc::new);
         Ok(Self::Plan {
-            table,
+            candidate: CandidatePlan { table, sources },
             fault_context,
         })
     }
@@ -54,14 +61,14 @@ impl BasePlan {
 pub(super) fn draw(seed: u64, base: Option<&BasePlan>) -> Result<ValidPlan, String> {
     let rng = &mut RandomChoices::new(seed);
     if let Some(BasePlan::Plan {
-        table,
+        candidate,
         fault_context,
     }) = base
     {
-        let mut table = table.clone();
-        table["seed"] = seed.into();
-        table[FAULT] = draw_faults(rng, fault_context);
-        return CandidatePlan::new(table).make_valid(rng);
+        let mut candidate = candidate.clone();
+        candidate.table["seed"] = seed.into();
+        candidate.table[FAULT] = draw_faults(rng, fault_context);
+        return candidate.make_valid(rng);
     }
     // If the optional settings that were drawn do not fit together, try again without any.
     draw_whole_plan(seed, base, rng, &[0.0, 0.0, 0.1, 0.3])

@@ -5,6 +5,7 @@ use anyhow::Context as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 use tidemark_harness::run_dir::RunDir;
+use tidemark_plan::files::{rebased, with_relative_names, working_folder};
 
 /// The folder of a search, or of one of its shards.
 pub struct SearchDir(pub RunDir);
@@ -36,9 +37,13 @@ impl SearchDir {
     }
 
     /// Writes the text of a plan that broke a promise to `<seed>.toml`, and returns the path of that file.
+    ///
+    /// `text` names its files as seen from the working folder. The saved plan names them relative to itself.
     pub fn write_found(&self, seed: u64, text: &str) -> anyhow::Result<PathBuf> {
         let name = format!("{seed}.toml");
-        self.0.write(&name, text)?;
+        let text = rebased(text, &working_folder(), self.0.path());
+        self.0
+            .write(&name, with_relative_names(&text, self.0.path()))?;
         Ok(self.0.path().join(name))
     }
 }

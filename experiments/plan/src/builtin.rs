@@ -1,6 +1,8 @@
 //! The built-in plans, and how a plan is found by its name, its file, or the results that it left.
 
+use crate::files::{FileRecord, folder_of_plan, working_folder};
 use crate::sources::ProtocolSources;
+use serde::Deserialize as _;
 use serde_json::Value;
 use std::io::Error;
 use std::path::Path;
@@ -103,11 +105,46 @@ fn read_recorded_plan(manifest: &Path) -> std::io::Result<(String, String)> {
     ))
 }
 
-/// The Python sources stored in the results folder `plan`; `None` if `plan` is not a folder of results.
-pub(super) fn stored_sources(plan: &str) -> Option<ProtocolSources> {
-    let manifest = read_at_most(&Path::new(plan).join(MANIFEST), MAX_RESULT_BYTES).ok()?;
-    let manifest = serde_json::from_slice(&manifest).ok()?;
-    Some(ProtocolSources::of_manifest(&manifest).unwrap_or_default())
+/// Where the files are that one layer of a plan names.
+pub(super) struct LayerFiles {
+    /// The folder that the layer's names are relative to. A result also has the hashes of its files.
+    pub(super) record: FileRecord,
+    /// The stored Python sources; `None` unless the layer comes from a folder of results.
+    pub(super) sources: Option<ProtocolSources>,
+}
+
+impl LayerFiles {
+    /// For a plan that has no file, so that its names are relative to the working folder.
+    pub(super) fn of_embedded_plan() -> Self {
+        Self {
+            record: FileRecord::new(working_folder()),
+            sources: None,
+        }
+    }
+
+    /// For the name of a built-in plan, a plan file, or a folder of results.
+    pub(super) fn of(plan: &str) -> Self {
+        if is_built_in(plan) {
+            return Self::of_embedded_plan();
+        }
+        let path = Path::new(plan);
+        Self::of_result(path).unwrap_or_else(|| Self {
+            record: FileRecord::new(folder_of_plan(path)),
+            sources: None,
+        })
+    }
+
+    fn of_result(result: &Path) -> Option<Self> {
+        let manifest = read_at_most(&result.join(MANIFEST), MAX_RESULT_BYTES).ok()?;
+        let manifest: Value = serde_json::from_slice(&manifest).ok()?;
+        // Before format 3, names were absolute, or relative to the folder in which the command ran.
+        let record = FileRecord::deserialize(&manifest["files"])
+            .unwrap_or_else(|_| FileRecord::new(working_folder()));
+        Some(Self {
+            record: record.read_from(result, manifest["plan_toml"].as_str()?),
+            sources: Some(ProtocolSources::of_manifest(&manifest).unwrap_or_default()),
+        })
+    }
 }
 
 /// The name of the folder for the plan's results: always a valid one, whatever the file is called.

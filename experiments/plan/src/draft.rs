@@ -1,19 +1,17 @@
 //! A plan as written: its files, with the changes from the command line. Each back-end makes its own [`Plan`] of it.
 
 use super::backends::SIM;
-use super::builtin::{is_built_in, read, stored_sources};
+use super::builtin::{LayerFiles, is_built_in, read};
 use super::layers::{Layers, PlanOverride, error_in_source, parse, parse_set};
-use super::samples::{LatencyColumn, columns, place_files, read_files};
-use super::{
-    Plan, check, cost, foreign, machine, oracle, plan_folder, plugins, roles, schema_check,
-};
+use super::samples::{LatencyColumn, columns, read_files};
+use super::{Plan, check, cost, foreign, machine, oracle, roles, schema_check};
 use crate::backends::backends;
+use crate::files::{PlanFiles, Rebase, folder_of_output, rebased, working_folder};
 use crate::keys::{DEFAULT_KINDS, MAX, ORACLE, PRECISION, SEED, SWEEP_KEYS, VARY};
-use crate::sources::{self, ProtocolSources};
-use crate::workload::place_file;
+use crate::sources;
 use std::path::Path as FilePath;
 use std::sync::Arc;
-use tidemark_core::registry::OptionError;
+use tidemark_core::registry::{OptionError, Options};
 use tidemark_store::system::ModelPreset;
 use tidemark_support::diagnostic::error::{PlanError, PlanErrors};
 use tidemark_support::diagnostic::path::{Path, PathSegment};
@@ -39,13 +37,28 @@ impl UnresolvedPlan {
     /// Reads a plan file or a built-in plan, and applies `key=value` changes.
     pub fn read(plan: &str, sets: &[String]) -> anyhow::Result<Self> {
         let (name, text) = read(plan)?;
-        Self::from_source(name, text, plan, sets)
+        Self::from_source(name, text, plan, LayerFiles::of(plan), sets)
     }
 
     /// The latency files that the plan names, each with the column that was read from it.
     #[must_use]
     pub fn latencies(&self) -> Vec<(String, LatencyColumn)> {
-        columns(serde_json::to_value(&self.whole.table).unwrap_or_default())
+        let mut table = self.whole.table.clone();
+        // A file that cannot be found is reported when the plan is resolved.
+        let _ = self.files.finder.place(&mut table);
+        columns(serde_json::to_value(table).unwrap_or_default())
+    }
+
+    /// Rewrites the names in a `text` of this plan, so that it finds its files when it is printed and saved, as by `plan show > full.toml`.
+    #[must_use]
+    pub fn for_output(&self, text: &str) -> String {
+        rebased(text, self.files.finder.plan_folder(), &folder_of_output())
+    }
+
+    /// Warns if the plan was saved with one trace, and now names another.
+    #[must_use]
+    pub fn trace_warning(&self) -> Option<String> {
+        self.files.finder.other_trace_warning(&self.whole.table)
     }
 
     /// Warns if the plan comes from stored results, and the Python protocol that will run may not be the one the user expects: the results
@@ -72,7 +85,13 @@ impl UnresolvedPlan {
     /// Parses a plan from text that is embedded in the program, and applies `key=value` changes. Users cannot run such a plan by name.
     pub fn inner(name: &str, text: &str, sets: &[String]) -> anyhow::Result<Self> {
         let text = Source::new(name.to_owned(), text.to_owned(), SourceKind::File);
-        Self::from_source(name.to_owned(), text, name, sets)
+        Self::from_source(
+            name.to_owned(),
+            text,
+            name,
+            LayerFiles::of_embedded_plan(),
+            sets,
+        )
     }
 
     /// Parses `text` with the plans that it extends, and applies the changes in `sets`. `plan` is the name or path that `text` came from.
@@ -80,19 +99,26 @@ impl UnresolvedPlan {
         name: String,
         text: Source,
         plan: &str,
+        layer_files: LayerFiles,
         sets: &[String],
     ) -> anyhow::Result<Self> {
-        let mut files = Layers::default();
-        add_plan_layers(&mut files, text, plan, None, MAX_EXTENDS_DEPTH)?;
+        let mut files = Layers::new(layer_files.record.plan_folder.clone());
+        add_plan_layers(&mut files, text, plan, layer_files, None, MAX_EXTENDS_DEPTH)?;
         let mut whole = files.clone();
         let mut changes = Vec::new();
         for text in sets {
-            let change = parse_set(text)?;
+            let mut change = parse_set(text)?;
+            // Names on the command line are relative to the working folder.
+            let rebase = Rebase {
+                from: &working_folder(),
+                to: files.finder.plan_folder(),
+            };
+            rebase.setting(&change.path, &mut change.value);
             whole.change(&change)?;
-            // A protocol file that the command line names means the file on disk, not the copy in the results.
-            if let Some(sources) = &mut files.sources {
-                sources.forget(&change.value);
-            }
+            files.use_current_files(&Table::from_iter([(
+                change.path.clone(),
+                change.value.clone(),
+            )]));
             changes.push(change);
         }
         let mut draft = Self {
@@ -152,8 +178,7 @@ impl UnresolvedPlan {
             layers.change(change)?;
         }
         layers.table.retain(|key, _| !SWEEP_KEYS.contains(&key));
-        let mut plan = resolve(&layers.table, layers.sources.as_ref())
-            .map_err(|errors| layers.locate(errors))?;
+        let mut plan = resolve(&layers).map_err(|errors| layers.locate(errors))?;
         // The simulator cannot run another store's servers, so it runs Tidemark's model of that store.
         if backend == SIM.0
             && let Some(modelled) = modelled(&plan)
@@ -204,25 +229,23 @@ fn add_plan_layers(
     layers: &mut Layers,
     source: Source,
     plan: &str,
+    files: LayerFiles,
     origin: Option<String>,
     depth: usize,
 ) -> Result<(), PlanErrors> {
     let source = Arc::new(source);
     let mut table = parse(&source)?;
     let is_built_in = is_built_in(plan);
-    let stored = if is_built_in {
-        None
-    } else {
-        stored_sources(plan)
+    // Each layer names files relative to its own folder, so all names get the same base before the layers are merged.
+    let rebase = Rebase {
+        from: &files.record.plan_folder,
+        to: layers.finder.plan_folder(),
     };
-    // Paths in a plan file are relative to that file, so they are resolved before the layers are merged.
-    if !is_built_in {
-        place_file(FilePath::new(plan), &mut table);
-        place_files(FilePath::new(plan), &mut table);
-        if stored.is_none() {
-            plugins::place_python_files(FilePath::new(plan), &mut table);
-        }
-        plan_folder::fill_in(FilePath::new(plan), &mut table);
+    let stored = files.sources.map(|sources| sources.rebased(rebase));
+    if stored.is_some() {
+        rebase.stored_plan(&mut table);
+    } else {
+        rebase.plan_file(&mut table);
     }
     if let Some(base) = table.remove("extends") {
         let path = Path::default().key("extends");
@@ -254,13 +277,25 @@ fn add_plan_layers(
             .find(&path, KeyOrValue::Value)
             .map_or((1, 1), |span| source.line_and_column(span.start));
         let extended = format!("{}:{line}:{column} extends it", source.name);
-        add_plan_layers(layers, base_source, &base, Some(extended), depth - 1)?;
+        add_plan_layers(
+            layers,
+            base_source,
+            &base,
+            LayerFiles::of(&base),
+            Some(extended),
+            depth - 1,
+        )?;
     }
     if let Some(error) = find_overruled_value(&layers.table, &table) {
         return Err(error_in_source(&source, error));
     }
     layers.push_file(source, table, origin);
-    layers.sources = stored.or(layers.sources.take());
+    if stored.is_some() {
+        layers.sources = stored;
+        layers
+            .finder
+            .expect_files_of(FilePath::new(plan), &files.record);
+    }
     Ok(())
 }
 
@@ -325,9 +360,11 @@ fn apply_backend_overrides(layers: &mut Layers, backend: &str) -> Result<(), Pla
     Ok(())
 }
 
-/// Turns the merged table into a checked [`Plan`] with every default filled in. `stored` has the Python sources from a result, if any.
-fn resolve(table: &Table, stored: Option<&ProtocolSources>) -> Result<Plan, Vec<PlanError>> {
+/// Turns the merged table into a checked [`Plan`] with every default filled in.
+fn resolve(layers: &Layers) -> Result<Plan, Vec<PlanError>> {
     let unreadable = |path: Path, reason: String| vec![PlanError::new(path, reason)];
+    let mut table = layers.table.clone();
+    let placed = layers.finder.place(&mut table)?;
     let mut value = serde_json::to_value(table)
         .map_err(|error| unreadable(Path::default(), error.to_string()))?;
     let mut errors = Vec::new();
@@ -351,13 +388,18 @@ fn resolve(table: &Table, stored: Option<&ProtocolSources>) -> Result<Plan, Vec<
             &OptionError::of_text(&path, reason),
         )]
     })?;
-    let written = plan.replication.options.clone();
-    if let Some(stored) = stored {
-        stored.restore(&mut plan.replication.options);
+    // Stored sources are listed under the protocol's name, which `plan` no longer has.
+    let written = layers.table.get("replication").cloned();
+    let written: Options = written
+        .and_then(|options| options.try_into().ok())
+        .unwrap_or_default();
+    if let Some(stored) = &layers.sources {
+        stored.restore(&mut plan.replication.options, &written);
     }
     let errors = check::resolve(&mut plan);
     sources::keep_written(&mut plan.replication.options, &written);
     if errors.is_empty() {
+        plan.files = PlanFiles::of(&plan, &layers.table, &placed, layers.finder.plan_folder());
         Ok(plan)
     } else {
         Err(errors)

@@ -2,8 +2,10 @@
 
 use super::schema;
 use super::validation::meanings;
+use crate::files::FileFinder;
 use crate::sources::ProtocolSources;
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use tidemark_support::diagnostic::error::{LocatedError, PlanError, PlanErrors};
 use tidemark_support::diagnostic::path::{Path, PathSegment};
@@ -17,6 +19,8 @@ pub(super) struct Layers {
     pub(super) table: Table,
     /// The Python sources stored with the plan; `None` unless the lowest layer comes from a folder of results.
     pub(super) sources: Option<ProtocolSources>,
+    /// Where the files are that `table` names.
+    pub(super) finder: FileFinder,
     /// The layers, from the lowest to the highest. A higher layer overrides a lower one.
     layers: Vec<Layer>,
 }
@@ -44,14 +48,27 @@ pub(super) struct PlanOverride {
 }
 
 impl Layers {
-    /// Merges the table of a whole file on top of the layers so far. `origin` says which file extends this one.
-    pub(super) fn push_file(&mut self, source: Arc<Source>, table: Table, origin: Option<String>) {
-        // A protocol file that the new layer names means the file on disk, not the copy in the results.
+    /// No layers yet, for a plan whose names are relative to `plan_folder`.
+    pub(super) fn new(plan_folder: PathBuf) -> Self {
+        Self {
+            finder: FileFinder::new(plan_folder),
+            ..Self::default()
+        }
+    }
+
+    /// Lets each file that a higher `layer` names mean the file as it is on disk now, and not as a result had it.
+    pub(super) fn use_current_files(&mut self, layer: &Table) {
+        self.finder.add_layer(layer);
         if let Some(sources) = &mut self.sources {
-            for value in table.values() {
+            for value in layer.values() {
                 sources.forget(value);
             }
         }
+    }
+
+    /// Merges the table of a whole file on top of the layers so far. `origin` says which file extends this one.
+    pub(super) fn push_file(&mut self, source: Arc<Source>, table: Table, origin: Option<String>) {
+        self.use_current_files(&table);
         merge_into(&mut self.table, table);
         self.layers.push(Layer {
             source,

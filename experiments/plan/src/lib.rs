@@ -20,6 +20,7 @@ mod draft;
 mod durability;
 mod errors;
 mod figure_scope;
+pub mod files;
 mod foreign;
 mod foreign_faults;
 mod form;
@@ -31,7 +32,6 @@ pub mod machine;
 pub mod members;
 mod oracle;
 mod phase;
-mod plan_folder;
 pub mod plot;
 mod plugins;
 pub mod precision;
@@ -193,6 +193,9 @@ pub struct Plan {
     /// Options for the simulator only.
     #[serde(default)]
     pub sim: SimOptions,
+    /// How the plan's files were named. It is not a key of the plan.
+    #[serde(skip)]
+    pub files: files::PlanFiles,
 }
 
 /// The nodes, gateways and spare nodes.

@@ -4,7 +4,6 @@ use super::Plan;
 use crate::client::SiblingReconciliation;
 use crate::errors::at;
 use crate::{Fault, workload};
-use std::path::Path;
 use tidemark_core::registry::Options;
 use tidemark_metrics::judge::ConflictModel;
 use tidemark_replica::config::StrategyChoice;
@@ -13,7 +12,6 @@ use tidemark_replica::replication::quorum::ReadSet;
 use tidemark_replica::sites::Sites;
 use tidemark_store::system::OWN;
 use tidemark_support::diagnostic::error::PlanError;
-use toml::Value as Toml;
 
 impl Plan {
     /// The options that nodes get if the replication is a plug-in protocol, with its replica placement worked out for this cluster. `None`
@@ -150,29 +148,4 @@ fn check_protocol_support(plan: &Plan) -> Option<PlanError> {
         (at("workload").key(&updates?), reason)
     };
     Some(PlanError::new(path.clone(), format!("{path} {reason}")).also(at("replication.kind")))
-}
-
-/// Resolves the paths of Python files against the folder of the file `plan`, also in the cases of a sweep.
-pub(super) fn place_python_files(plan: &Path, table: &mut toml::Table) {
-    for (key, value) in table {
-        resolve_python_path(plan, key, value);
-    }
-}
-
-/// Resolves every path of a Python file within `value`, which is stored under `key`.
-fn resolve_python_path(plan: &Path, key: &str, value: &mut Toml) {
-    match value {
-        Toml::String(file)
-            if ["file", "replication.file"].contains(&key) && file.ends_with(".py") =>
-        {
-            *file = plan.with_file_name(&*file).to_string_lossy().into_owned();
-        }
-        Toml::Table(table) => place_python_files(plan, table),
-        Toml::Array(items) => {
-            for item in items {
-                resolve_python_path(plan, key, item);
-            }
-        }
-        _ => {}
-    }
 }

@@ -2,6 +2,8 @@
 //!
 //! A resolved plan has them in `replication.sources`, so that nodes and manifests get them. Its text leaves them out.
 
+use crate::Plan;
+use crate::files::{Rebase, path_of};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -22,8 +24,30 @@ impl ProtocolSources {
         self.0.is_empty()
     }
 
+    /// The sources of the protocols of resolved `plans`, as a manifest stores them.
+    pub fn of_plans<'a>(plans: impl IntoIterator<Item = &'a Plan>) -> Self {
+        let in_python = plans
+            .into_iter()
+            .filter(|plan| plan.replication.kind == KIND);
+        let replications =
+            Vec::from_iter(in_python.map(|plan| plan.with_names().replication.options));
+        Self::of(&replications)
+    }
+
+    /// Prepares stored sources for a run. Each protocol gets the name that the rebased plan has for it, and each module gets a path.
+    pub(super) fn rebased(self, rebase: Rebase<'_>) -> Self {
+        let mut modules_by_name = BTreeMap::new();
+        for (name, mut modules) in self.0 {
+            for [_, file, _] in &mut modules {
+                *file = path_of(rebase.from, &*file).display().to_string();
+            }
+            modules_by_name.insert(rebase.name(&name), modules);
+        }
+        Self(modules_by_name)
+    }
+
     /// Collects the sources from the options of resolved replication strategies.
-    pub(super) fn of<'a>(replications: impl IntoIterator<Item = &'a Options>) -> Self {
+    fn of<'a>(replications: impl IntoIterator<Item = &'a Options>) -> Self {
         let mut modules_by_path = BTreeMap::new();
         for options in replications {
             let (Some(sources), Some(resolved_path)) = (options.get(KEY), options.get(FILE)) else {
@@ -70,9 +94,9 @@ impl ProtocolSources {
         }
     }
 
-    /// Adds the stored sources to a replication's `options`, if there are any for the file that the options name.
-    pub(super) fn restore(&self, options: &mut Options) {
-        if let Some(modules) = options
+    /// Adds the stored sources to a replication's `options`, if there are any for the file that the `written` options name.
+    pub(super) fn restore(&self, options: &mut Options, written: &Options) {
+        if let Some(modules) = written
             .get(FILE)
             .and_then(|path| self.0.get(path.as_str()?))
             && let Some([_, file, _]) = modules.first()
@@ -121,9 +145,9 @@ pub(super) fn drop_defaults<'a>(base: &mut Options, mut cells: impl Iterator<Ite
 }
 
 /// The replication option that holds the sources.
-pub(super) const KEY: &str = "sources";
+pub const KEY: &str = "sources";
 /// The `kind` of a replication that is written in Python.
-pub(super) const KIND: &str = "python";
+pub const KIND: &str = "python";
 const MODULES: &str = "modules";
 const WRITTEN: &str = "written";
 const FILE: &str = "file";

@@ -7,6 +7,7 @@ mod seeds;
 
 use super::draft::UnresolvedPlan;
 use super::{Plan, backend_choice, oracle, plot, precision, text, to_toml};
+use crate::files::{FileRecord, named_in};
 use crate::keys::{GOAL, ORACLE, PLOT, REPORT, SEED, VARY};
 use crate::sources::{ProtocolSources, drop_defaults};
 use anyhow::Context as _;
@@ -15,7 +16,7 @@ use check::{find_contradiction, find_duplicate_or_misnamed_cell};
 use name::{CellName, make_slugs_unique};
 use seeds::{SweepSeeds, read_seeds};
 use std::collections::BTreeSet;
-use tidemark_core::registry::Options;
+use std::path::PathBuf;
 use tidemark_metrics::oracle::Oracle;
 use tidemark_support::diagnostic::error::{PlanError, PlanErrors};
 use tidemark_support::diagnostic::path::{Path, PathSegment};
@@ -49,6 +50,8 @@ pub struct Sweep {
     pub precision: Option<Precision>,
     /// The plan's keys `vary`, `goal`, `oracle` and `plot`, as written.
     aside: Table,
+    /// The folder that the names of files in `aside` are relative to.
+    plan_folder: PathBuf,
     /// The value of `backend`, as written in a plan.
     pub(super) backend_toml: Toml,
 }
@@ -109,9 +112,7 @@ impl Sweep {
 
     /// The sweep as TOML: the plan with every default filled in, what it varies, and what is expected.
     pub fn to_toml(&self) -> anyhow::Result<String> {
-        let mut plan = self.plan.clone();
-        drop_defaults(&mut plan.replication.options, self.replications());
-        let plan = to_toml(&plan)?;
+        let plan = self.base_toml()?;
         let (values, tables) = text::values_and_tables(&self.aside)?;
         let report = match self.report.as_slice() {
             [] => String::new(),
@@ -126,13 +127,44 @@ impl Sweep {
     /// The sources of the Python protocols that the sweep's cells use.
     #[must_use]
     pub fn sources(&self) -> ProtocolSources {
-        ProtocolSources::of(self.replications())
+        ProtocolSources::of_plans(self.plans())
     }
 
-    /// The replication options of every cell, and then of the base plan.
-    fn replications(&self) -> impl Iterator<Item = &Options> {
-        let plans = self.cells.iter().map(|cell| &cell.plan).chain([&self.plan]);
-        plans.map(|plan| &plan.replication.options)
+    /// What the sweep's manifest says about its files; `None` if it names none.
+    #[must_use]
+    pub fn files(&self) -> Option<FileRecord> {
+        let varied = named_in(&self.aside);
+        let mut record = FileRecord::new(self.plan_folder.clone());
+        for plan in self.plans() {
+            plan.files.add_to(&mut record, &varied);
+        }
+        let names_files =
+            !varied.is_empty() || self.plans().any(|plan| plan.files.record().is_some());
+        names_files.then_some(record)
+    }
+
+    /// The plan without its `[vary]` as TOML, in a form to which the changes of each cell can be applied again.
+    fn base_toml(&self) -> anyhow::Result<String> {
+        let mut base = self.plan.clone();
+        let replications = self.plans().map(|plan| &plan.replication.options);
+        drop_defaults(&mut base.replication.options, replications);
+        let resolved = to_toml(&base.with_names())?;
+
+        let cells = self.cells.iter();
+        let as_written: Table = cells
+            .flat_map(|cell| base.files.sections_replaced_by(&cell.plan.files))
+            .collect();
+        if as_written.is_empty() {
+            return Ok(resolved);
+        }
+        let mut table: Table = resolved.parse()?;
+        table.extend(as_written);
+        Ok(toml::to_string(&table)?)
+    }
+
+    /// The plan of every cell, and then the base plan.
+    fn plans(&self) -> impl Iterator<Item = &Plan> {
+        self.cells.iter().map(|cell| &cell.plan).chain([&self.plan])
     }
 
     /// Reads the plan's precision. Its figures are added to `report`, so that later goals cannot change which figures the precision is
@@ -262,6 +294,7 @@ impl UnresolvedPlan {
             by_backend: false,
             precision: None,
             aside,
+            plan_folder: whole.finder.plan_folder().to_owned(),
             backend_toml: backend.into(),
         };
         let mut facts = sweep.facts();

@@ -22,7 +22,7 @@ from datetime import timedelta
 from importlib import import_module
 from typing import Any, NoReturn
 
-from ._modules import MAIN, Collector, Modules
+from ._modules import FINDER, MAIN, Collector, Modules
 from ._packing import new_request, new_version, pack, pack_all, unpack_all
 from .protocol import Protocol, Version
 
@@ -320,7 +320,11 @@ def report(error: BaseException) -> str:
     told = traceback.TracebackException.from_exception(error)
     own = ("tidemark.", "<frozen importlib", import_module.__code__.co_filename)
     told.stack[:] = [it for it in told.stack if not it.filename.startswith(own)]
-    return "".join(told.format()).rstrip().encode(errors="replace").decode()
+    text = "".join(told.format())
+    # Results keep this text, and must not depend on where the project is.
+    for file, _ in FINDER.active.sources.values() if FINDER.active else []:
+        text = text.replace(f'File "{file}"', f'File "{os.path.relpath(file)}"')
+    return text.rstrip().encode(errors="replace").decode()
 
 
 def serve() -> NoReturn:

@@ -349,7 +349,7 @@ def _wide(figures: pl.DataFrame, index: list[str]) -> pl.DataFrame:
     )
 
 
-_FORMAT = 2
+_FORMAT = 3
 _ORACLE = (
     *("cell", "metric", "formula", "expected", "at_least", "at_most"),
     *("measured", "low", "high", "verdict", "ablated", "goal"),

@@ -312,7 +312,20 @@ fn differing_keys(results: &[StoredResult]) -> BTreeMap<String, Vec<Option<Strin
     let backends = results.iter().map(|stored| Some(stored.backend.clone()));
     let backends = ("backend".to_owned(), backends.collect());
     let differs = |(_, values): &(String, Vec<_>)| values.windows(2).any(|pair| pair[0] != pair[1]);
-    plans.chain([backends]).filter(differs).collect()
+    let mut differing: BTreeMap<_, _> = plans.chain([backends]).filter(differs).collect();
+
+    // Files with the same contents are the same, wherever they are.
+    for (file, hash) in [
+        ("workload.file", "workload.found.sha256"),
+        ("replication.file", "replication.declared.source_hash"),
+    ] {
+        if results.iter().all(|stored| stored.plan.contains_key(hash))
+            && !differing.contains_key(hash)
+        {
+            differing.remove(file);
+        }
+    }
+    differing
 }
 
 /// The cells that all results have, each with its runs in every result. If every result has one cell, their names may differ.

@@ -14,6 +14,7 @@ mod recordings;
 mod renamed;
 pub mod replay;
 mod report;
+mod run_manifest;
 mod sample;
 mod setup;
 mod shards;
@@ -82,7 +83,7 @@ impl RunFolder {
     ) -> anyhow::Result<(Self, RunManifest)> {
         let started_utc = utc_now();
         let path = fresh(&out.join(name), &started_utc, plan.seed)?;
-        let manifest = manifest(&path, started_utc, to_toml(plan)?, replay);
+        let manifest = manifest(&path, started_utc, to_toml(&plan.with_names())?, replay);
         let record = RunManifest {
             name: name.to_owned(),
             backend: backend.to_owned(),
@@ -98,7 +99,7 @@ impl RunFolder {
     /// Writes the manifest into the new folder `path`, and lists the claims that the run will be judged by.
     fn begin(path: PathBuf, record: &RunManifest) -> anyhow::Result<Self> {
         let folder = Self::at(path);
-        folder.write_json("manifest.json", record)?;
+        folder.write_manifest(record)?;
         if record.backend != PREDICT {
             folder.list_claims(&record.oracles, Some(&record.plan))?;
         }
@@ -120,8 +121,8 @@ impl RunFolder {
                 runs.display()
             );
         }
-        let mut record: RunManifest = folder
-            .read_json("manifest.json")
+        let mut record = folder
+            .read_manifest()
             .with_context(|| format!("{} is not the folder of a run", path.display()))?;
         let format = record.manifest.format;
         ensure!(
@@ -191,7 +192,7 @@ impl RunFolder {
             history: HistoryRetention::Removed,
             ..record.clone()
         };
-        self.write_json("manifest.json", &record)?;
+        self.write_manifest(&record)?;
         self.remove_files(Self::history_files())
     }
 }
@@ -244,5 +245,5 @@ fn utc_now() -> String {
 }
 
 /// The version of the file formats. It rises when programs that read the old files would fail on the new ones.
-const FORMAT: u32 = 2;
+const FORMAT: u32 = 3;
 const MAX_RUNS_PER_SECOND: u32 = 1_000;

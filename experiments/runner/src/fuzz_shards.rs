@@ -7,6 +7,7 @@ use tidemark_fuzz::folder::SearchDir;
 use tidemark_fuzz::search::{FailingSeed, FuzzOptions, SearchSubject, search};
 use tidemark_harness::backend::Progress;
 use tidemark_harness::run_dir::RunDir;
+use tidemark_plan::files::{rebased, with_names_of};
 use tidemark_results::record::{ShardedWork, ShardsFolder, ShardsManifest};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::shard::Shard;
@@ -26,6 +27,8 @@ pub fn sharded(request: &FuzzOptions) -> anyhow::Result<ShardsManifest> {
         fingerprint: format!("{:012x}", xxh3_64(identity.as_bytes()) >> 16),
         total: request.seeds,
         work: ShardedWork::Search { from },
+        sources: subject.sources,
+        files: subject.files,
     })
 }
 
@@ -72,7 +75,8 @@ pub fn merge(folders: &[ShardsFolder], out: &Path) -> anyhow::Result<(Corpus, Ve
         is_contiguous,
         "the number of shards differs between these folders, so some seeds would count twice"
     );
-    let folder = SearchDir::open(out, &folders[0].record.name)?;
+    let nearest = &ShardsFolder::nearest(folders, out).record;
+    let folder = SearchDir::open(out, &nearest.name)?;
     let mut corpus = Corpus::default();
     let mut found = Vec::new();
     for (shard, plans) in searches {
@@ -84,6 +88,7 @@ pub fn merge(folders: &[ShardsFolder], out: &Path) -> anyhow::Result<(Corpus, Ve
             let text =
                 std::fs::read_to_string(&plan).with_context(|| plan.display().to_string())?;
             if let Some(seed) = seed {
+                let text = with_local_files(&text, &plan, nearest);
                 found.push(folder.write_found(seed, &text)?);
             }
         }
@@ -93,6 +98,19 @@ pub fn merge(folders: &[ShardsFolder], out: &Path) -> anyhow::Result<(Corpus, Ve
     }
     found.sort_by(Ord::cmp);
     Ok((corpus, found))
+}
+
+/// Rewrites the `text` of the failing plan at `path`, so that it names its files relative to the working folder.
+fn with_local_files(text: &str, path: &Path, shards: &ShardsManifest) -> String {
+    let working_folder = Path::new(".");
+    match &shards.files {
+        // The shard may have run in a pod or on another machine, so its own names lead nowhere.
+        Some(files) if !shards.plan_toml.is_empty() => {
+            let text = with_names_of(text, &shards.plan_toml);
+            rebased(&text, &files.plan_folder, working_folder)
+        }
+        Some(_) | None => rebased(text, &path.with_file_name("."), working_folder),
+    }
 }
 
 const FIRST_SEED: u64 = 1;

@@ -138,7 +138,10 @@ fn planned(request: &RunOptions) -> anyhow::Result<RunOrSweep> {
     for (file, column) in draft.latencies() {
         warn_of_doubts(&file, &column);
     }
-    if let Some(warning) = draft.source_warning() {
+    for warning in [draft.source_warning(), draft.trace_warning()]
+        .into_iter()
+        .flatten()
+    {
         eprintln!("warning: {}", escaped(&warning));
     }
     let named = request.backends.iter();
@@ -232,9 +235,7 @@ fn run_single(
         .class(ErrorClass::File)?;
         if !plots.is_empty() {
             record.manifest.plan_toml += &format!("\n{plots}");
-            folder
-                .write_json("manifest.json", &record)
-                .class(ErrorClass::File)?;
+            folder.write_manifest(&record).class(ErrorClass::File)?;
         }
         Ok((folder, record))
     };

@@ -45,8 +45,10 @@ pub(super) fn merge(
     format: OutputFormat,
 ) -> anyhow::Result<ExitCode> {
     check(folders).class(ErrorClass::File)?;
-    if let ShardedWork::Sweep(record) = &folders[0].record.work {
-        run::merge(folders, record, out, format)?;
+    let nearest = &ShardsFolder::nearest(folders, out).record;
+    if let ShardedWork::Sweep(mut record) = nearest.work.clone() {
+        record.files.clone_from(&nearest.files);
+        run::merge(folders, &record, out, format)?;
         return Ok(ExitCode::SUCCESS);
     }
     let (corpus, failing_plans) =
@@ -62,6 +64,16 @@ pub(super) fn merge(
     super::fuzz::conclude(&corpus, failing_plans.len())
 }
 
+/// Says why two folders of shards have different fingerprints.
+fn difference(first: &ShardsFolder, second: &ShardsFolder) -> String {
+    if let (Some(first), Some(second)) = (&first.record.files, &second.record.files)
+        && let Some(file) = first.differing_file(second)
+    {
+        return format!("the contents of {file} differ; run all shards with the same file");
+    }
+    "their plans, seeds or versions of tidemark differ".to_owned()
+}
+
 /// Fails unless the folders belong to the same sweep or search, and together hold all of its shards.
 fn check(folders: &[ShardsFolder]) -> anyhow::Result<()> {
     let first = &folders[0];
@@ -70,9 +82,10 @@ fn check(folders: &[ShardsFolder]) -> anyhow::Result<()> {
     for shards in folders {
         ensure!(
             shards.record.fingerprint == first.record.fingerprint,
-            "{} and {} do not belong together: their plans, seeds or versions of tidemark differ",
+            "{} and {} do not belong together: {}",
             first.path().display(),
-            shards.path().display()
+            shards.path().display(),
+            difference(first, shards)
         );
         complete.extend(shards.complete()?.into_ranges());
         shard_count = shards

@@ -172,7 +172,7 @@ fn show(arguments: &PlanArguments) -> anyhow::Result<()> {
     if let Some(named_backends) = aside.get_mut("backend") {
         *named_backends = backend.into();
     }
-    print(&explained(&plan, &aside)?)
+    print(&draft.for_output(&explained(&plan.with_names(), &aside)?))
 }
 
 /// A line that estimates what a sweep takes to run on this machine.

@@ -268,7 +268,8 @@ impl ObserverArguments {
             "the history in {path} is complete; start a new one without --resume"
         );
         ensure!(
-            to_toml(&record.plan)? == to_toml(&plan)?,
+            to_toml(&record.plan.with_names())? == to_toml(&plan.with_names())?
+                || to_toml(&record.plan)? == to_toml(&plan)?,
             "{path} belongs to another plan; it was started by: {}",
             record.manifest.replay
         );

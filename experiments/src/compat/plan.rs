@@ -53,7 +53,7 @@ released_struct! {
         fault: Vec<Fault> as converted,
         sim: SimOptions as converted,
     }
-    drops { phase: Vec::new(), time_step: None, }
+    drops { phase: Vec::new(), time_step: None, files: tidemark_plan::files::PlanFiles::default(), }
     refuses { selection: None, figures: tidemark_plan::FigureScope::All, }
 }
 

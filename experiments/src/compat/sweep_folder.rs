@@ -67,6 +67,10 @@ released_struct! {
         total: u64,
         work: Work as converted,
     }
+    drops {
+        sources: tidemark_plan::sources::ProtocolSources::default(),
+        files: None,
+    }
 }
 
 released_traits!(ShardsRecord: Serialize, Deserialize);
@@ -177,7 +181,7 @@ impl SweepFolder {
         seed: u64,
         replay: &dyn Fn(&Path) -> String,
     ) -> anyhow::Result<()> {
-        self.0.take_run(&from.0, cell, seed, replay)
+        self.0.take_run(&from.0, cell, seed, None, replay)
     }
 
     /// The sample of a run. Fails if its files are missing or damaged.
@@ -281,6 +285,7 @@ released_struct! {
     }
     drops {
         sources: tidemark_plan::sources::ProtocolSources::default(),
+        files: None,
     }
 }
 

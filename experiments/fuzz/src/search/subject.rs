@@ -6,7 +6,9 @@ use crate::plugins;
 use crate::scope::SearchScope;
 use anyhow::anyhow;
 use std::path::Path;
-use tidemark_plan::{load, to_toml};
+use tidemark_plan::files::{FileRecord, without_names};
+use tidemark_plan::sources::ProtocolSources;
+use tidemark_plan::{UnresolvedPlan, load, to_toml};
 use tidemark_store::system::OWN;
 use tidemark_support::bundle;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
@@ -20,6 +22,10 @@ pub struct SearchSubject {
     pub plan_toml: String,
     /// Identifies the program's version, the scope and the user's plan. A stored corpus is continued only if it has the same identity.
     pub identity: String,
+    /// The sources of the Python protocol in the user's plan.
+    pub sources: ProtocolSources,
+    /// Where the files of the user's plan or protocol are, and which contents they have.
+    pub files: Option<FileRecord>,
     /// What all plans have in common; `None` if nothing.
     pub(super) base: Option<BasePlan>,
 }
@@ -30,6 +36,15 @@ impl SearchSubject {
         let scope = &request.scope;
         let mut identity = format!("{}{}", bundle::commit(), plugins::build_identity());
         if *scope != SearchScope::default() {
+            // A protocol in Python is known by its contents, so the way to its file is left out.
+            let file_name = scope
+                .strategy
+                .as_ref()
+                .and_then(|name| name.rsplit('/').next());
+            let scope = SearchScope {
+                strategy: file_name.map(str::to_owned),
+                ..scope.clone()
+            };
             identity += &format!(" {:x}", xxh3_64(format!("{scope:?}").as_bytes()));
         }
         match &request.plan {
@@ -46,14 +61,19 @@ impl SearchSubject {
             .class(ErrorClass::Usage)?
             .or(request.logs.then_some(BasePlan::Log));
         scope.check(base.as_ref()).class(ErrorClass::Plan)?;
-        // A Python protocol can change without the program. Any valid plan with that protocol has the hash of its source.
-        if let Some(BasePlan::Python(_)) = base {
-            let mut plans = (1..30).filter_map(|seed| draw(seed, base.as_ref()).ok());
-            if let Some(source_hash) =
-                plans.find_map(|drawn| drawn.plan.replication.declaration()?.source_hash)
-            {
-                identity += &source_hash;
-            }
+        // A Python protocol can change without the program. Any valid plan with that protocol has the hashes of its sources.
+        let mut files = None;
+        if let Some(BasePlan::Python(_)) = base
+            && let Some(drawn) = (1..30).find_map(|seed| draw(seed, base.as_ref()).ok())
+        {
+            let declaration = drawn.plan.replication.declaration();
+            identity.extend(declaration.and_then(|declared| declared.source_hash));
+            // Only a plan that was read from text knows the names of its files.
+            let unresolved = UnresolvedPlan::inner("a random plan", &drawn.candidate.text(), &[])?;
+            files = unresolved
+                .plan("sim")
+                .ok()
+                .and_then(|plan| plan.files.record().cloned());
         }
         let strategy_name = scope
             .strategy
@@ -63,6 +83,8 @@ impl SearchSubject {
         Ok(Self {
             name: strategy_name.unwrap_or(default_name).to_owned(),
             plan_toml: String::new(),
+            sources: ProtocolSources::default(),
+            files,
             identity,
             base,
         })
@@ -82,11 +104,16 @@ impl SearchSubject {
             let error = anyhow!("system.kind is {system:?}, but only {OWN:?} can be tested");
             return Err(error).class(ErrorClass::Plan);
         }
-        let plan_toml = to_toml(&plan)?;
+        let plan_toml = to_toml(&plan.with_names())?;
         Ok(Self {
             name,
-            identity: format!("{identity} {:x}", xxh3_64(plan_toml.as_bytes())),
+            identity: format!(
+                "{identity} {:x}",
+                xxh3_64(without_names(&plan_toml).as_bytes())
+            ),
             plan_toml,
+            sources: ProtocolSources::of_plans([&plan]),
+            files: plan.files.record().cloned(),
             base: Some(BasePlan::new(&plan)?),
         })
     }

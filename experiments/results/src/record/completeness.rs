@@ -4,8 +4,9 @@ use super::verdict::of_cell;
 use super::{RunFolder, SweepFolder, SweepManifest, results};
 use anyhow::Context as _;
 use std::fs::{self, File, TryLockError};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use tidemark_metrics::hlog;
+use tidemark_plan::files::without_names;
 use tidemark_plan::{Cell, precision, to_toml};
 use tidemark_sweep::RunSummary;
 use tidemark_verdict::{Incident, Verdict};
@@ -14,17 +15,34 @@ impl SweepFolder {
     /// Marks the sweep as unfinished, and locks the mark. No other process can resume the sweep until the returned file is dropped.
     pub fn start(&self) -> anyhow::Result<File> {
         let path = self.path().display();
-        let mark = File::create(self.path().join(UNFINISHED)).with_context(|| path.to_string())?;
+        let unfinished = self.path().join(UNFINISHED);
+        let mark_path = mark_in(self.path()).unwrap_or_else(|| unfinished.clone());
+        let mark = File::create(&mark_path).with_context(|| path.to_string())?;
         anyhow::ensure!(
             !matches!(mark.try_lock(), Err(TryLockError::WouldBlock)),
             "the sweep in {path} is still running"
         );
+        fs::rename(mark_path, unfinished).with_context(|| path.to_string())?;
         Ok(mark)
     }
 
-    /// Removes the mark of an unfinished sweep. Call it once all runs are complete.
+    /// Records that all runs are complete. The sweep can still be resumed until its tables, plots and reports are written.
     pub fn finish(&self) -> anyhow::Result<()> {
-        Ok(fs::remove_file(self.path().join(UNFINISHED))?)
+        // Renaming keeps the lock, and needs no space on a full disk.
+        let path = self.path();
+        fs::rename(path.join(UNFINISHED), path.join(UNREPORTED))
+            .with_context(|| path.display().to_string())
+    }
+
+    /// Records that the tables, plots and reports are written. A sweep that lacks runs stays unfinished.
+    pub(super) fn mark_reported(&self) -> anyhow::Result<()> {
+        RunFolder::at(self.path().to_owned()).remove_files([UNREPORTED])
+    }
+
+    /// True if the sweep lacks runs, or its report.
+    #[must_use]
+    pub fn is_unfinished(&self) -> bool {
+        mark_in(self.path()).is_some()
     }
 
     /// The newest unfinished sweep below `out` that the same program began with the same plan.
@@ -39,22 +57,38 @@ impl SweepFolder {
                 facts.seeds.first(),
                 record.history,
             );
-            serde_json::json!([sweep, origin.plan_toml, origin.version, origin.commit])
+            serde_json::json!([
+                sweep,
+                without_names(&origin.plan_toml),
+                origin.version,
+                origin.commit
+            ])
         };
-        let marked = results(out)
-            .ok()?
-            .into_iter()
-            .filter(|path| path.join(UNFINISHED).exists());
-        marked
+        Self::all_unfinished(out).find(|(_, record)| identity(record) == identity(like))
+    }
+
+    /// The name of a file that has changed since the newest unfinished sweep below `out` with the same name began.
+    #[must_use]
+    pub fn changed_file(out: &Path, like: &SweepManifest) -> Option<String> {
+        let (_, begun) =
+            Self::all_unfinished(out).find(|(_, record)| record.sweep.plan == like.sweep.plan)?;
+        let file = like.files.as_ref()?.differing_file(begun.files.as_ref()?)?;
+        Some(file.to_owned())
+    }
+
+    /// The unfinished sweeps below `out`, the newest first.
+    fn all_unfinished(out: &Path) -> impl Iterator<Item = (Self, SweepManifest)> {
+        let paths = results(out).unwrap_or_default().into_iter();
+        paths
+            .filter(|path| mark_in(path).is_some())
             .filter_map(|path| Self::open(&path))
-            .find(|(_, record)| identity(record) == identity(like))
     }
 
     /// The summary of the run of `cell` with `seed`, if that run need not be repeated: it is complete, and its plan has not changed.
     pub fn reusable(&self, cell: &Cell, seed: u64) -> Option<RunSummary> {
         let (folder, run) = RunFolder::open(&self.run(&cell.slug, seed)).ok()?;
-        let is_same = run.manifest.plan_toml == to_toml(&cell.seeded(seed)).ok()?;
-        if !is_same {
+        let plan_toml = to_toml(&cell.seeded(seed).with_names()).ok()?;
+        if without_names(&run.manifest.plan_toml) != without_names(&plan_toml) {
             return None;
         }
         folder.sample(&run).ok()
@@ -96,4 +130,13 @@ impl SweepFolder {
     }
 }
 
+/// The file that marks the sweep in `folder` as one that can be resumed.
+fn mark_in(folder: &Path) -> Option<PathBuf> {
+    let marks = [UNFINISHED, UNREPORTED].map(|name| folder.join(name));
+    marks.into_iter().find(|mark| mark.exists())
+}
+
+/// Marks a sweep that lacks runs.
 const UNFINISHED: &str = "unfinished";
+/// Marks a sweep that has all its runs, but may lack tables, plots or reports.
+const UNREPORTED: &str = "unreported";

@@ -37,10 +37,10 @@ impl Replay {
         }
         let stored: ReplayRecord = folder.read_json(FILE)?;
         let hashed_detail = stored.events.unwrap_or(record.plan.events);
-        let replay = Self::trusted(&Plan {
-            events: DetailLevel::All,
-            ..record.plan.clone()
-        });
+        let mut plan = record.plan.clone();
+        plan.events = DetailLevel::All;
+        plan.find_trace(folder.path())?;
+        let replay = Self::trusted(&plan);
         let mut batches = replay.batches()?;
         let mut fingerprint = Fingerprint::default();
         while let Some(events) = batches.next()? {

@@ -16,6 +16,8 @@ use std::process::{Command, Stdio};
 use tidemark_fuzz::Corpus;
 use tidemark_fuzz::folder::SearchDir;
 use tidemark_harness::run_dir::RunDir;
+use tidemark_plan::files::FileRecord;
+use tidemark_plan::sources::ProtocolSources;
 use tidemark_support::bundle;
 use tidemark_support::shard::{CompletedSet, Shard};
 
@@ -41,6 +43,12 @@ pub struct ShardsManifest {
     pub total: u64,
     /// The kind of work.
     pub work: ShardedWork,
+    /// The sources of the Python protocol in the plan of a search. A sweep has them in `work`.
+    #[serde(default, skip_serializing_if = "ProtocolSources::is_empty")]
+    pub sources: ProtocolSources,
+    /// Where the plan's files are, and which contents they had.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub files: Option<FileRecord>,
 }
 
 /// The kind of work that is split into shards.
@@ -69,7 +77,7 @@ impl ShardsFolder {
     pub const FINGERPRINT: &str = "TIDEMARK_FINGERPRINT";
 
     /// Opens the folder for this work below `out`, and creates it if this is the first shard.
-    pub fn join(out: &Path, record: ShardsManifest) -> anyhow::Result<Self> {
+    pub fn join(out: &Path, mut record: ShardsManifest) -> anyhow::Result<Self> {
         if let Ok(submitted) = std::env::var(Self::FINGERPRINT) {
             ensure!(
                 submitted == record.fingerprint,
@@ -80,6 +88,7 @@ impl ShardsFolder {
         let path = out.join(record.place());
         if !path.join(MANIFEST).exists() {
             fs::create_dir_all(&path).with_context(|| path.display().to_string())?;
+            record.files = record.files.map(|files| files.saved_in(&path));
             // Other shards may start at the same moment, and must not read half a manifest.
             let mut temporary = tempfile::Builder::new();
             temporary.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
@@ -100,11 +109,37 @@ impl ShardsFolder {
     /// Opens an existing folder.
     pub fn open(path: &Path) -> anyhow::Result<Self> {
         let folder = RunFolder::at(path.to_owned());
-        let record = folder.read_json(MANIFEST).with_context(|| {
+        let mut record: ShardsManifest = folder.read_json(MANIFEST).with_context(|| {
             let path = path.display();
             format!("{path} is not a folder of shards; the name of one begins with shards-")
         })?;
+        record.files = record
+            .files
+            .map(|files| files.read_from(path, &record.plan_toml));
         Ok(Self { folder, record })
+    }
+
+    /// Chooses among `folders` of the same work the one whose files a merged result below `out` will name. The files of a folder from
+    /// another machine may not be here, and those of another project will not move with the result.
+    ///
+    /// # Panics
+    /// If `folders` is empty.
+    #[must_use]
+    pub fn nearest<'a>(folders: &'a [Self], out: &Path) -> &'a Self {
+        let out = std::path::absolute(out).unwrap_or_default();
+        let shared_depth = |shards: &&Self| {
+            let files = shards.record.files.as_ref()?;
+            let parts = files.plan_folder.iter().zip(&out);
+            let depth = parts
+                .take_while(|(of_plan, of_out)| of_plan == of_out)
+                .count();
+            files
+                .has_files_of(&shards.record.plan_toml)
+                .then_some(depth)
+        };
+        // The list is reversed, so that the first of several equally near folders wins.
+        let nearest = folders.iter().rev().max_by_key(shared_depth);
+        nearest.expect("a merge has at least one folder")
     }
 
     /// The folder's path.

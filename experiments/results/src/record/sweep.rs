@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use tidemark_harness::run_dir::{HistoryRetention, RunManifest};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::hlog;
+use tidemark_plan::files::{FileRecord, with_names_of};
 use tidemark_plan::mended;
 use tidemark_plan::setting::varies_settings;
 use tidemark_plan::sources::ProtocolSources;
@@ -38,6 +39,9 @@ pub struct SweepManifest {
     /// The sources of the sweep's protocols in Python.
     #[serde(default, skip_serializing_if = "ProtocolSources::is_empty")]
     pub sources: ProtocolSources,
+    /// Where the plan's files are, and which contents they had.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub files: Option<FileRecord>,
     /// The plan, program version and replay command that the report shows.
     #[serde(flatten)]
     pub manifest: Manifest,
@@ -51,6 +55,7 @@ impl SweepManifest {
             history,
             has_run_reports: false,
             sources: sweep.sources(),
+            files: sweep.files(),
             manifest: manifest(Path::new(""), utc_now(), sweep.to_toml()?, replay),
         })
     }
@@ -106,12 +111,13 @@ impl SweepFolder {
     }
 
     /// Copies a run into this folder from `from`, another folder of the same sweep. `replay` takes the run's new path, and returns the
-    /// command that repeats the run.
+    /// command that repeats the run. `files` says where this machine has the sweep's files.
     pub fn take_run(
         &self,
         from: &Self,
         cell: &str,
         seed: u64,
+        files: Option<&FileRecord>,
         replay: &dyn Fn(&Path) -> String,
     ) -> anyhow::Result<()> {
         let path = self.run(cell, seed);
@@ -120,9 +126,14 @@ impl SweepFolder {
         let (folder, mut run) = RunFolder::open(&path)?;
         run.manifest.folder = path.display().to_string();
         run.manifest.replay = replay(&path);
+        if let Some(files) = files {
+            run.plan.use_files_of(files);
+            let renamed = super::to_toml(&run.plan.with_names())?;
+            run.manifest.plan_toml = with_names_of(&run.manifest.plan_toml, &renamed);
+        }
         // The copy may be a hard link, so writing to it would also change the original.
         fs::remove_file(path.join("manifest.json"))?;
-        folder.write_json("manifest.json", &run)
+        folder.write_manifest(&run)
     }
 
     /// Reads the summary of the run of `cell` with `seed`. Fails if its files are missing or damaged.
@@ -135,10 +146,10 @@ impl SweepFolder {
         path: PathBuf,
         record: SweepManifest,
     ) -> anyhow::Result<(Self, SweepManifest)> {
-        let folder = RunFolder::at(path);
-        folder.write_json("manifest.json", &record)?;
-        folder.list_claims(&record.sweep.oracles, None)?;
-        Ok((Self(folder), record))
+        let folder = Self(RunFolder::at(path));
+        folder.write_manifest(&record)?;
+        folder.0.list_claims(&record.sweep.oracles, None)?;
+        Ok((folder, record))
     }
 
     /// Adds seeds to the sweep until it has `count` of them, and writes its manifest again.
@@ -147,8 +158,15 @@ impl SweepFolder {
         let next = seeds.last().map_or(0, |last| last.saturating_add(1));
         let missing = count.saturating_sub(seeds.len());
         seeds.extend((next..u64::MAX).take(missing));
+        self.write_manifest(record)
+    }
+
+    /// Creates or replaces the sweep's manifest.
+    pub fn write_manifest(&self, record: &SweepManifest) -> anyhow::Result<()> {
+        let mut stored = record.clone();
+        stored.files = stored.files.map(|files| files.saved_in(self.path()));
         // A sweep that is killed meanwhile must still have a manifest.
-        self.0.write_json("manifest.json.new", record)?;
+        self.0.write_json("manifest.json.new", &stored)?;
         let path = self.path().join("manifest.json");
         fs::rename(path.with_extension("json.new"), &path)
             .with_context(|| path.display().to_string())
@@ -161,6 +179,8 @@ impl SweepFolder {
         let mut record: SweepManifest = folder.read_json("manifest.json").ok()?;
         record.manifest.folder = path.display().to_string();
         record.upgrade();
+        let plan = &record.manifest.plan_toml;
+        record.files = record.files.map(|files| files.read_from(path, plan));
         Some((Self(folder), record))
     }
 
@@ -200,7 +220,12 @@ impl SweepFolder {
             // The reports of single runs are opened for their examples of stale reads, which need every event.
             asked_figures: lean::asked_figures(&record.sweep, &plan, &cell.backend)
                 .filter(|_| !record.has_run_reports),
-            manifest: manifest(&path, utc_now(), super::to_toml(&plan)?, replay),
+            manifest: manifest(
+                &path,
+                utc_now(),
+                super::to_toml(&plan.with_names())?,
+                replay,
+            ),
             plan,
         };
         Ok((RunFolder::begin(path, &run)?, run))
@@ -358,6 +383,7 @@ impl SweepFolder {
             "report.html",
             sweep_page(&figures, manifest, &preface, &plots),
         )?;
+        self.mark_reported()?;
         Ok((figures, preface))
     }
 

@@ -21,6 +21,7 @@ use tidemark_core::registry::{Options, find};
 use tidemark_fuzz::FuzzOptions;
 use tidemark_fuzz::folder::SearchDir;
 use tidemark_harness::backend::{Progress, RunContext};
+use tidemark_plan::files::{rebased, working_folder};
 use tidemark_plan::{Fault, UnresolvedPlan};
 use tidemark_results::record::RunFolder;
 use tidemark_results::record::simulated::OnlineResults;
@@ -258,6 +259,7 @@ impl FaultSearch<'_> {
             String::new(),
         );
         let (folder, mut record) = created.class(ErrorClass::File)?;
+        let text = rebased(&text, &working_folder(), folder.path());
         folder.write(PLAN, text).class(ErrorClass::File)?;
         record.name.clone_from(name);
         record.manifest.replay = format!(
@@ -265,9 +267,7 @@ impl FaultSearch<'_> {
             program(),
             quoted(&folder.path().join(PLAN).display().to_string())
         );
-        folder
-            .write_json("manifest.json", &record)
-            .class(ErrorClass::File)?;
+        folder.write_manifest(&record).class(ErrorClass::File)?;
         let run = RunContext {
             plan: sweep.plan.scaled(),
             progress: Arc::new(self.progress.another()),

@@ -5,6 +5,7 @@ use anyhow::anyhow;
 use tidemark_metrics::figure::DURING;
 use tidemark_metrics::judge::ConflictModel;
 use tidemark_plan::backends::{REAL, is_real};
+use tidemark_plan::files::{rebased, working_folder};
 use tidemark_plan::{Fault, Plan, UnresolvedPlan, to_toml};
 use tidemark_real::machine::check_host;
 use tidemark_store::system::{ForeignNodes, build};
@@ -135,9 +136,10 @@ impl SearchedPlan {
         Ok(families)
     }
 
-    /// The plan with a seed and its faults, as a file that `tidemark run` takes.
+    /// The plan with a seed and its faults, as a file that `tidemark run` takes if it is in the working folder.
     pub(super) fn text(&self, seed: u64, faults: &[Fault]) -> anyhow::Result<String> {
-        let plan = to_toml(&self.with_schedule(seed, faults.to_vec()))?;
+        let plan = to_toml(&self.with_schedule(seed, faults.to_vec()).with_names())?;
+        let plan = rebased(&plan, &self.plan.files.plan_folder(), &working_folder());
         Ok(format!(
             "backend = {:?}\ngoal = [{}]\n{plan}",
             self.backend,

@@ -71,11 +71,9 @@ pub fn judge(
 
 /// The oracles of a stored sweep, with `goals` in place of the plan's own goals.
 fn oracles(record: &SweepManifest, goals: &[Goal], path: &Path) -> anyhow::Result<Vec<Oracle>> {
-    let draft = UnresolvedPlan::inner(
-        &record.sweep.plan,
-        &record.manifest.plan_toml,
-        &[Goal::set(goals)],
-    )?;
+    // With `.` in front, a folder cannot be taken for the built-in plan of the same name.
+    let result = Path::new(".").join(path);
+    let draft = UnresolvedPlan::read(&result.to_string_lossy(), &[Goal::set(goals)])?;
     let mut oracles = draft.sweep(&record.sweep.backend)?.oracles;
     // The folder may hold only one cell of its plan.
     let is_stored = |label: &String| record.sweep.cells.iter().any(|cell| cell.label == *label);

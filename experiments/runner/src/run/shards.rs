@@ -10,6 +10,8 @@ use std::path::Path;
 use tidemark_core::event::Milestone;
 use tidemark_harness::backend::jobs;
 use tidemark_plan::backends::PLANNED_FOR;
+use tidemark_plan::files::without_names;
+use tidemark_plan::sources::ProtocolSources;
 use tidemark_plan::{Cell, Plan, Sweep, to_toml};
 use tidemark_report::summary::Verbosity;
 use tidemark_results::record::sweep::run_of;
@@ -48,17 +50,24 @@ pub fn sharded(
     let mut identity = serde_json::to_string(&(version, commit, record.history, &record.sweep))?;
     for cell in &sweep.cells {
         // `--seeds` and `--vary` remove the question from the sweep's plan, but not from its cells.
-        identity += &to_toml(&Plan {
+        let plan_toml = to_toml(&Plan {
             question: String::new(),
-            ..cell.plan.clone()
+            ..cell.plan.with_names()
         })?;
+        identity += &without_names(&plan_toml);
     }
     let shards = ShardsManifest {
         name: sweep.name.clone(),
         plan_toml: record.manifest.plan_toml.clone(),
         fingerprint: format!("{:012x}", xxh3_64(identity.as_bytes()) >> 16),
         total: runs(&record.sweep),
-        work: ShardedWork::Sweep(Box::new(record.clone())),
+        // The merge decides whose files the sweep will name.
+        work: ShardedWork::Sweep(Box::new(SweepManifest {
+            files: None,
+            ..record.clone()
+        })),
+        sources: ProtocolSources::default(),
+        files: record.files.clone(),
     };
     Ok((sweep, record, shards))
 }
@@ -144,7 +153,7 @@ pub fn merge(
     let replay = |run: &Path| format!("{} run {}", program(), quoted(&run.to_string_lossy()));
     for (source, slug, seed) in sources {
         folder
-            .take_run(&source, slug, seed, &replay)
+            .take_run(&source, slug, seed, record.files.as_ref(), &replay)
             .class(ErrorClass::File)?;
     }
     point_latest(out, folder.path());

@@ -26,20 +26,29 @@ pub fn resume(
         ))
         .class(ErrorClass::Usage);
     };
-    let found =
-        SweepFolder::unfinished(&request.out, &manifest(request, &backends, &sweep, single)?);
-    let out = request.out.display();
-    let not_found = || {
-        format!(
-            "{out} has no unfinished sweep that this program began with this plan and these options"
-        )
+    let current = manifest(request, &backends, &sweep, single)?;
+    let Some((folder, mut record)) = SweepFolder::unfinished(&request.out, &current) else {
+        let out = request.out.display();
+        let error = match SweepFolder::changed_file(&request.out, &current) {
+            Some(file) => anyhow!(
+                "{file} has changed since the unfinished sweep in {out} began; restore the file, or start again without --resume"
+            ),
+            None => anyhow!(
+                "{out} has no unfinished sweep that this program began with this plan and these options"
+            ),
+        };
+        return Err(error).class(ErrorClass::File);
     };
-    complete(
-        request,
-        &sweep,
-        found.with_context(not_found).class(ErrorClass::File)?,
-        length,
-    )
+    let _running = folder.start().class(ErrorClass::File)?;
+
+    // Files may have moved, and a cell whose own file has changed runs again. The manifest must describe the files that are used now.
+    if current.files.is_some() {
+        record.files = current.files;
+        record.sources = current.sources;
+        record.manifest.plan_toml = current.manifest.plan_toml;
+        folder.write_manifest(&record).class(ErrorClass::File)?;
+    }
+    complete(request, &sweep, (folder, record), length)
 }
 
 /// Carries out a sweep in a new folder, and prints its figures.
@@ -51,7 +60,9 @@ pub(super) fn run(
     length: Verbosity,
 ) -> anyhow::Result<Milestone> {
     let created = SweepFolder::anew(&request.out, manifest(request, backends, sweep, single)?);
-    complete(request, sweep, created.class(ErrorClass::File)?, length)
+    let (folder, record) = created.class(ErrorClass::File)?;
+    let _running = folder.start().class(ErrorClass::File)?;
+    complete(request, sweep, (folder, record), length)
 }
 
 /// Builds the manifest of the sweep. `single` says whether single runs keep their history; if they do not, neither do the sweep's
@@ -81,7 +92,6 @@ fn complete(
     if let Some(warning) = unrecorded(&record.sweep, plans) {
         eprintln!("{}", escaped(&warning));
     }
-    let _running = folder.start().class(ErrorClass::File)?;
     point_latest(&request.out, folder.path());
     let progress = stopped_by_ctrlc()?;
     let mut jobs = Parallelism::simulated(jobs(PLANNED_FOR, request.jobs));
@@ -96,13 +106,13 @@ fn complete(
         &progress,
         &replay_of_run,
     );
-    match ended {
-        Ok(Milestone::Ended) => folder.finish().class(ErrorClass::File)?,
-        _ => eprintln!(
-            "tidemark: the sweep is unfinished; to go on, repeat the command with --resume"
-        ),
+    if matches!(ended, Ok(Milestone::Ended)) {
+        folder.finish().class(ErrorClass::File)?;
     }
     let reported = say_sweep(&folder, &record, &samples, (request.say, length));
+    if folder.is_unfinished() {
+        eprintln!("tidemark: the sweep is unfinished; to go on, repeat the command with --resume");
+    }
     let cut = || {
         format!(
             "the sweep was cut short; {} has the runs that were complete",

@@ -143,14 +143,14 @@ impl Drop for Interpreter {
 pub(super) type Sources = Vec<[String; 3]>;
 
 /// Reads the protocol in `file` and the user's modules that it imports. The result is cached, so that editing a file does not change a
-/// sweep halfway.
+/// sweep halfway. So is an error in the code, because a search would otherwise start Python again for each plan that it draws.
 pub(super) fn sources_of(file: &str) -> Result<Sources, String> {
-    static SOURCES: Mutex<BTreeMap<PathBuf, Sources>> = Mutex::new(BTreeMap::new());
+    static SOURCES: Mutex<BTreeMap<PathBuf, Result<Sources, String>>> = Mutex::new(BTreeMap::new());
     let unreadable = |error| format!("it cannot be read: {error}");
     let path = std::fs::canonicalize(file).map_err(unreadable)?;
     let mut known = SOURCES.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(sources) = known.get(&path) {
-        return Ok(sources.clone());
+        return sources.clone();
     }
     let mut bytes = Vec::new();
     let read = File::open(&path).and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut bytes));
@@ -167,7 +167,10 @@ pub(super) fn sources_of(file: &str) -> Result<Sources, String> {
     ]);
     let collector = Interpreter::start()?;
     let sources: Sources = match collector.ask(&question)?.pop() {
-        Some(Value::String(reason)) => return Err(format!("it cannot be used:\n{reason}")),
+        Some(Value::String(reason)) => {
+            let error = Err(format!("it cannot be used:\n{reason}"));
+            return known.entry(path).or_insert(error).clone();
+        }
         answer => {
             serde_json::from_value(answer.unwrap_or_default()).map_err(|error| error.to_string())?
         }
@@ -183,7 +186,7 @@ pub(super) fn sources_of(file: &str) -> Result<Sources, String> {
     CURRENT.with_borrow_mut(|current| {
         current.get_or_insert_with(|| Arc::new(collector));
     });
-    Ok(known.entry(path).or_insert(sources).clone())
+    known.entry(path).or_insert(Ok(sources)).clone()
 }
 
 thread_local! {

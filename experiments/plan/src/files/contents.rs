@@ -1,0 +1,58 @@
+//! Identifies files by the SHA-256 of their contents.
+
+use sha2::{Digest as _, Sha256};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::time::SystemTime;
+
+/// The hash of a file, in hexadecimal; `None` unless it is a plain file that can be read.
+///
+/// The hash is cached for as long as the file stays the same, so the cells of a sweep read a long trace only once.
+pub(super) fn hash_file(path: &Path) -> Option<String> {
+    static HASHES: Mutex<BTreeMap<FileVersion, String>> = Mutex::new(BTreeMap::new());
+    let metadata = path.metadata().ok().filter(std::fs::Metadata::is_file)?;
+    let version = FileVersion {
+        path: path.canonicalize().ok()?,
+        bytes: metadata.len(),
+        modified: metadata.modified().ok(),
+    };
+    let mut hashes = HASHES.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(known) = hashes.get(&version) {
+        return Some(known.clone());
+    }
+    let sha256 = hash(File::open(path).ok()?)?;
+    hashes.insert(version, sha256.clone());
+    Some(sha256)
+}
+
+/// The hash of a Python module's file, from its stored `source`, which has one character for each byte.
+pub(super) fn hash_source(source: &str) -> String {
+    let bytes = Vec::from_iter(source.chars().map(|character| character as u8));
+    hash(bytes.as_slice()).expect("memory can be read")
+}
+
+/// The file name under which a copy of the file `name` is found beside a manifest. It is also a valid key of a Kubernetes ConfigMap.
+pub(super) fn name_of_copy(name: &str, sha256: &str) -> String {
+    let file_name = name.rsplit('/').next().unwrap_or(name);
+    let is_unusual = |character: char| !character.is_ascii_alphanumeric() && character != '.';
+    format!("{sha256:.16}-{:.200}", file_name.replace(is_unusual, "-"))
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct FileVersion {
+    path: PathBuf,
+    bytes: u64,
+    modified: Option<SystemTime>,
+}
+
+fn hash(mut contents: impl Read) -> Option<String> {
+    let mut hash = Sha256::new();
+    let mut buffer = vec![0; 1 << 16];
+    while let length @ 1.. = contents.read(&mut buffer).ok()? {
+        hash.update(&buffer[..length]);
+    }
+    Some(Vec::from_iter(hash.finalize().iter().map(|byte| format!("{byte:02x}"))).concat())
+}

@@ -1,0 +1,135 @@
+//! Turns the names in an unresolved plan into paths, and makes sure that a saved plan gets the files that it had.
+
+use super::contents::hash_file;
+use super::names::{FileRole, NamedFile, Rebase, WORKLOAD_FILE, for_each_name, named_in};
+use super::paths::shortened;
+use super::record::FileRecord;
+use crate::errors::at;
+use std::path::{Path, PathBuf};
+use tidemark_support::diagnostic::error::PlanError;
+use toml::{Table, Value as Toml};
+
+/// Knows where the files of an unresolved plan are.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FileFinder {
+    /// The plan's folder, and the contents that its files must have.
+    expected: FileRecord,
+    /// The folder of the result that the plan comes from.
+    result: Option<PathBuf>,
+}
+
+/// A value of a plan that names a file, with the text that has replaced it.
+pub(crate) struct PlacedFile {
+    pub(super) written: NamedFile,
+    pub(super) path: String,
+}
+
+impl FileFinder {
+    pub(crate) fn new(plan_folder: PathBuf) -> Self {
+        Self {
+            expected: FileRecord::new(plan_folder),
+            result: None,
+        }
+    }
+
+    /// The folder that the names of all layers are relative to.
+    pub(crate) fn plan_folder(&self) -> &Path {
+        &self.expected.plan_folder
+    }
+
+    /// Demands the contents that the files had in the folder `result`, whose manifest has `record`.
+    pub(crate) fn expect_files_of(&mut self, result: &Path, record: &FileRecord) {
+        let rebase = Rebase {
+            from: &record.plan_folder,
+            to: &self.expected.plan_folder,
+        };
+        for (name, sha256) in &record.sha256 {
+            self.expected
+                .sha256
+                .insert(rebase.name(name), sha256.clone());
+        }
+        self.result = Some(result.to_owned());
+    }
+
+    /// Takes note of a new layer. A file that the layer names may have any contents, unless the layer itself has the file's hash, as a
+    /// saved plan has for its trace.
+    pub(crate) fn add_layer(&mut self, layer: &Table) {
+        if !self.expected.sha256.is_empty() {
+            for file in named_in(layer) {
+                self.expected.sha256.remove(&file.name);
+            }
+        }
+        if let (Some(name), Some(sha256)) = (scanned(layer, "file"), scanned(layer, "sha256")) {
+            self.expected
+                .sha256
+                .insert(name.to_owned(), sha256.to_owned());
+        }
+    }
+
+    /// Replaces each name in a merged plan with a path, and returns what it has replaced.
+    pub(crate) fn place(&self, plan: &mut Table) -> Result<Vec<PlacedFile>, Vec<PlanError>> {
+        // The trace is checked here, and then scanned anew.
+        if scanned(plan, "sha256").is_some()
+            && let Some(Toml::Table(workload)) = plan.get_mut("workload")
+        {
+            workload.remove("found");
+        }
+        let mut placed = Vec::new();
+        let mut errors = Vec::new();
+        for_each_name(plan, &mut |key, role, name| match self.path(role, name) {
+            Ok(path) => {
+                let written = NamedFile {
+                    key: key.to_owned(),
+                    role,
+                    name: std::mem::replace(name, path.clone()),
+                };
+                placed.push(PlacedFile { written, path });
+            }
+            Err(reason) if key == WORKLOAD_FILE => {
+                errors.push(PlanError::new(
+                    at(WORKLOAD_FILE),
+                    format!("{reason}; {OTHER_FILE_HELP}"),
+                ));
+            }
+            Err(reason) => errors.push(PlanError::new(key.parse().unwrap_or_default(), reason)),
+        });
+        if errors.is_empty() {
+            Ok(placed)
+        } else {
+            Err(errors)
+        }
+    }
+
+    /// Warns if a saved `plan` has been pointed to a trace with other contents than it had.
+    pub(crate) fn other_trace_warning(&self, plan: &Table) -> Option<String> {
+        let sha256 = scanned(plan, "sha256")?;
+        let name = plan.get("workload")?.get("file")?.as_str()?;
+        let path = self.path(FileRole::Data, name).ok()?;
+        (hash_file(Path::new(&path))? != sha256).then(|| {
+            format!("{path} differs from the trace that this plan was saved with, so the results will differ too")
+        })
+    }
+
+    fn path(&self, role: FileRole, name: &str) -> Result<String, String> {
+        let path = role.path(self.plan_folder(), name);
+        match (role, self.expected.sha256.get(name)) {
+            (FileRole::Command, _) => Ok(path),
+            (FileRole::Data, Some(sha256)) => {
+                let saved_in = self.result.as_deref().unwrap_or(self.plan_folder());
+                Ok(shortened(&self.expected.find(name, sha256, saved_in)?))
+            }
+            // A protocol is not searched for, because a result has its own copy.
+            (FileRole::Data, None) | (FileRole::Protocol | FileRole::ScannedTrace, _) => {
+                Ok(shortened(Path::new(&path)))
+            }
+        }
+    }
+}
+
+/// A field of `workload.found`, which describes the trace that a saved plan had.
+fn scanned<'a>(plan: &'a Table, field: &str) -> Option<&'a str> {
+    plan.get("workload")?.get("found")?.get(field)?.as_str()
+}
+
+const OTHER_FILE_HELP: &str =
+    "to name another file, add --set workload.file=PATH, unless a sweep varies it";

@@ -1,0 +1,159 @@
+//! Finds the values of a plan that name files, and rewrites them for another folder.
+
+use super::paths::{name_of, path_of, working_folder};
+use std::path::Path;
+use toml::{Table, Value as Toml};
+
+/// A value of a plan that depends on where files are.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct NamedFile {
+    /// The keys that lead to the value, joined by dots. Positions in lists are left out.
+    pub(super) key: String,
+    pub(super) role: FileRole,
+    pub(super) name: String,
+}
+
+/// What a plan names a file for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum FileRole {
+    /// A trace, a YCSB property file, or latency samples.
+    Data,
+    /// The trace that `workload.found` describes.
+    ScannedTrace,
+    /// A protocol in Python.
+    Protocol,
+    /// Any other text with `{plan_folder}` in it.
+    Command,
+}
+
+impl FileRole {
+    /// The role of the `text` at the dotted `key`; `None` if it names no file.
+    pub(super) fn of(key: &str, text: &str) -> Option<Self> {
+        // Under `vary` and `on`, other keys come before the setting's own.
+        let is_setting = |setting: &str| {
+            key.strip_suffix(setting)
+                .is_some_and(|before| before.is_empty() || before.ends_with('.'))
+        };
+        if is_setting(WORKLOAD_FILE) || is_setting("samples.file") {
+            Some(Self::Data)
+        } else if is_setting("workload.found.file") {
+            Some(Self::ScannedTrace)
+        } else if is_setting(PROTOCOL_FILE) && text.ends_with(".py") {
+            Some(Self::Protocol)
+        } else {
+            (key != "question" && text.contains(PLAN_FOLDER)).then_some(Self::Command)
+        }
+    }
+
+    /// Turns a `name` with this role into what a process can open or run, if the plan is in `folder`.
+    pub(super) fn path(self, folder: &Path, name: &str) -> String {
+        let filled_in = name.replace(PLAN_FOLDER, &folder.to_string_lossy());
+        if self == Self::Command {
+            return filled_in;
+        }
+        path_of(folder, filled_in).display().to_string()
+    }
+}
+
+/// Rewrites names that are relative to the folder `from`, so that they lead to the same files from the folder `to`.
+#[derive(Clone, Copy)]
+pub(crate) struct Rebase<'a> {
+    pub(crate) from: &'a Path,
+    pub(crate) to: &'a Path,
+}
+
+impl Rebase<'_> {
+    /// Rewrites one name, or one command. An absolute name stays as it is.
+    pub(crate) fn name(self, name: &str) -> String {
+        if self.from == self.to {
+            name.to_owned()
+        } else if name.contains(PLAN_FOLDER) {
+            let way_back = name_of(self.to, self.from);
+            name.replace(PLAN_FOLDER, &format!("{PLAN_FOLDER}/{way_back}"))
+        } else if Path::new(name).is_absolute() {
+            name.to_owned()
+        } else {
+            name_of(self.to, &path_of(self.from, name))
+        }
+    }
+
+    /// Rewrites the names in the `value` that the command line gives to `key`. There, `{plan_folder}` already means the folder `to`.
+    pub(crate) fn setting(self, key: &str, value: &mut Toml) {
+        visit(key, value, &mut |_, _, name| {
+            if !name.contains(PLAN_FOLDER) {
+                *name = self.name(name);
+            }
+        });
+    }
+
+    /// Rewrites the names in the plan of a result.
+    pub(crate) fn stored_plan(self, table: &mut Table) {
+        for_each_name(table, &mut |_, _, name| *name = self.name(name));
+    }
+
+    /// Rewrites the names in a plan's file. A case of a sweep may also name a data file in the working folder, if there is none beside the
+    /// plan.
+    pub(crate) fn plan_file(self, table: &mut Table) {
+        let working_folder = working_folder();
+        for_each_name(table, &mut |key, role, name| {
+            let is_in_working_folder = role == FileRole::Data
+                && (key.starts_with("vary.") || key.starts_with("on."))
+                && !self.from.join(&*name).exists()
+                && working_folder.join(&*name).exists();
+            let from = if is_in_working_folder {
+                &working_folder
+            } else {
+                self.from
+            };
+            *name = Rebase { from, to: self.to }.name(name);
+        });
+    }
+}
+
+/// All values of a plan that name files.
+pub(crate) fn named_in(table: &Table) -> Vec<NamedFile> {
+    let mut files = Vec::new();
+    for_each_name(&mut table.clone(), &mut |key, role, name| {
+        files.push(NamedFile {
+            key: key.to_owned(),
+            role,
+            name: name.clone(),
+        });
+    });
+    files
+}
+
+/// A function that gets the dotted key, the role and the text of a value that names a file. It may change the text.
+pub(super) type NameVisitor<'a> = &'a mut dyn FnMut(&str, FileRole, &mut String);
+
+/// Calls `visitor` for each value of a plan that names a file.
+pub(super) fn for_each_name(table: &mut Table, visitor: NameVisitor<'_>) {
+    for (key, value) in table {
+        visit(key, value, visitor);
+    }
+}
+
+fn visit(key: &str, value: &mut Toml, visitor: NameVisitor<'_>) {
+    match value {
+        Toml::String(text) => {
+            if let Some(role) = FileRole::of(key, text) {
+                visitor(key, role, text);
+            }
+        }
+        Toml::Array(items) => {
+            for item in items {
+                visit(key, item, visitor);
+            }
+        }
+        Toml::Table(table) => {
+            for (inner_key, field) in table {
+                visit(&format!("{key}.{inner_key}"), field, visitor);
+            }
+        }
+        Toml::Integer(_) | Toml::Float(_) | Toml::Boolean(_) | Toml::Datetime(_) => {}
+    }
+}
+
+pub(super) const PLAN_FOLDER: &str = "{plan_folder}";
+pub(super) const WORKLOAD_FILE: &str = "workload.file";
+pub(super) const PROTOCOL_FILE: &str = "replication.file";

@@ -1,0 +1,43 @@
+//! Writes a run's `manifest.json` so that it does not depend on where the project is, and finds the plan's files again when it is read.
+
+use super::RunFolder;
+use serde::{Deserialize, Serialize};
+use tidemark_harness::run_dir::RunManifest;
+use tidemark_plan::files::FileRecord;
+
+impl RunFolder {
+    /// Creates or replaces the run's manifest.
+    pub fn write_manifest(&self, record: &RunManifest) -> anyhow::Result<()> {
+        let Some(files) = record.plan.files.record() else {
+            return self.write_json(MANIFEST, record);
+        };
+        let stored = StoredManifest {
+            run: RunManifest {
+                plan: record.plan.with_names(),
+                ..record.clone()
+            },
+            files: Some(files.clone().saved_in(self.path())),
+        };
+        self.write_json(MANIFEST, &stored)
+    }
+
+    /// Reads the run's manifest. The files that its plan names need not exist.
+    pub(super) fn read_manifest(&self) -> anyhow::Result<RunManifest> {
+        let StoredManifest { mut run, files } = self.read_json(MANIFEST)?;
+        if let Some(files) = files {
+            let files = files.read_from(self.path(), &run.manifest.plan_toml);
+            run.plan.restore_paths(files);
+        }
+        Ok(run)
+    }
+}
+
+/// A manifest as it is on disk, where its plan has names in place of paths.
+#[derive(Serialize, Deserialize)]
+struct StoredManifest {
+    #[serde(flatten)]
+    run: RunManifest,
+    files: Option<FileRecord>,
+}
+
+const MANIFEST: &str = "manifest.json";
