@@ -135,14 +135,17 @@ fn sweep(request: run::RunOptions) -> anyhow::Result<ShardedJob> {
     }
     let (sweep, whole, record) = run::sharded(&request)?;
     let shards = ShardsFolder::join(&request.out, record).class(ErrorClass::File)?;
-    // A built-in plan can be named as it is: use the replay command without the program's name.
-    let command = if is_built_in(&request.plan) {
+    // A built-in plan can be named as it is: use the replay command without the program's name. But shards run in another folder, so
+    // they would not find a file that the command line names.
+    let names_files = whole.files.is_some() || request.sets.iter().any(|set| set.starts_with('@'));
+    let runs_by_name = is_built_in(&request.plan) && !names_files;
+    let command = if runs_by_name {
         whole.manifest.replay[program().len() + 1..].to_owned()
     } else {
         check_copy(&request, &shards)?;
         "run".to_owned()
     };
-    let plan = (!is_built_in(&request.plan)).then(|| PLAN.to_owned());
+    let plan = (!runs_by_name).then(|| PLAN.to_owned());
     let keep = (request.history == HistoryRetention::Kept).then(|| "--keep".to_owned());
     let cells = sweep.cells.iter();
     Ok(ShardedJob {

@@ -1,8 +1,8 @@
 apiVersion: v1
 kind: ConfigMap
 metadata: { name: $NAME, labels: { tidemark: $NAME } }
-data:
-  manifest.json: $PLAN
+data: $DATA
+binaryData: $BINARY_DATA
 ---
 apiVersion: batch/v1
 kind: Job

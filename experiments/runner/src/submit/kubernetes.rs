@@ -1,11 +1,13 @@
 //! Runs shards as an Indexed Job on Kubernetes. They write to a shared volume, from which a pod sends the results back.
 
+use super::config_map::ConfigMap;
 use super::{Job, JobScheduler, JobState, run_command};
 use anyhow::Context as _;
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
 use tidemark_support::bundle;
+use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 
 /// The Kubernetes scheduler, which is driven through `kubectl`.
 pub struct Kubernetes {
@@ -57,8 +59,8 @@ impl Kubernetes {
 impl JobScheduler for Kubernetes {
     fn text(&self, job: &Job) -> anyhow::Result<String> {
         let name = job.name();
-        let record = &job.shards.record;
-        let plan = json!({ "name": record.name, "plan_toml": record.plan_toml });
+        let config_map = ConfigMap::of(&job.shards, Path::new(RESULTS), self.claim.as_deref())
+            .class(ErrorClass::Usage)?;
         // Kubernetes counts from 0.
         let command = job.command(
             Path::new("tidemark"),
@@ -77,7 +79,8 @@ impl JobScheduler for Kubernetes {
             ("SHARDS", json!(job.count)),
             ("CPUS", json!(job.cpus.to_string())),
             ("COMMAND", json!(command)),
-            ("PLAN", json!(plan.to_string())),
+            ("DATA", config_map.data.into()),
+            ("BINARY_DATA", config_map.binary_data.into()),
         ];
         Ok(fill_template(&template, &values))
     }
@@ -201,7 +204,7 @@ impl JobScheduler for Kubernetes {
     }
 }
 
-/// Replaces each `$NAME` of a YAML template. JSON is valid YAML, so values need no further quoting.
+/// Replaces each `$NAME` of a YAML template.
 fn fill_template(template: &str, values: &[(&str, Value)]) -> String {
     let mut parts = template.split('$');
     let first = parts.next().unwrap_or_default().to_owned();
@@ -209,8 +212,20 @@ fn fill_template(template: &str, values: &[(&str, Value)]) -> String {
         let mut values = values.iter();
         let found = values.find_map(|(name, value)| Some((value, part.strip_prefix(name)?)));
         let (value, rest) = found.expect("the template names only known values");
-        format!("{text}{value}{rest}")
+        format!("{text}{}{rest}", to_yaml(value))
     })
+}
+
+/// A value as YAML. That is its JSON, except that YAML forbids some characters beyond ASCII, and takes others for line breaks.
+fn to_yaml(value: &Value) -> String {
+    let mut yaml = String::new();
+    for character in value.to_string().chars() {
+        match character {
+            '\u{7f}'..='\u{ffff}' => yaml += &format!("\\u{:04x}", u32::from(character)),
+            _ => yaml.push(character),
+        }
+    }
+    yaml
 }
 
 const RESULTS: &str = "/results";

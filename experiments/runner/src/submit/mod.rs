@@ -2,6 +2,7 @@
 
 #![expect(clippy::disallowed_methods, reason = "a shell: it waits")]
 
+mod config_map;
 mod kubernetes;
 mod slurm;
 

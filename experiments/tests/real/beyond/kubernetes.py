@@ -4,6 +4,7 @@ As `kubernetes.py FILE`, it checks a manifest. Through a link called kubectl, it
 and runs the command of each index of a job. The folder $CLUSTER stands for the root of the containers.
 """
 
+import base64
 import json
 import os
 import re
@@ -35,6 +36,8 @@ def kubectl(verb, *words):
                 (root / "plan").mkdir(exist_ok=True)
                 for name, text in one["data"].items():
                     (root / "plan" / name).write_text(text)
+                for name, text in one["binaryData"].items():
+                    (root / "plan" / name).write_bytes(base64.b64decode(text))
             if one["kind"] == "Job":
                 command = one["spec"]["template"]["spec"]["containers"][0]["command"]
                 indexes = [str(index) for index in range(one["spec"]["completions"])]
