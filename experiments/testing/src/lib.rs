@@ -10,6 +10,7 @@ pub mod figures;
 pub mod missing;
 pub mod output;
 pub mod overlays;
+pub mod projects;
 pub mod released;
 pub mod sweeps;
 pub mod terminal;

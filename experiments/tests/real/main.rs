@@ -8,6 +8,7 @@ mod fronts;
 mod heal;
 mod joining;
 mod killed;
+mod moving;
 mod old_node;
 mod protocols;
 mod released;

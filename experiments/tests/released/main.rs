@@ -10,6 +10,7 @@ mod api;
 mod behaviour;
 mod data_types;
 mod formats;
+mod moving;
 mod nodes;
 mod results;
 mod signatures;

@@ -19,6 +19,7 @@ mod levels;
 mod logs;
 mod machines;
 mod maintenance;
+mod moving;
 mod negative;
 mod over_time;
 mod overload;
