@@ -2,7 +2,7 @@
 
 use super::contents::hash_file;
 use super::names::{FileRole, NamedFile, Rebase, WORKLOAD_FILE, for_each_name, named_in};
-use super::paths::shortened;
+use super::paths::{canonical, shortened};
 use super::record::FileRecord;
 use crate::errors::at;
 use std::path::{Path, PathBuf};
@@ -68,12 +68,7 @@ impl FileFinder {
 
     /// Replaces each name in a merged plan with a path, and returns what it has replaced.
     pub(crate) fn place(&self, plan: &mut Table) -> Result<Vec<PlacedFile>, Vec<PlanError>> {
-        // The trace is checked here, and then scanned anew.
-        if scanned(plan, "sha256").is_some()
-            && let Some(Toml::Table(workload)) = plan.get_mut("workload")
-        {
-            workload.remove("found");
-        }
+        let saved_summary = take_trace_summary(plan);
         let mut placed = Vec::new();
         let mut errors = Vec::new();
         for_each_name(plan, &mut |key, role, name| match self.path(role, name) {
@@ -93,6 +88,9 @@ impl FileFinder {
             }
             Err(reason) => errors.push(PlanError::new(key.parse().unwrap_or_default(), reason)),
         });
+        if let Some(summary) = saved_summary {
+            restore_trace_summary(plan, summary);
+        }
         if errors.is_empty() {
             Ok(placed)
         } else {
@@ -123,6 +121,26 @@ impl FileFinder {
                 Ok(shortened(Path::new(&path)))
             }
         }
+    }
+}
+
+/// Removes `workload.found` from a saved plan, and returns it.
+fn take_trace_summary(plan: &mut Table) -> Option<Table> {
+    scanned(plan, "sha256")?;
+    let summary = plan.get_mut("workload")?.as_table_mut()?.remove("found")?;
+    summary.as_table().cloned()
+}
+
+/// Puts `workload.found` back if the plan's trace still has the contents that it describes. It says how an earlier release read that
+/// trace, and a repeated run must read it in the same way.
+fn restore_trace_summary(plan: &mut Table, mut summary: Table) {
+    if let Some(Toml::Table(workload)) = plan.get_mut("workload")
+        && let Some(Toml::String(file)) = workload.get("file")
+        && hash_file(Path::new(file)).as_deref() == summary["sha256"].as_str()
+    {
+        let path = canonical(Path::new(file)).display().to_string();
+        summary.insert("file".to_owned(), path.into());
+        workload.insert("found".to_owned(), summary.into());
     }
 }
 
