@@ -5,7 +5,7 @@ mod file;
 pub use file::warn_of_doubts;
 
 use crate::prediction::legs::latencies;
-use crate::record::RunFolder;
+use crate::record::{RunFolder, choose_result};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -157,6 +157,7 @@ fn parse_exponentials(text: &str, means: &str) -> anyhow::Result<WarsDelays> {
 
 /// Reads the latencies between nodes that the run at `path` measured.
 fn measured(path: &Path) -> anyhow::Result<WarsDelays> {
+    let path = &choose_result(path);
     let figures = RunFolder::open(path)
         .and_then(|(folder, _)| folder.figures())
         .class(ErrorClass::File)?;

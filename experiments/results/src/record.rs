@@ -6,6 +6,7 @@ mod completeness;
 mod deaths;
 mod history_writer;
 pub mod lean;
+mod newest;
 mod notes;
 mod plots;
 mod preface;
@@ -26,6 +27,7 @@ mod unversioned;
 mod verdict;
 
 pub use cluster::{ClusterLock, ClusterRecord};
+pub use newest::choose_result;
 pub use notes::unrecorded;
 pub use plots::sweep_plots;
 pub use setup::{setup_of_cell, setup_of_run};

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 use tidemark_results::calibrate::calibrate;
+use tidemark_results::record::choose_result;
 use tidemark_support::terminal::print;
 
 #[derive(clap::Args)]
@@ -12,6 +13,6 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
-    print(&calibrate(&arguments.run)?)?;
+    print(&calibrate(&choose_result(&arguments.run))?)?;
     Ok(ExitCode::SUCCESS)
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use tidemark_checker::recording::format::{self, NilMeaning, Options, PairMeaning};
 use tidemark_checker::{Verdict, model};
 use tidemark_results::check::{CheckOptions, ExtraMetrics, execute_with_callback};
+use tidemark_results::record::choose_result;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::terminal::{escaped, print};
 
@@ -62,7 +63,7 @@ fn check_history(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let timeout = Duration::try_from_secs_f64(arguments.timeout)
         .map_err(|error| anyhow::anyhow!("--timeout is {}: {error}", arguments.timeout))?;
     let path = match arguments.file {
-        Some(path) => path,
+        Some(path) => choose_result(&path),
         None if std::io::stdin().is_terminal() => anyhow::bail!("name a history file or a folder"),
         None => "-".into(),
     };

@@ -7,6 +7,7 @@ use tidemark_report::style::ColourMode;
 use tidemark_report::summary;
 use tidemark_results::compare::{JudgedComparison, RegressionLimit};
 use tidemark_results::exit;
+use tidemark_results::record::choose_result;
 use tidemark_runner::run::style;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::terminal::{escaped, print};
@@ -36,7 +37,9 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     {
         eprintln!("tidemark: {}", escaped(&warning));
     }
-    let judged = JudgedComparison::of(&arguments.results, &arguments.report, &arguments.fail_on);
+    let results = arguments.results.iter().map(|path| choose_result(path));
+    let results: Vec<_> = results.collect();
+    let judged = JudgedComparison::of(&results, &arguments.report, &arguments.fail_on);
     let judged = judged.class(ErrorClass::File)?;
     if arguments.json {
         print(&exit::json(&judged.comparison, &judged.verdict)?)?;

@@ -7,7 +7,7 @@ use tidemark_live::interactive::node_selector::{newest, option};
 use tidemark_plan::{Goal, MetricName};
 use tidemark_report::overview::RunOverview;
 use tidemark_report::summary::{self, RunState, Verbosity};
-use tidemark_results::record::{ClusterRecord, RunFolder, setup_of_run};
+use tidemark_results::record::{ClusterRecord, RunFolder, choose_result, setup_of_run};
 use tidemark_runner::run::{OutputFormat, judge, observe, style};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::name::shortened;
@@ -33,7 +33,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
-    let run = arguments.run.clone();
+    let run = arguments.run.as_deref().map(choose_result);
     let run = run.unwrap_or_else(|| newest(Path::new("results")));
     let format = OutputFormat::json(arguments.json);
     let Arguments {

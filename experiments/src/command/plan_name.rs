@@ -2,9 +2,12 @@
 
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use std::ffi::OsStr;
-use tidemark_plan::builtin;
+use std::path::Path;
+use tidemark_plan::{builtin, is_built_in};
+use tidemark_results::record::choose_result;
 
-/// A parser for clap that accepts any text, but offers the built-in plans for completion.
+/// A parser for clap that accepts any text, but offers the built-in plans for completion. It replaces a plan's folder of results
+/// with the newest one, so that the command for a replay still names that result when there are newer ones.
 #[derive(Clone)]
 pub(super) struct PlanName;
 
@@ -17,7 +20,11 @@ impl TypedValueParser for PlanName {
         argument: Option<&clap::Arg>,
         value: &OsStr,
     ) -> Result<String, clap::Error> {
-        StringValueParser::new().parse_ref(command, argument, value)
+        let plan = StringValueParser::new().parse_ref(command, argument, value)?;
+        if is_built_in(&plan) {
+            return Ok(plan);
+        }
+        Ok(choose_result(Path::new(&plan)).display().to_string())
     }
 
     fn possible_values(&self) -> Option<Box<dyn Iterator<Item = PossibleValue> + '_>> {

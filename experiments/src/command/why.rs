@@ -18,7 +18,7 @@ use tidemark_plan::Plan;
 use tidemark_report::explain::story_with_causes;
 use tidemark_results::layout::layout;
 use tidemark_results::record::replay::Replay;
-use tidemark_results::record::{ClusterRecord, RunFolder, SweepFolder};
+use tidemark_results::record::{ClusterRecord, RunFolder, SweepFolder, choose_result};
 use tidemark_store::system::OWN;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::name::{read, short, shortened};
@@ -46,7 +46,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let run = if named_operation.is_some() {
         None
     } else {
-        run.clone()
+        run.as_deref().map(choose_result)
     };
     if let Some(run) = run.as_ref().filter(|run| !run.exists()) {
         let run = run.display();
