@@ -6,11 +6,12 @@ use super::short_forms::{MetricName, similar_metrics};
 use crate::keys::{BACKEND, PLOT};
 use crate::sweep_schema::plots as schema;
 use std::collections::BTreeSet;
+use std::str::FromStr;
 use tidemark_support::diagnostic::error::PlanError;
 use tidemark_support::diagnostic::path::Path;
 use tidemark_sweep::Axis;
 use tidemark_sweep::plot::{
-    AxisMapping, PaperWidth, PlotError, PlotOptions, TIME, axis_named, cases_named,
+    AxisMapping, Distribution, PaperWidth, PlotError, PlotOptions, TIME, axis_named, cases_named,
 };
 use toml::Table;
 
@@ -87,20 +88,20 @@ pub(super) fn figures(
     let root = Path::default().key(PLOT);
     let tables = draft.table.get(PLOT).and_then(toml::Value::as_array);
     for (index, table) in tables.into_iter().flatten().enumerate() {
-        let width = table.get("width").and_then(toml::Value::as_str);
-        if let Some((text, Err(choices))) = width.map(|text| (text, text.parse::<PaperWidth>())) {
-            let path = root.index(index).key("width");
-            let reason = format!("{path} is {text:?}; {choices}");
-            return Err(vec![PlanError::new(path, reason)]);
-        }
+        check_text::<PaperWidth>(table, &root.index(index), "width")?;
+        check_text::<Distribution>(table, &root.index(index), "distribution")?;
     }
     let plots: Vec<PlotOptions> = oracle::checked(draft, PLOT, &schema())?;
+    let fits_one_run =
+        |plot: &PlotOptions| plot.is_over_time(&[]) || plot.distribution.is_some() || plot.tail;
     let mut axes = match axes {
         Some(axes) => axes,
-        None if plots.iter().all(|plot| plot.is_over_time(&[])) => Vec::new(),
+        None if plots.iter().all(fits_one_run) => Vec::new(),
         None => {
             let reason = format!("{PLOT} draws the cells of a sweep, but the plan has no [vary]");
-            let help = format!("add [vary] or x = \"time\", or remove the plots with {PLOT} = []");
+            let help = format!(
+                "add [vary], x = \"time\" or a distribution, or remove the plots with {PLOT} = []"
+            );
             return Err(vec![PlanError::new(root, reason).of_key().help(help)]);
         }
     };
@@ -150,6 +151,22 @@ pub(super) fn figures(
     } else {
         Err(errors)
     }
+}
+
+/// Fails if the plot at `path` has a text under `key` that is not a `T`. The schema accepts any text there.
+fn check_text<T: FromStr<Err = String>>(
+    plot: &toml::Value,
+    path: &Path,
+    key: &str,
+) -> Result<(), Vec<PlanError>> {
+    let Some(text) = plot.get(key).and_then(toml::Value::as_str) else {
+        return Ok(());
+    };
+    text.parse::<T>().map(drop).map_err(|choices| {
+        let path = path.key(key);
+        let reason = format!("{path} is {text:?}; {choices}");
+        vec![PlanError::new(path, reason)]
+    })
 }
 
 /// Adds a plot's name to the names that are `taken`. Fails if it is taken already, or is not a safe file name.

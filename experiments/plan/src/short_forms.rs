@@ -7,6 +7,7 @@ use tidemark_metrics::figure::{DURING, FRESH_AFTER, IN, OF_SITES, Unit, Visibili
 use tidemark_stats::inequality::{Inequality, share};
 use tidemark_support::diagnostic::error;
 use tidemark_support::program::program;
+use tidemark_sweep::plot::THROUGHPUT;
 use tidemark_sweep::precision::Tolerance;
 use toml::{Table, Value};
 
@@ -45,6 +46,9 @@ impl FromStr for MetricName {
                          a rate, a counter, messages, or a figure of latency, t-staleness or k-staleness"
                 )),
             };
+        }
+        if text == "throughput" {
+            return Ok(Self(THROUGHPUT.to_owned()));
         }
         let by_label = figure::FigureDefinition::known().find(|metric| metric.about() == text);
         if let Some((base_metric, site)) = text.split_once(IN).filter(|_| by_label.is_none())

@@ -170,6 +170,10 @@ class Package(unittest.TestCase):
         self.assertEqual(plot.data["x"].to_list(), [50.0, 100.0, 200.0])
         shares = sweep.plot(distribution="read-latency").data["share"]
         self.assertEqual(shares.max(), 1.0)
+        for result in (sweep, sweep.run()):
+            tail = result.plot(distribution="read-latency", tail=True)
+            self.assertLess(tail.data["share"].max(), 1.0)
+        self.assertNotIn("95%", sweep.plot(x="throughput", bands=False).svg)
         with self.assertRaisesRegex(tidemark.UsageError, "choose one of: client.rate"):
             sweep.plot(series="r")
 

@@ -40,7 +40,7 @@ class Plot:
 
     @cached_property
     def data(self) -> pl.DataFrame:
-        """A row for each point of a sweep's plot, in the units of `Result.figures`."""
+        """A row for each point of the plot, in the units of `Result.figures`."""
         with tempfile.TemporaryDirectory() as folder:
             return self._read(self.save(Path(folder, "plot.csv")))
 

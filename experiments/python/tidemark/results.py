@@ -162,8 +162,7 @@ class Result:
         series: str | Sequence[str] = (),
         panels: str | Sequence[str] = (),
         only: str | Sequence[str] = (),
-        distribution: Literal["t-staleness", "read-latency", "write-latency"]
-        | None = None,
+        distribution: str | None = None,
         name: str | None = None,
         x_scale: Literal["linear", "log"] | None = None,
         y_scale: Literal["linear", "log"] | None = None,
@@ -173,10 +172,12 @@ class Result:
         note: str | None = None,
         width: str | None = None,
         grey: bool = False,
+        tail: bool = False,
+        bands: bool = True,
     ) -> Plot:
         """Draws figures of a sweep, like `plot(x="loss", y="stale", series="w")`.
 
-        For a run, name one of its `plots`, or figures to draw over time.
+        For a run, name one of its `plots`, figures over time, or a distribution.
 
         Args:
             metrics: The same as `y`.
@@ -186,7 +187,9 @@ class Result:
             series: The axes whose cases differ by colour, marker and dashes.
             panels: The axes whose cases each get a panel.
             only: The cases to keep, like `["sloppy", "w=1,2"]`.
-            distribution: Draws the cumulative distribution of this time for each cell.
+            distribution: Draws the cumulative distribution of this time for each cell:
+                "t-staleness", "read-latency", "write-latency", or a strategy's own
+                timing, like "timing.commit".
             name: Starts from this one of the sweep's `plots`.
             x_scale: By default the values decide.
             y_scale: By default the values decide.
@@ -196,6 +199,8 @@ class Result:
             note: The text below the plot; "" removes it.
             width: "column" (85 mm), "page" (178 mm), or a length like "120mm".
             grey: Whether to draw without colours.
+            tail: Shows the distribution with 90%, 99% and 99.9% equally far apart.
+            bands: False leaves out the bands and bars of the 95% intervals.
         """
         options: dict[str, str | Sequence[str] | bool | None] = {
             "metric": metrics,
@@ -214,6 +219,8 @@ class Result:
             "note": note,
             "width": width,
             "grey": grey,
+            "tail": tail,
+            "no_bands": not bands,
         }
         return plots.drawn([str(self.path), *plots.flags(options)], self._plotted)
 
@@ -289,6 +296,8 @@ class Result:
 
     def _plotted(self, path: Path) -> pl.DataFrame:
         """Reads the data of a plot, whose axes get the types of the other frames."""
+        if not self.is_sweep:
+            return tables.read(path, [self.name])
         sweep = self.manifest["sweep"]
         labels = [cell["label"] for cell in sweep["cells"]]
         of_axes = range(1, 1 + len(sweep["axes"]))

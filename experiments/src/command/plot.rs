@@ -4,14 +4,14 @@ use anyhow::{Context as _, anyhow};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use tidemark_report::plot::{Plot, missing_letters};
-use tidemark_results::record::{RunFolder, SweepFolder};
+use tidemark_results::record::{RunFolder, SweepFolder, choose_result};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::terminal::print;
 use tidemark_sweep::plot::{AxisScale, Distribution, PaperWidth, PlotError, PlotOptions};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// The folder of a run or of a sweep.
+    /// The folder of a run or of a sweep, or a plan's folder for its newest result.
     result: PathBuf,
     /// What to plot. For a sweep: figures from `tidemark list`, like `--y stale,availability`; by default the ones that its plan
     /// reports. For a run: figures over time, or one of its report's plots:
@@ -32,8 +32,8 @@ pub(super) struct Arguments {
 
 #[derive(clap::Args)]
 struct SweepPlotArguments {
-    /// An axis of the sweep, by its path or its last word, a figure for a trade-off, or `time`. By default the axis of numbers with the
-    /// most cases, if it has three or more.
+    /// An axis of the sweep, by its path or its last word, a figure such as `throughput`, or `time`. By default the axis of numbers with
+    /// the most cases, if it has three or more.
     #[arg(long, value_name = "AXIS_OR_FIGURE")]
     x: Option<String>,
     /// The axes whose cases differ by colour, marker and dashes.
@@ -45,9 +45,13 @@ struct SweepPlotArguments {
     /// Keeps only some cases of an axis: `--only sloppy` or `--only w=1,2`. Can be repeated.
     #[arg(long, value_name = "CASES")]
     only: Vec<String>,
-    /// Draws the cumulative distribution of t-staleness, read-latency or write-latency for each cell, in place of --x and --y.
+    /// Draws the cumulative distribution of t-staleness, read-latency, write-latency or a strategy's timing.NAME for each cell, in
+    /// place of --x and --y.
     #[arg(long, value_name = "TIME")]
     distribution: Option<Distribution>,
+    /// Shows the tail of the distribution, with 90%, 99% and 99.9% equally far apart.
+    #[arg(long)]
+    tail: bool,
     /// Starts from one of the plots in the sweep's folder `plots/`, like `cells`. Without it, and without --x, --y and
     /// --distribution, the plan's first plot is drawn, if it has one.
     #[arg(long)]
@@ -73,6 +77,9 @@ struct SweepPlotArguments {
     /// The width on paper: column (85 mm), page (178 mm), or a length like 120mm or 3.3in.
     #[arg(long)]
     width: Option<PaperWidth>,
+    /// Leaves out the bands and bars of the 95% intervals.
+    #[arg(long)]
+    no_bands: bool,
     /// Draws without colours.
     #[arg(long, alias = "gray")]
     grey: bool,
@@ -89,6 +96,7 @@ pub(super) fn execute(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         out,
         sweep,
     } = arguments;
+    let result = &choose_result(result);
     let mut options = sweep.options();
     let has_no_plot_options = options == PlotOptions::default() && sweep.data.is_none();
     options.y.clone_from(y);
@@ -148,6 +156,8 @@ impl SweepPlotArguments {
         options.title.clone_from(&self.title);
         options.note.clone_from(&self.note);
         options.width = self.width;
+        options.tail = self.tail;
+        options.bands = self.no_bands.then_some(false);
         options.grey = self.grey;
         options
     }

@@ -219,6 +219,9 @@ pub fn check_hasty(folder: &TestFolder) {
     };
     assert!(figure("counter.writes") > 5.0);
     assert!((figure("timing.wait_mean_ms") - 3.0).abs() < 0.05);
+    folder.said("plot results/latest --distribution timing.wait --out wait.svg --data wait.csv");
+    let waited_ms: f64 = folder.rows("wait.csv")[0]["time_ms"].parse().unwrap();
+    assert!((waited_ms - 3.0).abs() < 0.05, "{waited_ms}");
 
     // Outside the assumption, the promise is not judged.
     let with_crash = "run hasty.toml --set fault=[{at='300ms',crash='n2'},{at='600ms',for='600ms',partition={isolate='n3'}}]";

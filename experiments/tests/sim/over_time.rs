@@ -268,6 +268,14 @@ fn counters_and_timings_of_a_strategy_are_figures() {
     assert!((1.0..6.0).contains(&lucky), "{lucky}");
     assert!((bench.figure("", "counter.lucky") - lucky / 6.0).abs() < 1e-9);
     assert_eq!(number(&bench.table("plots/own.csv")[0], "value"), 16.0);
+    bench.says("plot results/latest --distribution timing.wait --out wait.svg --data results/latest/wait.csv", 0);
+    // Every seed has one request at each tenth of a second from 1.1 s to 2.9 s, and reports a hundredth of that time.
+    let steps = bench.table("wait.csv");
+    let steps = steps
+        .iter()
+        .map(|row| [number(row, "time_ms").round(), number(row, "count")]);
+    let expected = (1..=19).map(|request| [10 + request, 6 * request].map(f64::from));
+    assert_eq!(Vec::from_iter(steps), Vec::from_iter(expected));
     bench.says("observe results/latest --goal counter.misspelt<=1", 10);
     bench.says("run plan.toml --seeds 1 --vary duration=3s,20s", 0);
     let plot = "plot results/latest --x time --out own.svg --y counter.asked";

@@ -133,6 +133,8 @@ fn a_wrong_plot_is_refused_before_anything_runs() {
         ("only = 'w=3'", "replication.w has no such case"),
         ("width = '85'", "choose column (85 mm)"),
         ("y_label = 'reads'", "plot[0].y_label needs y"),
+        ("tail = true", "plot[0].tail needs a distribution"),
+        ("distribution = 'commit'", "or timing.NAME"),
         ("x_scale = 'ln'", "linear, log"),
         ("xlabel = 'loss'", "x_label"),
         ("name = '../a'", "it names a file"),

@@ -3,12 +3,13 @@
 mod cases;
 mod mapping;
 
-pub use cases::{NumericAxis, axis_named, axis_title, case_title, cases_named};
+pub use cases::{NumericAxis, axis_named, axis_title, case_title, cases_named, client_axis};
 pub use mapping::{AxisMapping, Geometry, MAX_SERIES};
 
 use crate::SweepFacts;
 use serde::{Deserialize, Deserializer};
 use std::str::FromStr;
+use tidemark_metrics::figure::{Aggregation, FigureDefinition, own};
 
 /// A `[[plot]]` table of a plan, or the options of `tidemark plot`. The plan's schema describes each key.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -20,6 +21,7 @@ pub struct PlotOptions {
     #[serde(deserialize_with = "one_or_more")]
     pub y: Vec<String>,
     pub distribution: Option<Distribution>,
+    pub tail: bool,
     #[serde(deserialize_with = "one_or_more")]
     pub series: Vec<String>,
     #[serde(deserialize_with = "one_or_more")]
@@ -35,6 +37,7 @@ pub struct PlotOptions {
     pub note: Option<String>,
     pub width: Option<PaperWidth>,
     pub grey: bool,
+    pub bands: Option<bool>,
 }
 
 /// The times whose cumulative distribution a plot can show.
@@ -44,6 +47,9 @@ pub enum Distribution {
     TStaleness,
     ReadLatency,
     WriteLatency,
+    /// A timing that a strategy reports, by its full name, such as `timing.commit`.
+    // Serde must not try to borrow the name from its input. `FromStr` supplies it.
+    Timing(#[serde(skip)] &'static str),
 }
 
 /// How values are spaced along an axis.
@@ -75,6 +81,18 @@ impl PlotOptions {
         self.x.as_deref() == Some(TIME) && axis_named(axes, TIME).is_err()
     }
 
+    /// True if the plot is a distribution whose share is on a logarithmic scale: 90%, 99%, 99.9%.
+    #[must_use]
+    pub fn is_tail(&self) -> bool {
+        self.distribution.is_some() && (self.tail || self.y_scale == Some(AxisScale::Log))
+    }
+
+    /// True unless the options turn the bands and bars of intervals off.
+    #[must_use]
+    pub fn shows_intervals(&self) -> bool {
+        self.bands.unwrap_or(true)
+    }
+
     /// Merges two sets of options: every option that `self` does not set is taken from `base`.
     #[must_use]
     pub fn or(self, base: Self) -> Self {
@@ -91,6 +109,7 @@ impl PlotOptions {
             x: self.x.or(base.x),
             y: list(self.y, base.y),
             distribution: self.distribution.or(base.distribution),
+            tail: self.tail || (base.tail && self.y_scale.is_none()),
             series: list(self.series, base.series),
             panels: list(self.panels, base.panels),
             only: list(self.only, base.only),
@@ -102,6 +121,7 @@ impl PlotOptions {
             note: self.note.or(base.note),
             width: self.width.or(base.width),
             grey: self.grey || base.grey,
+            bands: self.bands.or(base.bands),
         }
     }
 }
@@ -122,6 +142,7 @@ impl SweepFacts {
 }
 
 impl Distribution {
+    /// The distributions that every store has.
     pub const ALL: [Self; 3] = [Self::TStaleness, Self::ReadLatency, Self::WriteLatency];
 
     /// The distribution's name in plans, on the command line and in `plots/`.
@@ -131,6 +152,7 @@ impl Distribution {
             Self::TStaleness => "t-staleness",
             Self::ReadLatency => "read-latency",
             Self::WriteLatency => "write-latency",
+            Self::Timing(name) => name,
         }
     }
 
@@ -141,6 +163,18 @@ impl Distribution {
             Self::TStaleness => "t_staleness",
             Self::ReadLatency => "latency_get_ok",
             Self::WriteLatency => "latency_put_ok",
+            Self::Timing(name) => name,
+        }
+    }
+
+    /// The distribution of a strategy's timing. `None` unless `name` is like `timing.commit`.
+    pub(crate) fn of_timing(name: &str) -> Option<Self> {
+        // The definition of any of the timing's percentiles checks the name, and knows the histogram.
+        match FigureDefinition::named(&format!("{name}_p50_ms"))?.over_seeds {
+            Aggregation::Quantile(tag, _) if own::is_own(tag) && tag == name => {
+                Some(Self::Timing(tag))
+            }
+            _ => None,
         }
     }
 }
@@ -159,7 +193,10 @@ impl FromStr for Distribution {
         let found = Self::ALL
             .into_iter()
             .find(|distribution| distribution.name() == text);
-        found.ok_or_else(|| format!("choose one of: {}", Self::ALL.map(Self::name).join(", ")))
+        found.or_else(|| Self::of_timing(text)).ok_or_else(|| {
+            let names = Self::ALL.map(Self::name).join(", ");
+            format!("choose one of: {names}, or timing.NAME for a timing of your own strategy")
+        })
     }
 }
 
@@ -230,6 +267,8 @@ fn one_or_more<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>
 
 /// The value of `x` that plots figures over the time of the runs.
 pub const TIME: &str = "time";
+/// The figure that papers call throughput: the operations of the workload that succeed per second.
+pub const THROUGHPUT: &str = "served_load";
 /// Units of length, in millimetres.
 const LENGTHS: [(&str, f64); 4] = [("mm", 1.0), ("cm", 10.0), ("in", 25.4), ("pt", 25.4 / 72.0)];
 const COLUMN_MM: f64 = 85.0;

@@ -1,6 +1,7 @@
 //! The figures and distributions that a sweep keeps of each run or prediction.
 
 use super::course::RunCourse;
+use super::plot::Distribution;
 use super::steps::CumulativeBuckets;
 use hdrhistogram::Histogram;
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,6 +39,9 @@ pub struct RunSummary {
     is_predicted: bool,
     /// Identifies the run's replication strategy. Runs with the same name here report the same counters.
     replication: String,
+    /// Whether each client waited for its answer before it sent the next request.
+    #[doc(hidden)]
+    pub is_closed_loop: bool,
     /// For a lean run, the figures that it computed.
     selection: Option<FigureSelection>,
 }
@@ -137,6 +141,20 @@ impl RunSummary {
     #[must_use]
     pub fn selection(&self) -> Option<&FigureSelection> {
         self.selection.as_ref()
+    }
+
+    /// The timings that the run's strategies reported. A run may have the figures of a timing without its histogram.
+    #[doc(hidden)]
+    pub fn timings(&self) -> impl Iterator<Item = Distribution> {
+        self.measured_names()
+            .filter_map(|name| Distribution::of_timing(name.strip_suffix("_mean_ms")?))
+    }
+
+    /// True if the run kept the histogram of this distribution.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_histogram(&self, distribution: Distribution) -> bool {
+        self.histogram(distribution.histogram()).is_some()
     }
 
     pub(super) fn replication(&self) -> &str {

@@ -113,7 +113,9 @@ impl RunFolder {
             asked.name.is_none() && asked.y.is_empty() && asked.distribution.is_none();
         let mut planned = stored(&record.manifest.plan_toml, &[]).into_iter();
         match planned.find(|plot| {
-            names_nothing || plot.name == asked.name || asked.y == plot.name.as_slice()
+            // `--x time` alone must not start from a distribution, which has no x.
+            let fits = asked.x.is_none() || plot.distribution.is_none();
+            (names_nothing && fits) || plot.name == asked.name || asked.y == plot.name.as_slice()
         }) {
             Some(base) => {
                 asked.y.retain(|name| Some(name) != base.name.as_ref());

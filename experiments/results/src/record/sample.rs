@@ -6,6 +6,7 @@ use anyhow::Context as _;
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::figures::Figures;
 use tidemark_metrics::{hlog, timeline};
+use tidemark_plan::Plan;
 use tidemark_sweep::RunSummary;
 use tidemark_sweep::overlay::PREDICT;
 
@@ -26,11 +27,7 @@ impl RunFolder {
                 .get_or_insert_with(|| store_traits(&record.plan));
             RunSummary::of_run(&figures, &histograms, record.plan.time_scale)
         };
-        self.with_timeline(
-            sample
-                .with_context(path)?
-                .with_replication(replication_name(&record.plan)),
-        )
+        self.with_timeline(with_plan(sample.with_context(path)?, &record.plan))
     }
 
     /// Adds the run's stored timeline to `sample`. The runs of earlier releases have none.
@@ -55,6 +52,12 @@ impl RunFolder {
         figures: &Figures,
     ) -> anyhow::Result<RunSummary> {
         let sample = RunSummary::of_run(figures, &self.histograms()?, record.plan.time_scale)?;
-        self.with_timeline(sample.with_replication(replication_name(&record.plan)))
+        self.with_timeline(with_plan(sample, &record.plan))
     }
+}
+
+/// Adds to `sample` what a sweep needs to know of the run's plan.
+fn with_plan(mut sample: RunSummary, plan: &Plan) -> RunSummary {
+    sample.is_closed_loop = false;
+    sample.with_replication(replication_name(plan))
 }

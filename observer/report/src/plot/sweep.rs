@@ -13,6 +13,9 @@ mod over_time;
 mod page;
 mod scale;
 mod style;
+mod tail;
+mod throughput;
+mod timings;
 mod trade_off;
 mod view;
 mod words;
@@ -50,11 +53,14 @@ pub fn render_report(
     // Leave out default plots that would repeat a fixed or a planned one.
     let views = options.iter().filter_map(view).filter(|view| {
         let is_in_fixed = match view.options.distribution {
-            None => has_choices,
-            Some(Distribution::TStaleness) => false,
+            None => has_choices && !view.is_over_throughput(),
+            Some(Distribution::TStaleness | Distribution::Timing(_)) => false,
             Some(Distribution::ReadLatency | Distribution::WriteLatency) => has_prediction,
         };
-        let is_repeated = is_in_fixed || planned.iter().any(|plan| plan.covers(view));
+        let is_replaced =
+            view.is_over_throughput() && planned.iter().any(PlotView::is_over_throughput);
+        let is_repeated =
+            is_in_fixed || is_replaced || planned.iter().any(|plan| plan.covers(view));
         !is_repeated && view.has_values() && is_legible(view)
     });
     defaults.extend(views.map(|view| for_report(&view)));
@@ -76,7 +82,9 @@ pub fn render_chosen(
     options: &PlotOptions,
 ) -> Result<Plot, PlotError> {
     let view = PlotView::new(figures, samples, options)?;
+    timings::require_histograms(&view, samples)?;
     view.require_values()?;
+    tail::require_observations(&view)?;
     // A sweep of choices has a fixed plot of its own. Any other sweep, or options that this plot cannot follow, get the general layout.
     let plot = of_choices(&view).unwrap_or_else(|| {
         let (sheet, caption) = on_paper(&view);
@@ -122,7 +130,8 @@ pub fn default_options(facts: &SweepFacts, samples: &RunsByCell) -> Vec<PlotOpti
         options
     });
     let overview = overview(facts, named(OVERVIEW));
-    let all = overview.into_iter().chain([named(CELLS)]);
+    let throughput = throughput::default_options(facts, samples, named("throughput"));
+    let all = throughput.into_iter().chain(overview).chain([named(CELLS)]);
     all.chain(recovery(facts, samples, named("recovery")))
         .chain(distributions)
         .collect()

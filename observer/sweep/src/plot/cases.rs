@@ -132,6 +132,14 @@ pub fn axis_named(axes: &[Axis], name: &str) -> Result<usize, String> {
     }
 }
 
+/// Finds the index of the axis whose cases are numbers of clients: `client.count`, or a named axis `clients`.
+#[must_use]
+pub fn client_axis(axes: &[Axis]) -> Option<usize> {
+    axes.iter().position(|axis| {
+        [CLIENT_COUNT, "clients"].contains(&axis.name.as_str()) && NumericAxis::of(axis).is_some()
+    })
+}
+
 /// Finds the cases that a text names, and returns the index of their axis and their own indices. The text is the label of a case, or
 /// `axis=value,value`. Errors are as for [`axis_named`].
 pub fn cases_named(axes: &[Axis], text: &str) -> Result<(usize, Vec<usize>), String> {
@@ -192,6 +200,10 @@ pub fn cases_named(axes: &[Axis], text: &str) -> Result<(usize, Vec<usize>), Str
 #[must_use]
 pub fn axis_title(axes: &[Axis], index: usize) -> String {
     let axis = &axes[index];
+    // The last word alone would not say what is counted.
+    if axis.name == CLIENT_COUNT {
+        return "client count".to_owned();
+    }
     let word = last_word(&axes[index]);
     if axes.iter().filter(|other| last_word(other) == word).count() > 1 {
         return axis.name.clone();
@@ -345,6 +357,8 @@ const UNITS: [(&str, Unit, f64); 9] = [
 ];
 /// Values are rounded to multiples of 1 / `EXACT`, so that 7% is 0.07 and not 0.07000000000000001.
 const EXACT: f64 = 1e12;
+/// The plan's key for the number of clients.
+const CLIENT_COUNT: &str = "client.count";
 
 #[cfg(test)]
 mod tests {

@@ -1,10 +1,10 @@
 //! Gives every axis of a sweep a role in a plot: x, rows, series or panels. Each cell thus has a place of its own, and none is averaged.
 
-use super::cases::{NumericAxis, axis_named, cases_named};
-use super::{Distribution, PlotError, PlotOptions};
+use super::cases::{NumericAxis, axis_named, cases_named, client_axis};
+use super::{AxisScale, Distribution, PlotError, PlotOptions, THROUGHPUT};
 use crate::Axis;
 use std::cmp::Reverse;
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::figure::{DURING, FigureDefinition};
 use tidemark_metrics::timeline;
 
 /// The role of each axis of a sweep in a plot. Axes are given by their indices.
@@ -34,6 +34,14 @@ pub enum Geometry {
     Cdf(Distribution),
     /// Lines and bands over the time of the runs.
     Time,
+}
+
+impl Geometry {
+    /// True for a trade-off with the throughput on its x axis.
+    #[must_use]
+    pub fn is_over_throughput(&self) -> bool {
+        matches!(self, Self::TradeOff { x, .. } if is_throughput(x))
+    }
 }
 
 impl AxisMapping {
@@ -71,10 +79,19 @@ impl AxisMapping {
         let geometry = match (options.distribution, figure, x) {
             (Some(distribution), ..) => Geometry::Cdf(distribution),
             _ if options.is_over_time(axes) => Geometry::Time,
-            (None, Some(x), _) => Geometry::TradeOff {
-                x: x.clone(),
-                along: roles.take_numbers(2).or_else(|| roles.take_largest()),
-            },
+            (None, Some(x), _) => {
+                let load = if is_throughput(x) {
+                    roles.take_load()
+                } else {
+                    None
+                };
+                Geometry::TradeOff {
+                    x: x.clone(),
+                    along: load
+                        .or_else(|| roles.take_numbers(2))
+                        .or_else(|| roles.take_largest()),
+                }
+            }
             (None, None, x) => match x.or_else(|| roles.take_numbers(FEWEST_POINTS)) {
                 Some(x) => match NumericAxis::of(&axes[x]) {
                     Some(numbers) => Geometry::Curves(x, numbers),
@@ -160,6 +177,21 @@ impl MappingBuilder<'_> {
         self.claim(self.largest(&free))
     }
 
+    /// Takes the free axis that sets the load: the number of clients, or else their rate.
+    fn take_load(&mut self) -> Option<usize> {
+        let free = self.free();
+        let candidates = [
+            client_axis(self.axes),
+            axis_named(self.axes, "client.rate").ok(),
+        ];
+        self.claim(
+            candidates
+                .into_iter()
+                .flatten()
+                .find(|axis| free.contains(axis)),
+        )
+    }
+
     /// Takes the free axis with the most cases.
     fn take_largest(&mut self) -> Option<usize> {
         self.claim(self.largest(&self.free()))
@@ -213,6 +245,11 @@ impl MappingBuilder<'_> {
     }
 }
 
+/// True if the figure counts successful operations per second, in the whole run or in a phase.
+fn is_throughput(figure: &str) -> bool {
+    matches!(figure.split(DURING).next(), Some(THROUGHPUT | "goodput"))
+}
+
 /// For each axis, the indices of the cases to show: those that the option `only` names, or all if it names none of that axis.
 fn kept(options: &PlotOptions, axes: &[Axis]) -> Result<Vec<Vec<usize>>, PlotError> {
     let mut named = vec![Vec::new(); axes.len()];
@@ -238,8 +275,12 @@ fn check(options: &PlotOptions, geometry: &Geometry) -> Result<(), PlotError> {
     match geometry {
         Geometry::Cdf(_) if options.x.is_some() => refuse("x", fixed),
         Geometry::Cdf(_) if !options.y.is_empty() => refuse("y", fixed),
-        Geometry::Cdf(_) if options.y_scale == Some(super::AxisScale::Log) => {
-            refuse("y_scale", "is \"log\", but a cumulative share is linear")
+        Geometry::Cdf(_) if options.tail && options.y_scale == Some(AxisScale::Linear) => refuse(
+            "y_scale",
+            "is \"linear\", but the share of a tail plot is logarithmic",
+        ),
+        _ if options.tail && options.distribution.is_none() => {
+            refuse("tail", "needs a distribution, such as read-latency")
         }
         Geometry::Time
             if let Some(name) = options.y.iter().find(|name| {

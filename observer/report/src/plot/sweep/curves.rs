@@ -90,11 +90,23 @@ pub(super) fn curves(
     // Bands come first, so that they lie behind all lines. A single point gets an error bar instead.
     for (series, line) in lines.iter().enumerate() {
         let style = page.style(series);
-        let lacks_interval =
-            |point: &Option<(f64, Datum)>| point.is_none_or(|(_, datum)| datum.interval.is_none());
-        for stretch in line.split(lacks_interval) {
+        let upright = |x: f64| move |y| panel.at((panel.x.share(x), y));
+
+        // A band around open intervals would fill the panel up to its edge, so it is interrupted there.
+        let open = line.iter().flatten().filter(|(_, datum)| datum.is_open());
+        let every = open.clone().count().div_ceil(max_markers).max(1);
+        for (x, datum) in open.skip(series * every / lines.len()).step_by(every) {
+            if page.view.is_over_time() {
+                page.open_ends(style, panel.y, *datum, upright(*x));
+            } else {
+                page.bar(style, panel.y, *datum, upright(*x));
+            }
+        }
+        let lacks_band = |point: &Option<(f64, Datum)>| {
+            point.is_none_or(|(_, datum)| datum.interval.is_none() || datum.is_open())
+        };
+        for stretch in line.split(lacks_band) {
             let stretch: Vec<_> = stretch.iter().flatten().copied().collect();
-            let upright = |x: f64| move |y| panel.at((panel.x.share(x), y));
             if let [(x, alone)] = stretch[..] {
                 page.bar(style, panel.y, alone, upright(x));
             } else if !stretch.is_empty() {
@@ -153,8 +165,8 @@ fn band(panel: &Panel<'_>, stretch: &[(f64, Datum)]) -> Vec<Point> {
     outline.into_iter().map(|point| panel.at(point)).collect()
 }
 
-/// Adds a point wherever one edge of a band crosses the top or bottom of the panel. Points are fractions of the panel's size. Towards an
-/// infinite bound, the edge crosses halfway.
+/// Adds a point wherever one edge of a band crosses the top or bottom of the panel. Points are fractions of the panel's size. Towards a
+/// distant bound, the edge crosses halfway.
 fn clipped(side: &[Point]) -> Vec<Point> {
     let is_inside = |point: &Point| (0.0..=1.0).contains(&point.1);
     let mut points = side[..1].to_vec();

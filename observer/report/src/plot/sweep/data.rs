@@ -1,5 +1,6 @@
 //! The data of a plot as CSV, with a row for each point, in the units of `summary.csv`.
 
+use super::tail::{Step, shown_steps};
 use super::view::{CellPosition, PlotView};
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::FigureDefinition;
@@ -46,12 +47,14 @@ pub(super) fn csv(view: &PlotView<'_>) -> String {
 fn rows(view: &PlotView<'_>, placed: &CellPosition) -> Vec<Vec<String>> {
     let x = match (&view.mapping.geometry, &view.x) {
         (Geometry::Cdf(_), _) => {
-            let all = placed.steps.last().map_or(0, |(_, all)| *all);
-            let row = |(ms, up_to): &(f64, u64)| {
-                let share = *up_to as f64 / all as f64;
-                vec![ms.to_string(), share.to_string(), up_to.to_string()]
+            let row = |step: &Step| {
+                vec![
+                    step.time_ms.to_string(),
+                    step.share.to_string(),
+                    step.count.to_string(),
+                ]
             };
-            return placed.steps.iter().map(row).collect();
+            return shown_steps(view, placed).iter().map(row).collect();
         }
         (Geometry::Time, _) => {
             let row = |point: &TimePoint| {
@@ -72,20 +75,16 @@ fn rows(view: &PlotView<'_>, placed: &CellPosition) -> Vec<Vec<String>> {
         (Geometry::Curves(axis, numbers), _) => {
             vec![numbers.values[view.mapping.kept[*axis][placed.place]].to_string()]
         }
-        (_, Some(figure)) => estimate(view, placed, figure)[..4].to_vec(),
+        (_, Some(figure)) => estimate(placed, figure)[..4].to_vec(),
         (_, None) => Vec::new(),
     };
-    let row = |figure| [&x[..], &estimate(view, placed, figure)].concat();
+    let row = |figure| [&x[..], &estimate(placed, figure)].concat();
     view.y.iter().map(row).collect()
 }
 
 /// The columns of [`ESTIMATE`] for one figure of a cell.
-fn estimate(
-    view: &PlotView<'_>,
-    placed: &CellPosition,
-    figure: &FigureDefinition<'_>,
-) -> [String; 6] {
-    fields(figure.name, view.figures.figure(placed.cell, figure.name))
+fn estimate(placed: &CellPosition, figure: &FigureDefinition<'_>) -> [String; 6] {
+    fields(figure.name, placed.estimate(figure))
 }
 
 /// The columns of [`ESTIMATE`] for the figure `name`. Unknown values are empty, and unknown counts are 0.

@@ -5,6 +5,7 @@ use super::scale::{Scale, Tick};
 use crate::plot::sheet::{GRID, MUTED, Point, TextAnchor};
 use crate::plot::sweep::view::PlotView;
 use crate::plot::sweep::words;
+use tidemark_metrics::figure::{FigureDefinition, Unit};
 use tidemark_sweep::plot::AxisScale;
 
 /// An axis of the plot.
@@ -266,18 +267,36 @@ const TALLEST: f64 = 900.0;
 
 /// Builds the value axis, with its scale and label, for each figure that the plot shows.
 pub(crate) fn figures(view: &PlotView<'_>) -> Vec<PlotAxis> {
-    // Over time, a figure often rests near 0, where a logarithm would enlarge its noise.
-    let spacing = view
-        .options
-        .y_scale
-        .or(view.is_over_time().then_some(AxisScale::Linear));
     let each = view.y.iter().enumerate().map(|(index, figure)| {
-        let scale = Scale::of_figure(&view.data(figure), figure.unit, spacing);
-        let label = view.options.y_label.get(index).cloned();
-        PlotAxis {
-            label: label.unwrap_or_else(|| words::figure_label(figure, &scale)),
-            scale,
-        }
+        figure_axis(
+            view,
+            figure,
+            view.options.y_scale,
+            view.options.y_label.get(index).cloned(),
+        )
     });
     each.collect()
+}
+
+/// Builds the axis of one figure. `spacing` and `label` are the user's choices, if any.
+pub(super) fn figure_axis(
+    view: &PlotView<'_>,
+    figure: &FigureDefinition<'_>,
+    spacing: Option<AxisScale>,
+    label: Option<String>,
+) -> PlotAxis {
+    // Papers draw latency against throughput on linear axes from 0, where saturation shows as a sharp bend.
+    let shows_saturation =
+        view.is_over_throughput() && matches!(figure.unit, Unit::Milliseconds | Unit::PerSecond);
+    // Over time, a figure often rests near 0, where a logarithm would enlarge its noise.
+    let prefers_linear = shows_saturation || view.is_over_time();
+    let spacing = spacing.or(prefers_linear.then_some(AxisScale::Linear));
+    let mut scale = Scale::of_figure(&view.data(figure), figure.unit, spacing);
+    if shows_saturation {
+        scale = scale.widened();
+    }
+    PlotAxis {
+        label: label.unwrap_or_else(|| words::figure_label(view, figure, &scale)),
+        scale,
+    }
 }

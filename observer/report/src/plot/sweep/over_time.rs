@@ -46,7 +46,7 @@ pub(super) fn draw(page: &mut Page<'_>) {
                     .map(|point| {
                         Some((
                             middle(point),
-                            Datum::of(&point.estimate, &view.y[panel.figure])?,
+                            Datum::of(&point.estimate, &view.y[panel.figure], view.options)?,
                         ))
                     })
                     .collect()

@@ -12,10 +12,11 @@ pub(super) struct Page<'a> {
     pub(super) view: &'a PlotView<'a>,
     /// The y position at which the next part begins.
     pub(super) top: f64,
-    /// True if a band has been drawn. This flag and the next two tell the note below the plot which kinds of marks to explain.
+    /// True if a band has been drawn. This flag and the next three tell the note below the plot which kinds of marks to explain.
     pub(super) has_bands: bool,
     pub(super) has_bars: bool,
     pub(super) has_arrows: bool,
+    pub(super) has_open_ends: bool,
     /// The number of points that had no room for their label.
     pub(super) unlabelled: usize,
 }
@@ -30,6 +31,7 @@ impl<'a> Page<'a> {
             has_bands: false,
             has_bars: false,
             has_arrows: false,
+            has_open_ends: false,
             unlabelled: 0,
         };
         let lines = page.wrap(title, TITLE, page.width());
@@ -176,23 +178,51 @@ impl<'a> Page<'a> {
             return;
         };
         self.has_bars = true;
-        let shares = [low, high].map(|end| scale.share(end));
+
+        // On an open side, the bar stops at the value, and a short arrow continues it.
+        let shares =
+            [low, high].map(|end| scale.share(if end.is_finite() { end } else { datum.value }));
         let ends = shares.map(|share| at(share.clamp(0.0, 1.0)));
         self.sheet.line(&ends, style.colour, 1.25);
         let is_upright = at(0.0).0 == at(1.0).0;
         let (across, down) = if is_upright { (CAP, 0.0) } else { (0.0, CAP) };
 
         // An end beyond the axis gets an arrow instead of a cap.
-        for (share, (x, y)) in shares.into_iter().zip(ends) {
-            if (0.0..=1.0).contains(&share) && low < high {
+        for (end, (x, y)) in [low, high].into_iter().zip(ends) {
+            if (0.0..=1.0).contains(&scale.share(end)) && low < high {
                 let cap = [(x - across, y - down), (x + across, y + down)];
                 self.sheet.line(&cap, style.colour, 1.25);
             }
         }
+        self.open_ends(style, scale, datum, &at);
         self.arrows(style, scale, datum, at);
     }
 
-    /// Draws an arrow at each edge of the panel that the datum's interval extends beyond.
+    /// Draws a short arrow from the datum's value towards each side on which its interval has no bound.
+    pub(super) fn open_ends(
+        &mut self,
+        style: Style,
+        scale: &Scale,
+        datum: Datum,
+        at: impl Fn(f64) -> Point,
+    ) {
+        let (x, y) = at(scale.share(datum.value));
+        let is_upright = at(0.0).0 == at(1.0).0;
+        let ends = datum.interval.into_iter().flat_map(<[f64; 2]>::from);
+        for end in ends.filter(|end| end.is_infinite()) {
+            let length = OPEN_END.copysign(end);
+            let tip = if is_upright {
+                (x, y - length)
+            } else {
+                (x + length, y)
+            };
+            self.has_open_ends = true;
+            self.sheet.line(&[(x, y), tip], style.colour, 1.25);
+            style.arrow(&mut self.sheet, (x, y), tip);
+        }
+    }
+
+    /// Draws an arrow at each edge of the panel beyond which the datum's interval ends.
     pub(super) fn arrows(
         &mut self,
         style: Style,
@@ -202,7 +232,7 @@ impl<'a> Page<'a> {
     ) {
         for end in datum.interval.into_iter().flat_map(<[f64; 2]>::from) {
             let share = scale.share(end);
-            if !(0.0..=1.0).contains(&share) {
+            if end.is_finite() && !(0.0..=1.0).contains(&share) {
                 self.has_arrows = true;
                 style.arrow(&mut self.sheet, at(0.5), at(share.clamp(0.0, 1.0)));
             }
@@ -214,7 +244,9 @@ impl<'a> Page<'a> {
         let view = self.view;
         let has_lines = match view.mapping.geometry {
             Geometry::Curves(..) | Geometry::Cdf(_) | Geometry::Time => true,
-            Geometry::TradeOff { along, .. } => super::trade_off::numbers(view, along).is_some(),
+            Geometry::TradeOff { along, .. } => {
+                view.is_grouped || super::trade_off::numbers(view, along).is_some()
+            }
             Geometry::Points(_) | Geometry::Dots(_) => false,
         };
         let key_width = if has_lines { 42.0 } else { 12.0 };
@@ -317,5 +349,7 @@ pub(super) const TICK: f64 = 4.0;
 const OVERHANG: f64 = 7.0;
 /// The gap between two entries of the legend.
 const SPACE: f64 = 14.0;
+/// The length of the arrow on the open side of an interval.
+pub(super) const OPEN_END: f64 = 13.0;
 /// Half the length of the cap at the end of an error bar.
 const CAP: f64 = 3.0;

@@ -26,6 +26,8 @@ enum Kind {
     Log {
         has_zero: bool,
     },
+    /// Percentages, spaced so that 0%, 90%, 99% and 99.9% are equally far apart.
+    Tail,
     /// The values 0, 1, 2 … stand for these categories.
     Categories(Vec<String>),
 }
@@ -120,6 +122,21 @@ impl Scale {
         is_possible.then(|| Self::new(ends, Kind::Log { has_zero }))
     }
 
+    /// The scale of a tail plot, from 0% to `highest_percent`, which must be below 100%.
+    pub(super) fn of_tail(highest_percent: f64) -> Self {
+        Self::new((0.0, highest_percent), Kind::Tail)
+    }
+
+    /// Extends a linear scale down to 0, and beyond its largest value, so that a label fits there. Other scales stay as they are.
+    pub(super) fn widened(self) -> Self {
+        let (from, until) = self.ends;
+        if self.kind == Kind::Linear {
+            Self::linear(from.min(0.0), until * LABEL_ROOM)
+        } else {
+            self
+        }
+    }
+
     fn new(ends: (f64, f64), kind: Kind) -> Self {
         Self {
             kind,
@@ -136,7 +153,7 @@ impl Scale {
     pub(super) fn categories(&self) -> Option<&[String]> {
         match &self.kind {
             Kind::Categories(names) => Some(names),
-            Kind::Linear | Kind::Log { .. } => None,
+            Kind::Linear | Kind::Log { .. } | Kind::Tail => None,
         }
     }
 
@@ -153,6 +170,7 @@ impl Scale {
         match self.kind {
             Kind::Categories(_) => (value - from) / (until - from),
             Kind::Linear => between((value - from) / (until - from), PADDING),
+            Kind::Tail => between(nines(value) / nines(until), PADDING),
             Kind::Log { has_zero: false } => between(log, PADDING),
             Kind::Log { has_zero: true } if value <= 0.0 => PADDING,
             Kind::Log { has_zero: true } => between(log, 2.0 * BREAK - PADDING).max(BREAK),
@@ -164,6 +182,7 @@ impl Scale {
     ///
     /// If that would leave fewer than three ticks, the labels may be closer.
     pub(super) fn ticks(&self, wanted: f64, gap: impl Fn(&[Tick]) -> f64) -> Vec<Tick> {
+        let unit = if self.kind == Kind::Tail { "%" } else { "" };
         let labelled = |values: &[f64]| -> Vec<Tick> {
             let zero = self
                 .gap()
@@ -173,8 +192,15 @@ impl Scale {
             let is_on = |value: &f64| *value == 0.0 || (first..=1.0).contains(&self.share(*value));
             let values = zero.into_iter().chain(values.iter().copied().filter(is_on));
             values
-                .map(|value| (self.share(value), label(value)))
+                .map(|value| (self.share(value), label(value) + unit))
                 .collect()
+        };
+
+        // Readers look up each nine of a tail, so it gets all ticks that fit.
+        let wanted = if self.kind == Kind::Tail {
+            MIN_LABEL_GAP
+        } else {
+            wanted
         };
         let cases = labelled(&self.cases);
         if !self.cases.is_empty() && gap(&cases) >= MIN_LABEL_GAP {
@@ -198,6 +224,9 @@ impl Scale {
     /// The sets of round values that could serve as ticks, the densest first.
     fn candidates(&self) -> Vec<Vec<f64>> {
         let (from, until) = self.ends;
+        if self.kind == Kind::Tail {
+            return tail_ticks(until);
+        }
         let mut sets = Vec::new();
 
         // A logarithmic axis over a short range has too few powers of ten, so it gets linear steps too.
@@ -255,6 +284,26 @@ pub(super) fn is_log(spacing: Option<AxisScale>, by_default: bool) -> bool {
     spacing.map_or(by_default, |spacing| spacing == AxisScale::Log)
 }
 
+/// The number of nines in a percentage: 2 for 99%.
+fn nines(percent: f64) -> f64 {
+    -(1.0 - percent / 100.0).log10()
+}
+
+/// The sets of ticks for a tail that ends at `highest_percent`, the densest first.
+fn tail_ticks(highest_percent: f64) -> Vec<Vec<f64>> {
+    // A tail that ends at exactly 99.9% must not lose that tick to rounding.
+    let most_nines = (nines(highest_percent) + 1e-9) as i32;
+    let every = |step: usize| -> Vec<f64> {
+        let powers = (0..=most_nines).step_by(step);
+        powers
+            .map(|power| 100.0 - 100.0 / 10_f64.powi(power))
+            .collect()
+    };
+    let mut with_median = every(1);
+    with_median.insert(1, 50.0);
+    vec![with_median, every(1), every(2), every(3)]
+}
+
 /// The minimum and the maximum. `None` without values.
 fn range(values: impl Iterator<Item = f64>) -> Option<(f64, f64)> {
     let each = values.map(|value| (value, value));
@@ -285,6 +334,8 @@ const PADDING: f64 = 0.04;
 const BREAK: f64 = 0.11;
 /// A logarithmic axis makes room for intervals up to this factor beyond the values.
 const LOG_REACH: f64 = 4.0;
+/// The factor by which a scale is extended to make room for the label of its last point.
+const LABEL_ROOM: f64 = 1.1;
 /// The smallest gap between two labels, in logical pixels.
 const MIN_LABEL_GAP: f64 = 5.0;
 

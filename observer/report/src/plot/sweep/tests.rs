@@ -31,7 +31,12 @@ fn sweep(axes: &[(&str, &str)]) -> (SweepFigures, RunsByCell) {
     let runs = |cell: u64| {
         let run = |seed: u64| {
             let size = (cell * cell * (20 + seed)) as f64;
-            let values = [("stale", size / 1e5), ("bytes_per_operation", 9e3 + size)];
+            let values = [
+                ("stale", size / 1e5),
+                ("bytes_per_operation", 9e3 + size),
+                ("served_load", 100.0 + size),
+                ("latency_get_ok_mean_ms", 1.0 + size),
+            ];
             let times: Vec<_> = (1..=400).map(|index| index * (cell + 1) + seed).collect();
             let stale = &times[..(cell as usize).min(1) * 400];
             let times = [("latency_get_ok", &times[..]), ("t_staleness", stale)];
@@ -136,6 +141,8 @@ fn every_kind_of_plot_is_legible_at_every_width() {
             ),
             "'x': 'bytes_per_operation', 'y': 'stale'".to_owned(),
             "'distribution': 'read-latency'".to_owned(),
+            "'distribution': 'read-latency', 'tail': true".to_owned(),
+            "'x': 'served_load'".to_owned(),
         ] {
             for width in ["55mm", "column", "page"] {
                 let sheet = plot(&sweep, &format!("{kind}, 'width': '{width}'")).sheet;
@@ -202,7 +209,7 @@ fn open_intervals_missing_values_and_unequal_seeds_are_told() {
     assert_eq!(
         plot.caption(),
         "Stale reads against loss, by W. Bands and bars: 95% intervals over 3 to 40 seeds. \
-         Arrows: the interval is open, or ends beyond the axis. No value for stale reads in “cell 2”."
+         Short arrows: too few observations to bound the interval. No value for stale reads in “cell 2”."
     );
     let rows: Vec<_> = plot.csv().unwrap().lines().collect();
     let head = "cell,fault[0].loss,replication.w,x,metric,value,low,high,seeds,count";
@@ -271,6 +278,93 @@ fn the_plots_of_a_plan_come_first_and_are_not_repeated() {
             .caption()
             .ends_with("No value for reads with siblings in any cell.")
     );
+}
+
+/// If this fails, a tail plot claims a percentile that rests on a handful of observations, or lacks one that it could show.
+#[test]
+fn a_tail_has_only_the_nines_that_its_observations_support() {
+    let (figures, _) = sweep(&[]);
+    let tail = |times: Vec<u64>| {
+        let run = RunSummary::made(&[], &[("latency_get_ok", &times)]);
+        render_chosen(
+            &figures,
+            &vec![[(1, run)].into()],
+            &options("'distribution': 'read-latency', 'tail': true"),
+        )
+    };
+    for (count, highest, beyond) in [
+        (20, "50%", "90%"),
+        (999, "90%", "99%"),
+        (1_000, "99%", "99.9%"),
+        (10_000, "99.9%", "99.99%"),
+    ] {
+        for times in [(1..=count).collect(), vec![0; count as usize]] {
+            let plot = tail(times).unwrap();
+            assert!(
+                has_text(&plot, highest) && !has_text(&plot, beyond),
+                "{count}"
+            );
+        }
+    }
+    let error = tail(vec![1; 19]).unwrap_err();
+    assert!(error.reason.contains("a tail needs 20"), "{error:?}");
+}
+
+/// If this fails, a result without the data gives an empty plot, or one of only some seeds.
+#[test]
+fn a_timing_needs_its_histogram_in_every_run_that_reported_it() {
+    let (figures, _) = sweep(&[]);
+    let mean = [("timing.commit_mean_ms", 2.0)];
+    let whole = RunSummary::made(&mean, &[("timing.commit", &[1, 3])]);
+    let draw = |second: RunSummary, name: &str| {
+        let samples = vec![[(1, whole.clone()), (2, second)].into()];
+        render_chosen(
+            &figures,
+            &samples,
+            &options(&format!("'distribution': '{name}'")),
+        )
+    };
+    let plot = draw(RunSummary::default(), "timing.commit").unwrap();
+    assert!(has_text(&plot, "commit (ms)"));
+    let error = draw(RunSummary::made(&mean, &[]), "timing.commit").unwrap_err();
+    assert!(error.reason.contains("run the plan again"), "{error:?}");
+    let error = draw(whole.clone(), "timing.commit_p99_ms").unwrap_err();
+    assert!(error.reason.ends_with("one of: timing.commit"), "{error:?}");
+}
+
+/// If this fails, a sweep over closed-loop clients lacks its main plot, or its lines follow another axis or order.
+#[test]
+fn closed_loop_clients_give_latency_against_throughput() {
+    let clients = ("client.count", "count = 1|count = 64|count = 8");
+    let (figures, mut samples) = sweep(&[("replication.n", "2|3|4|5"), clients]);
+    assert_eq!(render_report(&figures, &samples, &[])[0].name, "cells");
+    for run in samples.iter_mut().flat_map(|cell| cell.values_mut()) {
+        run.is_closed_loop = true;
+    }
+    let plot = render_report(&figures, &samples, &[]).remove(0);
+    assert_eq!(plot.name, "throughput");
+    for text in [
+        "throughput (operations/s)",
+        "read latency mean (ms)",
+        "N = 5",
+    ] {
+        assert!(has_text(&plot, text), "{text} is missing");
+    }
+
+    // The made-up throughput is highest with 8 clients, so every line bends back.
+    let bends_back = |mark: &&Shape| match mark {
+        Shape::Line { points, .. } => {
+            matches!(points[..], [(one, _), (eight, _), (most, _)] if one < most && most < eight)
+        }
+        _ => false,
+    };
+    assert_eq!(plot.sheet.marks().iter().filter(bends_back).count(), 4);
+
+    let planned = [options(
+        "'name': 'mine', 'x': 'served_load', 'y': 'latency_get_ok_p99_ms'",
+    )];
+    let plots = render_report(&figures, &samples, &planned);
+    assert!(plots.iter().all(|plot| plot.name != "throughput"));
 }
 
 /// If this fails, stores with different options cannot be compared as curves.

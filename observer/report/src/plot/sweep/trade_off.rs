@@ -1,11 +1,9 @@
 //! One figure against another: a labelled point for each cell, with intervals in both directions, joined along an axis of numbers.
 
-use super::facets::{Facets, Panel, PlotAxis};
-use super::page::{Page, TEXT};
-use super::scale::Scale;
+use super::facets::{Facets, Panel, figure_axis};
+use super::page::{OPEN_END, Page, TEXT};
 use super::style::RADIUS;
 use super::view::{CellPosition, PlotView};
-use super::words;
 use crate::plot::sheet::{Font, INK, MUTED, Point, TextAnchor};
 use crate::plot::sweep::facets::figures;
 use std::f64::consts::TAU;
@@ -18,12 +16,12 @@ pub(super) fn draw(page: &mut Page<'_>, along: Option<usize>) {
     let Some(figure) = &view.x else {
         return;
     };
-    let scale = Scale::of_figure(&view.data(figure), figure.unit, view.options.x_scale);
-    let label = view.options.x_label.clone();
-    let x = PlotAxis {
-        label: label.unwrap_or_else(|| words::figure_label(figure, &scale)),
-        scale,
-    };
+    let x = figure_axis(
+        view,
+        figure,
+        view.options.x_scale,
+        view.options.x_label.clone(),
+    );
     let numbers = numbers(view, along);
     let case = |index: usize| along.map_or(0, |axis| view.mapping.kept[axis][index]);
     let mut order: Vec<_> = (0..view.places.len()).collect();
@@ -31,8 +29,15 @@ pub(super) fn draw(page: &mut Page<'_>, along: Option<usize>) {
         order.sort_by(|left, right| values[case(*left)].total_cmp(&values[case(*right)]));
     }
     let name = |placed: &CellPosition| match &numbers {
-        Some(numbers) if numbers.unit != Unit::Count => numbers.text(case(placed.place)),
+        Some(numbers) if numbers.unit != Unit::Count || view.is_over_throughput() => {
+            numbers.text(case(placed.place))
+        }
         _ => view.places[placed.place].clone(),
+    };
+    let labelling = if view.is_over_throughput() && numbers.is_some() {
+        Labelling::WhereClear
+    } else {
+        Labelling::Every
     };
     let y = figures(view);
     Facets::new(page, &x, &y, 0.8).draw(page, |page, panel| {
@@ -52,11 +57,24 @@ pub(super) fn draw(page: &mut Page<'_>, along: Option<usize>) {
                 let up = panel.y.share(y.value);
                 page.bar(style, panel.x, x, |share| panel.at((share, up)));
                 page.bar(style, panel.y, y, |share| panel.at((across, share)));
-                let wide = x.interval.map(<[f64; 2]>::from);
-                let tall = y.interval.map(<[f64; 2]>::from);
-                strokes.extend(wide.map(|ends| ends.map(|end| panel.point(end, y.value))));
-                strokes.extend(tall.map(|ends| ends.map(|end| panel.point(x.value, end))));
                 let at = panel.at((across, up));
+                let (left, top) = at;
+                let end_across = |end: f64| {
+                    if end.is_finite() {
+                        panel.point(end, y.value)
+                    } else {
+                        (left + OPEN_END.copysign(end), top)
+                    }
+                };
+                let end_up = |end: f64| {
+                    if end.is_finite() {
+                        panel.point(x.value, end)
+                    } else {
+                        (left, top - OPEN_END.copysign(end))
+                    }
+                };
+                strokes.extend(x.interval.map(|(low, high)| [low, high].map(end_across)));
+                strokes.extend(y.interval.map(|(low, high)| [low, high].map(end_up)));
                 points.push((at, series, name(placed)));
                 Some(at)
             });
@@ -69,7 +87,10 @@ pub(super) fn draw(page: &mut Page<'_>, along: Option<usize>) {
                 }
             }
         }
-        annotate(page, panel, &points, strokes);
+        annotate(page, panel, &points, strokes, labelling);
+
+        // A filled marker fits into a hollow one, so both show where two series are equal.
+        points.sort_by_key(|(_, series, _)| !page.style(*series).is_hollow);
         for (at, series, _) in points {
             page.style(series).marker(&mut page.sheet, at);
         }
@@ -79,6 +100,15 @@ pub(super) fn draw(page: &mut Page<'_>, along: Option<usize>) {
 /// The numeric values of the axis `along`, in whose order points are joined. `None` without such an axis, or if its cases are categories.
 pub(super) fn numbers(view: &PlotView<'_>, along: Option<usize>) -> Option<NumericAxis> {
     NumericAxis::of(&view.axes()[along?])
+}
+
+/// Which points get a label.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Labelling {
+    /// Every point for which there is room, with a leader line if need be.
+    Every,
+    /// Only points whose label crosses no line and needs no leader. On a curve of rising load, the order tells what the others are.
+    WhereClear,
 }
 
 /// The rectangle that a label or a marker covers.
@@ -137,6 +167,7 @@ fn annotate(
     panel: &Panel<'_>,
     points: &[(Point, usize, String)],
     mut strokes: Vec<[Point; 2]>,
+    labelling: Labelling,
 ) {
     let markers = points.iter().map(|((x, y), ..)| LabelBox {
         x: *x,
@@ -178,6 +209,10 @@ fn annotate(
             room.distance(*at) > 13.0 || others.any(|distance| distance < room.distance(*at) + 4.0)
         };
         let cost = |room: &LabelBox| {
+            // Among places that are all clear, the one right above or beside the point is easiest to match with it.
+            if labelling == Labelling::WhereClear {
+                return (room.x - point_x).hypot(room.y - point_y);
+            }
             let crossings = strokes
                 .iter()
                 .filter(|stroke| room.is_crossed(stroke))
@@ -198,8 +233,16 @@ fn annotate(
         };
         let free = around
             .filter(|room| is_inside(room) && !taken.iter().any(|other| room.overlaps(other)));
+        let free = free.filter(|room| match labelling {
+            Labelling::Every => true,
+            Labelling::WhereClear => {
+                !is_unclear(room) && !strokes.iter().any(|stroke| room.is_crossed(stroke))
+            }
+        });
         let Some(room) = free.min_by(|left, right| cost(left).total_cmp(&cost(right))) else {
-            page.unlabelled += 1;
+            if labelling == Labelling::Every {
+                page.unlabelled += 1;
+            }
             continue;
         };
         if is_unclear(&room) {

@@ -2,16 +2,17 @@
 //!
 //! A *place* is a position along the plot: a row of a dot plot, or a case of the axis that runs along x.
 
+use super::throughput::default_latencies;
 use std::collections::BTreeSet;
 use tidemark_core::event::DetailLevel;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{FigureDefinition, Unit, own};
+use tidemark_metrics::figure::{Aggregation, FigureDefinition, Unit, own};
 use tidemark_metrics::timeline;
 use tidemark_sweep::over_time::{self, NamedSpan, TimePoint};
 use tidemark_sweep::plot::{
     AxisMapping, Geometry, MAX_SERIES, NumericAxis, PlotError, PlotOptions, case_title,
 };
-use tidemark_sweep::{Axis, RunsByCell, SweepFigures, cumulative};
+use tidemark_sweep::{Axis, RunsByCell, SweepFigures, cumulative, estimate};
 
 /// The data of one plot, arranged for drawing.
 pub(super) struct PlotView<'a> {
@@ -40,6 +41,8 @@ pub(super) struct CellPosition {
     pub(super) panel: usize,
     /// The cell's row in a dot plot. In other plots, the index of its case among the shown cases of the axis that runs along the plot.
     pub(super) place: usize,
+    /// The cell's figures on both axes, over the whole time of its runs.
+    estimates: Vec<Estimate>,
     /// The cell's [`cumulative`] distribution, if the plot shows one.
     pub(super) steps: Vec<(f64, u64)>,
     /// In a plot over time: the points of each figure.
@@ -54,22 +57,48 @@ pub(super) struct CellPosition {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Datum {
     pub(super) value: f64,
-    /// The 95% interval. An open side is infinite.
+    /// The 95% interval, if the plot shows one. An open side is infinite.
     pub(super) interval: Option<(f64, f64)>,
     pub(super) seeds: u64,
 }
 
+impl CellPosition {
+    /// The cell's estimate of one of the plot's figures.
+    pub(super) fn estimate(&self, figure: &FigureDefinition<'_>) -> Option<&Estimate> {
+        self.estimates
+            .iter()
+            .find(|estimate| estimate.metric == figure.name)
+    }
+
+    /// The number of observations in the cell's distribution.
+    pub(super) fn observations(&self) -> u64 {
+        self.steps.last().map_or(0, |(_, count)| *count)
+    }
+}
+
 impl Datum {
     /// Converts an estimate to the unit of the plot. `None` if it has no finite value.
-    pub(super) fn of(estimate: &Estimate, figure: &FigureDefinition<'_>) -> Option<Self> {
+    pub(super) fn of(
+        estimate: &Estimate,
+        figure: &FigureDefinition<'_>,
+        options: &PlotOptions,
+    ) -> Option<Self> {
         let factor = factor(figure.unit);
         let interval = estimate.low.zip(estimate.high);
-        let interval = interval.filter(|(low, high)| low <= high);
+        // The interval of a maximum always runs from its value to infinity, which tells a reader nothing.
+        let is_shown = options.shows_intervals() && !is_maximum(figure);
+        let interval = interval.filter(|(low, high)| is_shown && low <= high);
         Some(Self {
             value: estimate.value.filter(|value| value.is_finite())? * factor,
             interval: interval.map(|(low, high)| (low * factor, high * factor)),
             seeds: estimate.seeds,
         })
+    }
+
+    /// True if the interval has no bound on one side.
+    pub(super) fn is_open(&self) -> bool {
+        self.interval
+            .is_some_and(|(low, high)| low.is_infinite() || high.is_infinite())
     }
 }
 
@@ -91,7 +120,7 @@ impl<'a> PlotView<'a> {
             ),
             Geometry::Cdf(_) | Geometry::Time => (Vec::new(), None),
         };
-        let y = y_figures(figures, options, &mapping.geometry, x);
+        let y = y_figures(figures, samples, options, &mapping.geometry, x);
         if options.distribution.is_none() && ![0, y.len()].contains(&options.y_label.len()) {
             let count = y.len();
             let reason = format!("must be given once for each figure, and the plot has {count}");
@@ -118,7 +147,14 @@ impl<'a> PlotView<'a> {
                 None
             };
             let (spans, has_random_spans) = runs.map(over_time::spans).unwrap_or_default();
+
+            // A default plot may show a figure that the sweep has not computed, because its plan does not ask for it.
+            let estimates = x.iter().chain(&y).filter_map(|figure| {
+                let computed = figures.figure(cell, figure.name).cloned();
+                computed.or_else(|| Some(estimate(figure, samples.get(cell)?)))
+            });
             Some(CellPosition {
+                estimates: estimates.collect(),
                 over_time: y
                     .iter()
                     .filter_map(|figure| Some(over_time::points(figure, runs?)))
@@ -254,7 +290,11 @@ impl<'a> PlotView<'a> {
         placed: &CellPosition,
         figure: &FigureDefinition<'_>,
     ) -> Option<Datum> {
-        Datum::of(self.figures.figure(placed.cell, figure.name)?, figure)
+        Datum::of(placed.estimate(figure)?, figure, self.options)
+    }
+
+    pub(super) fn is_over_throughput(&self) -> bool {
+        self.mapping.geometry.is_over_throughput()
     }
 
     pub(super) fn is_over_time(&self) -> bool {
@@ -275,7 +315,7 @@ impl<'a> PlotView<'a> {
         {
             Some((_, points)) => points
                 .iter()
-                .filter_map(|point| Datum::of(&point.estimate, figure))
+                .filter_map(|point| Datum::of(&point.estimate, figure, self.options))
                 .collect(),
             None => self.datum(placed, figure).into_iter().collect(),
         }
@@ -357,6 +397,11 @@ impl<'a> PlotView<'a> {
     }
 }
 
+/// True if the figure is the largest observation of all seeds.
+pub(super) fn is_maximum(figure: &FigureDefinition<'_>) -> bool {
+    matches!(figure.over_seeds, Aggregation::Quantile(_, 1.0))
+}
+
 /// The factor from a unit in `summary.csv` to the unit of a plot.
 pub(super) fn factor(unit: Unit) -> f64 {
     match unit {
@@ -368,6 +413,7 @@ pub(super) fn factor(unit: Unit) -> f64 {
 /// The figures for the y axes: those that the options name, or else the default ones. Empty for a distribution.
 fn y_figures<'a>(
     figures: &'a SweepFigures,
+    samples: &RunsByCell,
     options: &'a PlotOptions,
     geometry: &Geometry,
     x: Option<FigureDefinition<'a>>,
@@ -377,6 +423,9 @@ fn y_figures<'a>(
         .iter()
         .filter_map(|name| FigureDefinition::named(name))
         .collect();
+    if y.is_empty() && geometry.is_over_throughput() {
+        return default_latencies(&figures.facts, samples);
+    }
     if y.is_empty() && options.distribution.is_none() {
         y = usual(figures, x);
         if *geometry == Geometry::Time {

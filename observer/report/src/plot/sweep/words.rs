@@ -2,10 +2,13 @@
 
 use super::page::Page;
 use super::scale::Scale;
-use super::view::{CellPosition, PlotView};
+use super::tail;
+use super::view::{CellPosition, PlotView, is_maximum};
 use tidemark_metrics::figure::{FigureDefinition, Unit};
 use tidemark_stats::words::{count, counted};
-use tidemark_sweep::plot::{Distribution, Geometry, NumericAxis, axis_title, case_title};
+use tidemark_sweep::plot::{
+    Distribution, Geometry, NumericAxis, THROUGHPUT, axis_title, case_title,
+};
 
 /// The label of an axis: "period (ms, log scale)".
 pub(super) fn label(title: &str, unit: &str, scale: &Scale) -> String {
@@ -18,13 +21,18 @@ pub(super) fn label(title: &str, unit: &str, scale: &Scale) -> String {
 }
 
 /// The label of a figure's axis, with its unit unless the name already says it.
-pub(super) fn figure_label(figure: &FigureDefinition<'_>, scale: &Scale) -> String {
-    let title = figure.about();
+pub(super) fn figure_label(
+    view: &PlotView<'_>,
+    figure: &FigureDefinition<'_>,
+    scale: &Scale,
+) -> String {
+    let title = figure_title(view, figure);
     let unit = match figure.unit {
         Unit::Share => "%",
         Unit::Points => "percentage points",
         Unit::Milliseconds => "ms",
         Unit::Seconds => "s",
+        Unit::PerSecond if is_called_throughput(view, figure) => "operations/s",
         Unit::PerSecond if !title.contains("second") => "per second",
         Unit::PerMinute if !title.contains("minute") => "per minute",
         Unit::PerSecond | Unit::PerMinute | Unit::Count => "",
@@ -32,18 +40,40 @@ pub(super) fn figure_label(figure: &FigureDefinition<'_>, scale: &Scale) -> Stri
     label(&title, unit, scale)
 }
 
+/// The name of a figure in a plot.
+fn figure_title(view: &PlotView<'_>, figure: &FigureDefinition<'_>) -> String {
+    if is_called_throughput(view, figure) {
+        "throughput".to_owned()
+    } else {
+        figure.about()
+    }
+}
+
+/// True for the served load, which papers call throughput. Beside the offered load it keeps its name, because the two are a pair.
+fn is_called_throughput(view: &PlotView<'_>, figure: &FigureDefinition<'_>) -> bool {
+    let mut shown = view.x.iter().chain(&view.y);
+    figure.name == THROUGHPUT && shown.all(|other| other.name != "offered_load")
+}
+
 /// The words for a distribution: the name of the time, and of the operations that it is measured on.
-pub(super) fn of_distribution(distribution: Distribution) -> (&'static str, &'static str) {
-    match distribution {
+pub(super) fn of_distribution(distribution: Distribution) -> (String, &'static str) {
+    let (time, observations) = match distribution {
         Distribution::TStaleness => ("t-staleness", "stale reads"),
         Distribution::ReadLatency => ("read latency", "successful reads"),
         Distribution::WriteLatency => ("write latency", "successful writes"),
-    }
+        Distribution::Timing(name) => (name.trim_start_matches("timing."), "observations"),
+    };
+    (time.replace('_', " "), observations)
 }
 
 /// The first sentence of the caption, which says what is plotted.
 pub(super) fn subject(view: &PlotView<'_>) -> String {
-    let figures = listed(view.y.iter().map(FigureDefinition::about).collect());
+    let figures = listed(
+        view.y
+            .iter()
+            .map(|figure| figure_title(view, figure))
+            .collect(),
+    );
     let mut others = [&view.mapping.series[..], &view.mapping.panels].concat();
     let shown = match &view.mapping.geometry {
         Geometry::Curves(axis, _) => format!("{figures} against {}", title(view, *axis)),
@@ -61,13 +91,18 @@ pub(super) fn subject(view: &PlotView<'_>) -> String {
             let x = view
                 .x
                 .as_ref()
-                .map(FigureDefinition::about)
+                .map(|figure| figure_title(view, figure))
                 .unwrap_or_default();
             format!("{figures} against {x}")
         }
         Geometry::Cdf(distribution) => {
             let (time, _) = of_distribution(*distribution);
-            format!("the cumulative distribution of {time}")
+            let part = if view.options.is_tail() {
+                "tail"
+            } else {
+                "cumulative distribution"
+            };
+            format!("the {part} of {time}")
         }
     };
     let by = match listed(others.iter().map(|axis| title(view, *axis)).collect()) {
@@ -101,9 +136,11 @@ pub(super) fn remarks(page: &Page<'_>) -> String {
             Some(distribution) => observations(view, distribution),
             None => intervals(page),
         },
+        maxima(view),
         bins(view),
         page.has_arrows
-            .then(|| "Arrows: the interval is open, or ends beyond the axis.".to_owned()),
+            .then(|| "Arrows at the edge: the interval ends beyond the axis.".to_owned()),
+        open_ends(page),
         missing(view),
     ];
     let sentences: Vec<_> = sentences.into_iter().flatten().collect();
@@ -164,12 +201,20 @@ fn intervals(page: &Page<'_>) -> Option<String> {
         .x
         .iter()
         .chain(&view.y)
+        .filter(|figure| !is_maximum(figure))
         .flat_map(|figure| view.data(figure));
     let (with, without): (Vec<_>, Vec<_>) = data.partition(|datum| datum.interval.is_some());
     let marks = match (page.has_bands, page.has_bars) {
         (true, true) => "Bands and bars",
         (true, false) => "Bands",
         (false, true) => "Bars",
+        (false, false) if page.has_open_ends || !view.options.shows_intervals() => {
+            let seeds = range(
+                with.iter().chain(&without).map(|datum| datum.seeds),
+                "seeds",
+            )?;
+            return Some(format!("Each value rests on {seeds}."));
+        }
         (false, false) => {
             let seeds = range(without.iter().map(|datum| datum.seeds), "seeds")?;
             return Some(format!("Each value rests on {seeds}, and has no interval."));
@@ -190,13 +235,50 @@ fn intervals(page: &Page<'_>) -> Option<String> {
     Some(format!("{marks}: 95% intervals {over}.{lacking}"))
 }
 
-/// Says how many observations and seeds each cumulative curve pools.
+/// Says how many seeds the maxima come from. `None` if the plot shows no maximum.
+fn maxima(view: &PlotView<'_>) -> Option<String> {
+    let figures = view.x.iter().chain(&view.y);
+    let data = figures
+        .filter(|figure| is_maximum(figure))
+        .flat_map(|figure| view.data(figure));
+    let seeds = range(data.map(|datum| datum.seeds), "seeds")?;
+    Some(format!(
+        "Each maximum is taken over {seeds}, and has no interval."
+    ))
+}
+
+/// Explains the marks of open intervals, if there are any. Over time, only some of these points have an arrow.
+fn open_ends(page: &Page<'_>) -> Option<String> {
+    let marks = if page.view.is_over_time() {
+        "Short arrows in place of a band"
+    } else {
+        "Short arrows"
+    };
+    page.has_open_ends
+        .then(|| format!("{marks}: too few observations to bound the interval."))
+}
+
+/// Says how many observations and seeds each cumulative curve pools, and where a tail ends.
 fn observations(view: &PlotView<'_>, distribution: Distribution) -> Option<String> {
-    let cells = || view.cells.iter().filter(|placed| !placed.steps.is_empty());
-    let counts = cells().filter_map(|placed| Some(placed.steps.last()?.1));
-    let counts = range(counts, of_distribution(distribution).1)?;
+    let has_curve =
+        |placed: &&CellPosition| !placed.steps.is_empty() && !tail::is_too_short(view, placed);
+    let cells = || view.cells.iter().filter(has_curve);
+    let (_, observations) = of_distribution(distribution);
+    let counts = range(cells().map(CellPosition::observations), observations)?;
     let seeds = range(cells().map(|cell| view.figures.runs[cell.cell]), "seeds")?;
-    Some(format!("Each curve pools {counts} from {seeds}."))
+    let curve = if view.cells.len() == 1 {
+        "The curve"
+    } else {
+        "Each curve"
+    };
+    Some(if view.options.is_tail() {
+        format!(
+            "{curve} pools {counts} from {seeds}, and ends before the {} longest times.",
+            tail::LEFT_OUT
+        )
+    } else {
+        format!("{curve} pools {counts} from {seeds}.")
+    })
 }
 
 /// Names the cells that have nothing to show, or counts them if they are many.
@@ -214,6 +296,21 @@ fn missing(view: &PlotView<'_>) -> Option<String> {
     };
     if let Some(distribution) = view.options.distribution {
         let (_, observations) = of_distribution(distribution);
+        if let Distribution::Timing(name) = distribution
+            && !view.has_values()
+        {
+            return Some(format!(
+                "No run reported {name}; summary.csv has the names of the strategy's timings."
+            ));
+        }
+        if view.has_values()
+            && let Some(cells) = name_cells(&|placed| tail::is_too_short(view, placed))
+        {
+            return Some(format!(
+                "No curve for {cells}: a tail needs {} {observations}.",
+                tail::FEWEST
+            ));
+        }
         let cells = name_cells(&|placed| placed.steps.is_empty())?;
         return Some(format!("No {observations} were recorded in {cells}."));
     }

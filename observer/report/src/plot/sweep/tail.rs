@@ -1,0 +1,63 @@
+//! How far into the tail of a distribution a plot may go.
+//!
+//! On a logarithmic scale, the ten slowest observations would take as much room as the fastest 90%, though they are mostly chance. So a
+//! curve ends before them: 99% needs 1,000 observations, and 99.9% needs 10,000.
+
+use super::view::{CellPosition, PlotView};
+use tidemark_sweep::plot::PlotError;
+
+/// A step of a cumulative curve, as it is drawn.
+pub(super) struct Step {
+    pub(super) time_ms: f64,
+    /// The height of the curve, from 0 to 1. The last step of a tail rises only as far as the observations support.
+    pub(super) share: f64,
+    /// The number of observations up to this time.
+    pub(super) count: u64,
+}
+
+/// The steps of a cell's distribution that the plot shows. These are all of them, unless it is a tail plot.
+pub(super) fn shown_steps(view: &PlotView<'_>, placed: &CellPosition) -> Vec<Step> {
+    if is_too_short(view, placed) {
+        return Vec::new();
+    }
+    let total = placed.observations();
+    let left_out = if view.options.is_tail() { LEFT_OUT } else { 0 };
+    let last_rank = total.saturating_sub(left_out);
+    let last_step = placed
+        .steps
+        .partition_point(|(_, count)| *count < last_rank);
+    let steps = placed.steps.iter().take(last_step + 1);
+    steps
+        .map(|&(time_ms, count)| Step {
+            time_ms,
+            share: count.min(last_rank) as f64 / total as f64,
+            count,
+        })
+        .collect()
+}
+
+/// True if this is a tail plot, and the cell has too few observations for a curve.
+pub(super) fn is_too_short(view: &PlotView<'_>, placed: &CellPosition) -> bool {
+    view.options.is_tail() && placed.observations() < FEWEST
+}
+
+/// Fails if this is a tail plot that would have no curve.
+pub(super) fn require_observations(view: &PlotView<'_>) -> Result<(), PlotError> {
+    let counts = view.cells.iter().map(CellPosition::observations);
+    let most = counts.max().unwrap_or(0);
+    match view.options.distribution {
+        Some(distribution) if view.options.is_tail() && most < FEWEST => {
+            let name = distribution.name();
+            let reason = format!(
+                "is {name:?}, but a tail needs {FEWEST} observations, and no curve has more than {most}; run the plan for longer, or with more seeds"
+            );
+            Err(PlotError::new("distribution", reason))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The number of the longest times that lie beyond the end of a curve.
+pub(super) const LEFT_OUT: u64 = 10;
+/// The number of observations with which a curve reaches its median.
+pub(super) const FEWEST: u64 = 2 * LEFT_OUT;

@@ -1,0 +1,46 @@
+//! Latency against throughput: when a sweep draws this trade-off by default, and which latencies it shows.
+
+use tidemark_metrics::figure::FigureDefinition;
+use tidemark_sweep::plot::{PlotOptions, THROUGHPUT, client_axis};
+use tidemark_sweep::{RunsByCell, SweepFacts};
+
+/// The options of the default plot of latency against throughput. `None` unless the sweep varies the number of closed-loop clients. In an
+/// open loop, that number does not change the load.
+pub(super) fn default_options(
+    facts: &SweepFacts,
+    samples: &RunsByCell,
+    mut options: PlotOptions,
+) -> Option<PlotOptions> {
+    let clients = &facts.axes[client_axis(&facts.axes)?];
+    let mut runs = samples.iter().flat_map(|cell| cell.values());
+    if clients.cases.len() < FEWEST_POINTS || !runs.any(|run| run.is_closed_loop) {
+        return None;
+    }
+    options.x = Some(THROUGHPUT.to_owned());
+    Some(options)
+}
+
+/// The figures to plot if the options name none: the latencies that the plan asks about, or else the means that some run has.
+pub(super) fn default_latencies<'a>(
+    facts: &'a SweepFacts,
+    samples: &RunsByCell,
+) -> Vec<FigureDefinition<'a>> {
+    let mut latencies = facts.asked();
+    latencies.retain(|figure| figure.name.starts_with("latency_"));
+    if !latencies.is_empty() {
+        return latencies;
+    }
+    let is_measured = |figure: &FigureDefinition<'_>| {
+        let mut runs = samples.iter().flat_map(|cell| cell.values());
+        runs.any(|run| matches!(run.value(figure), (Some(_), _)))
+    };
+    MEANS
+        .into_iter()
+        .filter_map(FigureDefinition::named)
+        .filter(is_measured)
+        .collect()
+}
+
+const MEANS: [&str; 2] = ["latency_get_ok_mean_ms", "latency_put_ok_mean_ms"];
+/// Fewer points than this cannot show where a curve bends.
+const FEWEST_POINTS: usize = 3;
