@@ -163,9 +163,13 @@ fn check_event_limit(plan: &Plan) -> Option<PlanError> {
         estimated(plan)
     };
     let limit = plan.sim.happenings;
+    let less_load = match workload::trace_of(&plan.workload) {
+        Some(_) => "fewer operations of the trace (workload.rows, workload.columns.repeat)",
+        None => "a shorter duration, a lower client.rate",
+    };
     let reason = format!(
         "duration is {}: the simulator would need {} events in {}, but sim.happenings is {}; \
-         choose a shorter duration, a lower client.rate or longer periods for repair and membership, or raise sim.happenings",
+         choose {less_load} or longer periods for repair and membership, or raise sim.happenings",
         plan.duration,
         rounded_count(needed),
         time(needed / EVENTS_PER_SECOND),

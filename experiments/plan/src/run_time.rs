@@ -87,8 +87,8 @@ fn why_unknown(plan: &Plan, backend: &str) -> Option<&'static str> {
 /// True if keys may collect so many siblings or elements that handling them takes most of the time.
 fn piles_up_versions(plan: &Plan) -> bool {
     // How often a trace writes its busiest keys is not known.
-    if workload::trace_of(&plan.workload).is_some() {
-        return writes_replace_nothing(plan);
+    if let Some(trace) = workload::trace_of(&plan.workload) {
+        return writes_replace_nothing(plan) && trace.summary().puts as f64 > MANY_VERSIONS;
     }
     let sample = LoadSample::of(plan);
     cost::operations(plan) * sample.lasting_writes * sample.same_key > MANY_VERSIONS

@@ -274,8 +274,20 @@ fn keys(plan: &str) -> anyhow::Result<BTreeMap<String, String>> {
 /// Adds every leaf of `value` to `keys`, under its dotted path, such as `fault[0].at`.
 fn flatten(path: &str, value: &Value, keys: &mut BTreeMap<String, String>) {
     match value {
-        // The counts of a trace follow from its hash and the options.
-        _ if path.starts_with("workload.found.") && !path.ends_with(".sha256") => {}
+        // The counts of a trace follow from its hash, the options, and whether its release knew of repeat columns.
+        Value::Table(found) if path == "workload.found" => {
+            let repeat_column = found
+                .get("profile")
+                .and_then(|profile| profile.get("repeat_column"));
+            for (key, value) in [
+                ("sha256", found.get("sha256")),
+                ("repeat_column", repeat_column),
+            ] {
+                if let Some(value) = value {
+                    flatten(&format!("{path}.{key}"), value, keys);
+                }
+            }
+        }
         Value::Table(table) => {
             for (key, value) in table {
                 let dot = if path.is_empty() { "" } else { "." };

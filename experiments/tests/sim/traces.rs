@@ -224,6 +224,7 @@ fn options_are_enough_for_published_formats() {
             "columns = { time = 1, operation = 2, key = 3 }",
         ),
         ("# time op key\n  1  get a,b\n  2\tput b\n", ""),
+        ("time op key\n1 get a\n2 put\t\"b c\"\n", ""),
         ("time,op,key\nms,,\n0,get,a\n1000,put,b\n", ""),
         ("time:op:key\n0:get:a\n1:put:b\n", "separator = ':'"),
         (
@@ -326,6 +327,35 @@ fn rows_repeat_as_often_as_their_count_says() {
             "2000 c1 get a 60"
         ]
     );
+}
+
+/// If this fails, `spread` leaves bursts in a trace whose clock does not count whole seconds.
+#[test]
+fn rows_are_spread_over_one_step_of_their_clock() {
+    for (times, options, expected) in [
+        (
+            ["1714557600.001", "1714557600.002"],
+            "speed = 0.001",
+            "steps of 1 ms",
+        ),
+        (
+            ["7", "8"],
+            "time_unit = 'min'\nspeed = 60",
+            "mean 2 and peak 2 ",
+        ),
+    ] {
+        let rows = times
+            .map(|time| format!("{time},get,a\n").repeat(2))
+            .concat();
+        let bench = with_options(
+            &format!("time,op,key\n{rows}"),
+            &format!("spread = true\n{options}"),
+        );
+        assert_has(
+            &bench.says("plan check plan.toml", 0),
+            &[expected, "length 2 s"],
+        );
+    }
 }
 
 /// If this fails, a result from before repeat counts were recognized repeats with other operations, or does not mention the counts.

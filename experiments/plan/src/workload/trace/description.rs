@@ -128,8 +128,11 @@ impl Trace {
     /// The mean and the peak rate of a replay that takes `length_s`.
     fn rates(&self, length_s: f64) -> String {
         let mean = self.summary.operations() as f64 / length_s;
+        // The rows of a whole minute all fall into its first second, until they are spread.
+        let spread_s = (self.summary.spread_ns() / SECOND_NS).max(1);
+        let recorded_peak = self.summary.profile.busiest_second as f64 / spread_s as f64;
         // A short trace fills only a part of its busiest second.
-        let peak = (self.summary.profile.busiest_second as f64 * self.options.speed).max(mean);
+        let peak = (recorded_peak * self.options.speed).max(mean);
         format!(
             "mean {} and peak {} operations a second, in place of client.rate",
             number(mean),

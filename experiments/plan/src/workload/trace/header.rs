@@ -208,6 +208,11 @@ impl Header {
 pub(super) fn split_fields(line: &str, separator: u8) -> Vec<Cow<'_, str>> {
     // Most lines have no quotes, and are split much faster without a CSV reader.
     if line.contains('"') {
+        let line = if separator == b' ' {
+            &with_spaces_for_tabs(line)
+        } else {
+            line
+        };
         fields(line, separator)
             .into_iter()
             .map(Cow::Owned)
@@ -219,6 +224,20 @@ pub(super) fn split_fields(line: &str, separator: u8) -> Vec<Cow<'_, str>> {
             .map(|field| field.trim().into())
             .collect()
     }
+}
+
+/// Replaces each tab outside quotes with a space, because a CSV reader knows only one separator.
+fn with_spaces_for_tabs(line: &str) -> String {
+    let mut is_quoted = false;
+    let replace = |character| {
+        is_quoted ^= character == '"';
+        if character == '\t' && !is_quoted {
+            ' '
+        } else {
+            character
+        }
+    };
+    line.chars().map(replace).collect()
 }
 
 /// True if a line has only separators and whitespace.

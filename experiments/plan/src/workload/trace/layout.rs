@@ -141,6 +141,7 @@ impl TraceLayout {
             times: TimeFormat {
                 unit: None,
                 has_commas: header.separator == b',',
+                rounds_decimals: options.uses_first_format(),
             },
             header_unit: None,
             needs_time_unit: false,

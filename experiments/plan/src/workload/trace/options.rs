@@ -102,7 +102,7 @@ pub struct TraceSummary {
     pub(super) file: String,
     pub(super) sha256: String,
     pub(super) gets: u64,
-    pub(super) puts: u64,
+    pub(crate) puts: u64,
     pub(crate) deletes: u64,
     /// The number of puts that stand for a conditional write, an increment or the like.
     pub(super) simplified: u64,
@@ -145,6 +145,7 @@ impl TraceSummary {
             _ if !self.is_spread => 0,
             // The releases that recorded no profile spread only whole seconds.
             0 => SECOND_NS,
+            resolution_ns if self.format == 0 => resolution_ns.min(SECOND_NS),
             resolution_ns => resolution_ns,
         }
     }

@@ -16,7 +16,7 @@ pub(super) struct TraceProfile {
     pub(super) busiest_instant: u64,
     /// The largest number of operations in one second.
     pub(super) busiest_second: u64,
-    /// The largest power of ten that divides all times, up to a second.
+    /// The largest power of ten that divides all times, up to a second. It is a minute if the file counts whole minutes.
     pub(super) resolution_ns: i64,
     /// The unit in which the times were read; `None` if they leave no doubt, as dates do.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -40,9 +40,10 @@ pub(super) struct ProfileCounter {
 impl ProfileCounter {
     /// Starts from a profile that only describes the columns.
     pub(super) fn new(columns: TraceProfile) -> Self {
+        let unit_ns = columns.time_unit.map_or(SECOND_NS, TimeUnit::ns);
         Self {
             profile: TraceProfile {
-                resolution_ns: SECOND_NS,
+                resolution_ns: unit_ns.max(SECOND_NS),
                 ..columns
             },
             instants: RecentCounts::default(),
@@ -60,7 +61,7 @@ impl ProfileCounter {
         profile.busiest_instant = profile.busiest_instant.max(at_instant);
         profile.busiest_second = profile.busiest_second.max(in_second);
         while time_ns % profile.resolution_ns != 0 {
-            profile.resolution_ns /= 10;
+            profile.resolution_ns = (profile.resolution_ns / 10).min(SECOND_NS);
         }
     }
 

@@ -100,6 +100,8 @@ pub(super) struct TimeFormat {
     pub(super) unit: Option<TimeUnit>,
     /// True if commas separate the file's fields.
     pub(super) has_commas: bool,
+    /// True if a decimal number is first rounded to a float. Stored results whose summary has format 0 repeat only in this way.
+    pub(super) rounds_decimals: bool,
 }
 
 impl TimeFormat {
@@ -119,10 +121,14 @@ impl TimeFormat {
                 "the time “{text:.40}” cannot be read; write a number like 1.5, or a date like 2024-05-01T12:00:00+02:00"
             ));
         };
-        // A float has too few digits for nanoseconds since 1970.
-        let ns = match digits.parse::<i64>() {
-            Ok(whole) => i128::from(whole) * i128::from(unit.ns()),
-            Err(_) => (value * unit.ns() as f64).round() as i128,
+        // A float has too few digits for nanoseconds since 1970, so the whole units are converted apart from the fraction.
+        let rounded_ns = |units: f64| (units * unit.ns() as f64).round() as i128;
+        let ns = match (digits.parse::<i64>(), split_decimal(digits)) {
+            (Ok(whole), _) => i128::from(whole) * i128::from(unit.ns()),
+            (Err(_), Some((whole, fraction))) if !self.rounds_decimals => {
+                i128::from(whole) * i128::from(unit.ns()) + rounded_ns(fraction)
+            }
+            (Err(_), _) => rounded_ns(value),
         };
         unit.since_1970(ns).ok_or_else(|| {
             let setting = TimeUnit::of_recent_date(value)
@@ -163,6 +169,15 @@ impl TimeFormat {
             [4, 6, 8, 10, 12].map(|start| &text[start..start + 2]);
         date(&format!("{year}-{month}-{day}T{hour}:{minute}:{second}"))
     }
+}
+
+/// Splits a number like `12.5` or `12,5` into its whole part and its fraction; `None` for any other form.
+fn split_decimal(number: &str) -> Option<(u64, f64)> {
+    let (whole, decimals) = number.trim().split_once(['.', ','])?;
+    if !decimals.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    Some((whole.parse().ok()?, format!("0.{decimals}").parse().ok()?))
 }
 
 /// Parses a date and time in the style of RFC 3339 into nanoseconds since 1970. Without an offset, it is in UTC.
@@ -228,6 +243,7 @@ mod tests {
         let format = TimeFormat {
             unit: None,
             has_commas: true,
+            rounds_decimals: false,
         };
         for text in [
             "1714557600",
