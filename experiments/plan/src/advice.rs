@@ -39,17 +39,24 @@ pub fn load_warnings(plan: &Plan) -> Vec<String> {
 fn setting_notes(plan: &Plan) -> Vec<String> {
     let hides_keys = plan.sim.bulk_load && !plan.client.is_closed_loop();
     let bulk_load_note = hides_keys.then(|| "In the simulator, sim.bulk_load limits figures of keys and lost writes to the keys that the load touches, and key_balance has no value.".to_owned());
-    [bulk_load_note, false_suspicion_warning(plan)]
+    let ignores_service = plan.system.kind != OWN && !plan.sim.service_by_method.is_empty();
+    let service_note = ignores_service.then(|| {
+        "Only Tidemark's own nodes have service times, so sim.service_by_method is not used."
+            .to_owned()
+    });
+    [bulk_load_note, service_note, false_suspicion_warning(plan)]
         .into_iter()
         .flatten()
         .chain(closed_loop_notes(plan))
         .collect()
 }
 
-/// Says what the figures of a closed loop leave out, and that it does not use the plan's rate.
+/// Says what the figures of a closed loop leave out, and names a setting that the plan's kind of loop does not use.
 fn closed_loop_notes(plan: &Plan) -> Vec<String> {
     if !plan.client.is_closed_loop() {
-        return Vec::new();
+        let unused =
+            "In an open loop, client.think is not used; it needs client.arrivals = \"closed\".";
+        return Vec::from_iter(plan.client.think.is_some().then(|| unused.to_owned()));
     }
     let hidden_waiting = "A closed loop hides waiting time: while the store is slow, its clients send less, so few operations show the \
         delay (coordinated omission). Users who arrive at their own pace would see longer latencies.";

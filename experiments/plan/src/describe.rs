@@ -85,6 +85,7 @@ pub fn load(plan: &Plan) -> String {
             Some(think) => format!("think time {think}"),
             None => "no think time".to_owned(),
         };
+        let end = time(plan.end_of_arrivals().0);
         return format!("{clients} in a closed loop, {think_time}, from {start} to {end}");
     }
     let targets = plan.client.stages.iter().map(|stage| stage.target);

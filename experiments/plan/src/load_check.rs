@@ -75,19 +75,13 @@ pub(super) fn check(plan: &Plan, workload: &dyn Workload) -> Option<PlanError> {
     refuse(path, format!("is {limit}, but the trace needs {needed}"))
 }
 
-/// Refuses options that contradict a closed loop, and a think time without one.
+/// Refuses options that contradict a closed loop.
 ///
 /// A `rate` is not refused, because a plan often inherits one. A note in the report says that it was not used.
 fn check_closed_loop(plan: &Plan, workload: &dyn Workload) -> Option<PlanError> {
     let client = &plan.client;
     if !client.is_closed_loop() {
-        let think = client.think.as_ref()?;
-        return refuse(
-            "client.think",
-            format!(
-                "is {think}, but only clients in a closed loop think; set client.arrivals = \"closed\", or leave it out"
-            ),
-        );
+        return None;
     }
     let kind = &plan.workload.kind;
     if kind == "visibility-probe" || workload.script().is_some() || workload.trace().is_some() {
@@ -104,6 +98,15 @@ fn check_closed_loop(plan: &Plan, workload: &dyn Workload) -> Option<PlanError> 
             "is set, but a closed loop has no rate to change; write stages = [], and vary client.count".to_owned(),
         );
     }
+    if plan.end_of_arrivals() <= plan.warmup {
+        return refuse(
+            "duration",
+            format!(
+                "is {}, which leaves no time between warmup and workload.quiet; raise it",
+                plan.duration
+            ),
+        );
+    }
     None
 }
 
@@ -113,6 +116,16 @@ fn refuse(path: &str, reason: String) -> Option<PlanError> {
 }
 
 impl Plan {
+    /// When clients stop drawing operations. Some workloads keep the end of the load free for their final reads.
+    #[must_use]
+    pub fn end_of_arrivals(&self) -> Span {
+        let Ok(workload) = crate::workload::of(&self.workload) else {
+            return self.duration;
+        };
+        let (quiet_time, _) = workload.closing();
+        Span(self.duration.0.saturating_sub(quiet_time))
+    }
+
     /// True if initial keys can be put straight into storage. That works only if a node keeps no state about a key besides its versions.
     pub(crate) fn can_bulk_load(&self) -> bool {
         self.system.kind == OWN

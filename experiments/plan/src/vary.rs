@@ -298,6 +298,13 @@ impl UnresolvedPlan {
             backend_toml: backend.into(),
         };
         let mut facts = sweep.facts();
+        let has_closed_loop = sweep
+            .cells
+            .iter()
+            .any(|cell| cell.plan.client.is_closed_loop());
+        if has_closed_loop && facts.asked().is_empty() {
+            facts.report = CLOSED_LOOP_REPORT.map(str::to_owned).into();
+        }
         facts.ask_about(plotted);
         sweep.report = facts.report;
         sweep
@@ -443,3 +450,12 @@ fn read_vary(
 const MAX_CELLS: usize = 256;
 /// The limit on the runs of a sweep, because the samples of all runs are in memory together.
 const MAX_RUNS: usize = 200_000;
+
+/// What a sweep with closed-loop clients reports if its plan names no figures.
+const CLOSED_LOOP_REPORT: [&str; 5] = [
+    "served_load",
+    "latency_get_ok_mean_ms",
+    "stale",
+    "latency_put_ok_mean_ms",
+    "availability",
+];

@@ -118,14 +118,28 @@ fn operations_that_take_no_time_end_the_run_with_a_warning() {
     }
 }
 
+/// If this fails, a sweep hides the throughput, or counts the idle time before the final reads towards it.
+#[test]
+fn a_sweep_reports_the_throughput_while_the_loop_ran() {
+    let text = spaced(&TestFolder::empty().said(
+        "run quickstart --backend sim --seeds 1 --set duration=4s --set fault=[] --set network=[] \
+         --set workload={kind='increments',keys=2,by='register'} \
+         --set client={count=2,think='20ms',rate=10} --vary client.arrivals=closed,fixed",
+    ));
+    for expected in [
+        "served load",
+        " 100/s",
+        "from 1 s to 2 s",
+        "client.think is not used",
+    ] {
+        assert!(text.contains(expected), "{expected}: {text}");
+    }
+}
+
 /// If this fails, an option is silently ignored.
 #[test]
 fn options_that_contradict_the_loop_are_refused() {
     for (setting, expected) in [
-        (
-            "client.arrivals=fixed",
-            "only clients in a closed loop think",
-        ),
         (
             "client.stages=[{ duration = '1s', target = 5 }]",
             "a closed loop has no rate",

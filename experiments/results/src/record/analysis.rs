@@ -155,6 +155,11 @@ impl RunFolder {
         // Only the simulator ends the warm-up at exactly the planned time.
         let simulated_start =
             (record.backend == "sim").then(|| plan.warmup.scaled(plan.time_scale).0);
+        // The throughput of a closed loop must not be diluted by the time for final reads.
+        let closed_loop_end = plan
+            .client
+            .is_closed_loop()
+            .then(|| plan.end_of_arrivals().scaled(plan.time_scale).0);
         let mut windows = plan.windows();
         if let Some(trace_span) = &trace_span {
             for window in &mut windows {
@@ -185,7 +190,7 @@ impl RunFolder {
                 .as_ref()
                 .map(|span| span.start)
                 .or(simulated_start),
-            load_end: trace_span.map(|span| span.end),
+            load_end: trace_span.map(|span| span.end).or(closed_loop_end),
             time_step: record
                 .plan
                 .time_step
