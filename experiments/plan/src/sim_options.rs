@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_core::message::Method;
 use tidemark_network::Distribution;
+use tidemark_network::distribution::DistributionSpec;
 
 /// Options for the simulator only.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -19,7 +20,11 @@ pub struct SimOptions {
     #[schemars(range(min = 1))]
     pub happenings: u64,
     /// How long a node takes to process one message; zero by default.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "deserialize_service"
+    )]
+    #[schemars(with = "Option<Delay>")]
     pub service: Option<Distribution>,
     /// Times that replace `service` for some types of message, like `{ Get = "1ms", "Custom.push" = { exponential = "5ms" } }`. The names
     /// are those of `methods` in network rules.
@@ -65,6 +70,20 @@ impl Default for SimOptions {
             sync_latency: None,
             draw_by_time: false,
             bulk_load: false,
+        }
+    }
+}
+
+/// Reads `service`, which may be a plain duration like the times in `service_by_method`.
+fn deserialize_service<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<Distribution>, D::Error> {
+    match Option::deserialize(deserializer)? {
+        None => Ok(None),
+        Some(Delay::Random(distribution)) => Ok(Some(distribution)),
+        Some(Delay::Fixed(span)) => {
+            let constant = Distribution::try_from(DistributionSpec::Constant(span));
+            constant.map(Some).map_err(D::Error::custom)
         }
     }
 }

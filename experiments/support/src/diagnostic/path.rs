@@ -97,12 +97,21 @@ impl FromStr for Path {
             why,
         };
         let mut steps = Vec::new();
-        for part in text.split('.') {
+        // As in TOML, a dot within quotes is a part of its key.
+        let mut is_quoted = false;
+        let ends_key = |character| {
+            is_quoted ^= character == '"';
+            character == '.' && !is_quoted
+        };
+        for part in text.split(ends_key) {
             let (key, mut indices) = part.split_at(part.find('[').unwrap_or(part.len()));
             if key.is_empty() {
                 return Err(refuse("has an empty part"));
             }
-            steps.push(PathSegment::Key(key.to_owned()));
+            let unquoted = key
+                .strip_prefix('"')
+                .and_then(|rest| rest.strip_suffix('"'));
+            steps.push(PathSegment::Key(unquoted.unwrap_or(key).to_owned()));
             while let Some(rest) = indices.strip_prefix('[') {
                 let (index, rest) = rest.split_once(']').ok_or_else(|| refuse("has no ]"))?;
                 let index = index.parse().map_err(|_| refuse("has no number in []"))?;
@@ -129,6 +138,7 @@ mod tests {
         }
         let quoted = Path::default().key("on").key("client.rate");
         assert_eq!(quoted.to_string(), "on.\"client.rate\"");
+        assert_eq!(quoted.to_string().parse(), Ok(quoted));
         for text in [
             "", ".a", "a.", "a..b", "a[", "a[x]", "a[0]b", "[0]", "a[-1]",
         ] {
