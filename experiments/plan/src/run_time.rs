@@ -79,6 +79,8 @@ fn why_unknown(plan: &Plan, backend: &str) -> Option<&'static str> {
         Some("the store's speed decides how many operations a closed loop has")
     } else if piles_up_versions(plan) {
         Some("writes that replace nothing make each operation slower than the last")
+    } else if plan.spec().fault.len() > MAX_NETWORK_FAULTS {
+        Some("so many network faults cause an unknown amount of extra work")
     } else {
         None
     }
@@ -142,5 +144,8 @@ const SECONDS_PER_REPORT: f64 = 0.15;
 const SECONDS_TO_START_PROCESSES: f64 = 0.3;
 /// Merging the heartbeats of this many nodes takes as long as one ordinary event.
 const HEARTBEATS_PER_EVENT: f64 = 20.0;
+/// Faults cause retries, repairs and events that the estimate leaves out. The 17 network faults of `hard-weather`, with its crashes, make
+/// that plan six times as slow.
+const MAX_NETWORK_FAULTS: usize = 4;
 /// If a typical key ends with this many versions, the run takes about twice as long as with one.
 const MANY_VERSIONS: f64 = 50.0;
