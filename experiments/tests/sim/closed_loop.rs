@@ -18,9 +18,10 @@ use tidemark_testing::released::TestFolder;
 fn the_oracles_of_littles_law_hold_only_for_the_right_think_time() {
     let folder = TestFolder::empty();
     let run = "run littles-law --seeds 1 --set duration=6s --set figures=reported";
-    folder.said(run);
-    let mut wrong = folder.command(&format!("{run} --set client.think=8ms"));
-    assert_eq!(wrong.output().unwrap().status.code(), Some(9));
+    let right = folder.said(run);
+    assert!(right.contains("8 of 8 expectations held"), "{right}");
+    let wrong = folder.said(&format!("{run} --set client.think=8ms"));
+    assert!(wrong.contains("4 of 8 expectations held"), "{wrong}");
 }
 
 /// If this fails, random think times have the wrong distribution, or depend on each other.

@@ -44,6 +44,26 @@ fn both_back_ends_begin_with_the_same_operations() {
     assert_eq!(simulated, real);
 }
 
+/// If this fails, a real client in a closed loop does not wait for its answer and its think time.
+#[test]
+fn a_real_client_in_a_closed_loop_has_one_operation_at_a_time() {
+    let closed = "--set fault=[] --set workload.keys=1 --set client={count=1,arrivals='closed',think='5ms',update='remembered'}";
+    let rows = tidemark_testing::slow_down_until(|slowdown| {
+        let folder = run("real", &format!("{closed} --set duration={slowdown}s"));
+        let mut rows = folder.rows("results/latest/ops.csv");
+        rows.retain(|row| row["purpose"] == "load");
+        if rows.len() < 3 {
+            return Err(format!("only {} operations ran", rows.len()));
+        }
+        Ok(rows)
+    });
+    for pair in rows.windows(2) {
+        let answered_ns: u64 = pair[0]["returned_ns"].parse().unwrap();
+        let next_ns: u64 = pair[1]["intended_ns"].parse().unwrap();
+        assert_eq!(next_ns, answered_ns + 5_000_000, "{pair:?}");
+    }
+}
+
 /// If this fails, a fault does not kill a process, or the process does not come back.
 #[test]
 fn a_node_is_killed_and_restarted() {
