@@ -252,7 +252,12 @@ fn shared(key: &Value) -> Option<String> {
     let nested = [("weight", distribution), ("Length", length)];
     let mut marks = SHARED.iter().map(|it| (it.mark, it)).chain(nested);
     let (_, shared) = marks.find(|(mark, _)| has(mark) || key["required"][0] == *mark)?;
-    Some(link(shared.name, shared.heading))
+    let link = link(shared.name, shared.heading);
+    // Only some keys take a plain duration in place of a distribution.
+    if forms.iter().any(|form| is_duration(form)) {
+        return Some(format!("duration or {link}"));
+    }
+    Some(link)
 }
 
 /// The kinds that a table or the tables of a list can have; none for a plain table.
