@@ -6,10 +6,12 @@
 mod account;
 
 use crate::program::Program;
-use std::io::{BufRead as _, BufReader};
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpStream;
 use std::process::{Child, Command, ExitCode, Stdio};
+use std::time::Duration;
 use tidemark::strategy::Registry;
-use tidemark_testing::missing::is_installed;
+use tidemark_testing::wait_for;
 
 const PAPERS: &str = env!("CARGO_BIN_EXE_tidemark-papers");
 const WRONG: &str = env!("CARGO_BIN_EXE_wrong-store");
@@ -175,11 +177,9 @@ fn a_workload_sends_commands_to_real_processes() {
     assert_eq!(marks(&program), "????", "{text}");
 }
 
+/// If this fails, the commands of an added type do not get through the Redis front end, or their effects are not merged.
 #[test]
-fn redis_cli_changes_both_sides_of_a_partition_and_then_reads_the_merge() {
-    if !is_installed("redis-cli") {
-        return;
-    }
+fn a_redis_client_changes_both_sides_of_a_partition_and_then_reads_the_merge() {
     let cluster = Cluster::start();
     assert_eq!(cluster.ask(1, "OR-SET.ADD cart apples"), "1");
     cluster
@@ -191,12 +191,9 @@ fn redis_cli_changes_both_sides_of_a_partition_and_then_reads_the_merge() {
     assert!(!cluster.ask(3, "smembers cart").contains("milk"));
     cluster.program.ends_with(0, "cluster heal");
     for node in 1..=3 {
-        let is_merged = (0..10_000).any(|_| cluster.ask(node, "smembers cart") == "milk\npears");
-        assert!(
-            is_merged,
-            "n{node} has {}",
-            cluster.ask(node, "smembers cart")
-        );
+        wait_for(&format!("n{node} has only milk and pears"), || {
+            (cluster.ask(node, "smembers cart") == "milk\npears").then_some(())
+        });
     }
     for (command, reply) in [
         ("type cart", "or-set"),
@@ -242,14 +239,14 @@ impl Cluster {
         }
     }
 
+    /// Sends an inline Redis command to the node with this number, and returns its reply.
     fn ask(&self, node: usize, command: &str) -> String {
-        let mut client = Command::new("redis-cli");
-        client
-            .args(["-p", &self.ports[node - 1]])
-            .args(command.split(' '));
-        String::from_utf8_lossy(&client.output().unwrap().stdout)
-            .trim()
-            .to_owned()
+        let address = format!("127.0.0.1:{}", self.ports[node - 1]);
+        let mut stream = TcpStream::connect(address).unwrap();
+        stream.set_read_timeout(Some(REPLY_TIMEOUT)).unwrap();
+        let line = format!("{command}\r\n");
+        stream.write_all(line.as_bytes()).unwrap();
+        read_reply(&mut BufReader::new(stream).lines().map(Result::unwrap))
     }
 }
 
@@ -265,4 +262,21 @@ impl Drop for Cluster {
     }
 }
 
+/// Reads one Redis reply as text, with a line for each element of an array. No value may contain a line break.
+fn read_reply(lines: &mut impl Iterator<Item = String>) -> String {
+    let line = lines.next().expect("the node replies");
+    match line.split_at(1) {
+        ("$" | "*", "-1") => String::new(),
+        ("$", _length) => lines.next().expect("a value follows its length"),
+        ("*", count) => {
+            let count: usize = count.parse().unwrap();
+            let elements: Vec<String> = (0..count).map(|_| read_reply(lines)).collect();
+            elements.join("\n")
+        }
+        ("+" | "-" | ":", text) => text.to_owned(),
+        _ => panic!("{line:?} is not a Redis reply"),
+    }
+}
+
 const NOT_JUDGED: i32 = 10;
+const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
