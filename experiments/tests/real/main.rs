@@ -10,7 +10,10 @@ mod joining;
 mod killed;
 mod moving;
 mod old_node;
+mod own_figures;
 mod protocols;
 mod released;
 mod stores;
 mod systems;
+#[path = "../sim/workbench.rs"]
+mod workbench;
