@@ -27,8 +27,8 @@ jobs:
     container:
       # `.ci/stores` installs Debian's packages, as root.
       image: rust:1.95-bookworm
-      # The second tier needs FUSE and namespaces.
-      options: --init ${{ matrix.parts == 'second_tier' && '--privileged' || '' }}
+      # The second tier needs FUSE and namespaces. Some of its servers keep their data in /dev/shm, which has 64 MB by default.
+      options: --init ${{ matrix.parts == 'second_tier' && '--privileged --shm-size=1g' || '' }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -40,5 +40,13 @@ jobs:
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get update
-          apt-get install --yes --no-install-recommends python3-venv shellcheck fuse3
+          apt-get install --yes --no-install-recommends python3-venv shellcheck fuse3 procps
+      # Some tests give up root, and Ubuntu 24.04 then denies them all rights in a user namespace. The setting belongs to the runner's
+      # kernel, so Docker's `--sysctl` does not accept it, but a privileged container can change it. The runner ends with the job.
+      - name: Allow user namespaces without root
+        if: matrix.parts == 'second_tier'
+        run: |
+          sysctl --ignore --write kernel.apparmor_restrict_unprivileged_userns=0
+          # If they are still forbidden, fail before the long build.
+          setpriv --reuid=65534 --regid=65534 --clear-groups unshare --map-root-user --net --mount true
       - run: bash .ci/run ${{ matrix.parts }}
