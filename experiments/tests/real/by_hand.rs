@@ -5,6 +5,7 @@
     reason = "processes are watched by the wall clock"
 )]
 
+mod client_library;
 mod levels;
 mod multi_key;
 

@@ -83,6 +83,7 @@ fn crates_depend_only_on_earlier_layers() {
         observer,
         &whole,
         "core replica support store adapters",
+        "core replica server client",
     ];
     let sources = sources();
     let folders = sources
@@ -284,7 +285,14 @@ fn crates() -> Vec<String> {
         .collect();
     assert_eq!(
         names,
-        ["experiments", "netfuzz", "node", "observer", "proto"]
+        [
+            "client",
+            "experiments",
+            "netfuzz",
+            "node",
+            "observer",
+            "proto"
+        ]
     );
     names
 }

@@ -41,6 +41,11 @@ const ARROWS: &[Arrow] = &[
         never: IO,
     },
     Arrow {
+        part: "client/src/",
+        but: &["client/src/cluster/"],
+        never: &["tidemark_replica", "tidemark_server"],
+    },
+    Arrow {
         part: "netfuzz/",
         but: &[],
         never: &[
@@ -381,6 +386,7 @@ const TOP: &[&str] = &[
     "Cargo.lock",
     "proto",
     "node",
+    "client",
     "observer",
     "netfuzz",
     "experiments",

@@ -1,0 +1,34 @@
+//! A client for Tidemark's key-value store. Begin with [`Client`].
+//!
+//! The client takes the addresses of several nodes, and moves to the next one if a node fails. It never repeats a write that may have
+//! taken effect, but returns [`WriteError::Unknown`]. It never chooses between concurrent values either: a [`Read`] has all of them.
+//!
+//! With the feature `cluster`, `LocalCluster` starts nodes inside your own process, for tests.
+//!
+//! The manual's page `docs/guide/rust-client.md` has complete programs.
+
+#![warn(missing_docs)]
+
+mod client;
+#[cfg(feature = "cluster")]
+mod cluster;
+mod connection;
+mod error;
+mod failover;
+mod options;
+mod read;
+mod write;
+
+pub use bytes::Bytes;
+pub use client::Client;
+#[cfg(feature = "cluster")]
+pub use cluster::{ClusterError, LocalCluster};
+pub use error::{Error, NodeError, WriteError};
+pub use options::ClientOptions;
+pub use read::{Read, Value, ValueError, Version};
+pub use write::{CompareAndSet, Context, Written};
+
+/// If this fails, a program in the manual no longer compiles, or the shopping cart loses an item.
+#[cfg(doctest)]
+#[doc = include_str!("../../docs/guide/rust-client.md")]
+struct Manual;
