@@ -50,3 +50,5 @@ jobs:
           # If they are still forbidden, fail before the long build.
           setpriv --reuid=65534 --regid=65534 --clear-groups unshare --map-root-user --net --mount true
       - run: bash .ci/run ${{ matrix.parts }}
+        env:
+          ONLY_BASIC_TOOLS: 1
