@@ -9,7 +9,7 @@ use super::random::{RandomChoices, time_text};
 use serde_json::{Value, json};
 use std::time::Duration;
 use tidemark_replica::datatype::CustomType;
-use tidemark_replica::plugin::{DATA_TYPE, registered};
+use tidemark_replica::plugin::{DATA_TYPE, registered, seam_and_name};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A strategy or a data type that the program has registered.
@@ -25,6 +25,11 @@ impl Plugin {
     pub(super) fn registered() -> Vec<Self> {
         let plugins = registered().into_iter();
         plugins.map(|(seam, name)| Self { seam, name }).collect()
+    }
+
+    /// The plugin or the bundled data type with this name.
+    pub(super) fn named(name: &str) -> Option<Self> {
+        seam_and_name(name).map(|(seam, name)| Self { seam, name })
     }
 }
 

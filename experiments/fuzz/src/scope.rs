@@ -60,9 +60,8 @@ impl SearchScope {
         let Some(name) = &self.strategy else {
             return Ok(None);
         };
-        let plugins = Plugin::registered();
-        if let Some(plugin) = plugins.iter().find(|plugin| plugin.name == name) {
-            return Ok(Some(BasePlan::Plugin(*plugin)));
+        if let Some(plugin) = Plugin::named(name) {
+            return Ok(Some(BasePlan::Plugin(plugin)));
         }
         if name.ends_with(".py") {
             let file = std::fs::canonicalize(name)
@@ -70,6 +69,7 @@ impl SearchScope {
             return Ok(Some(BasePlan::Python(file.display().to_string())));
         }
         // In a program with plugins, every plan has one of them, so only they can be asked for.
+        let plugins = Plugin::registered();
         let known: Vec<&str> = if plugins.is_empty() {
             let built_in = SEAMS.iter().flat_map(|seam| plan_schema().kinds(seam));
             built_in.map(|kind| kind.name.as_str()).collect()

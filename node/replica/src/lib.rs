@@ -34,6 +34,7 @@ mod negative;
 pub mod notification;
 pub mod partitioner;
 pub mod plugin;
+mod plugin_values;
 pub mod promises;
 pub mod random;
 pub mod refusals;

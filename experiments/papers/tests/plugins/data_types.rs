@@ -4,13 +4,15 @@
 
 #[path = "../../src/account.rs"]
 mod account;
+#[path = "../../../../node/replica/src/datatype/custom/histogram.rs"]
+mod histogram;
 
 use crate::program::Program;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::Duration;
-use tidemark::strategy::Registry;
+use tidemark::strategy::{Author, Bytes, Crdt, DataType, Registry, Value};
 use tidemark_testing::wait_for;
 
 const PAPERS: &str = env!("CARGO_BIN_EXE_tidemark-papers");
@@ -61,6 +63,39 @@ fn a_crdt_converges_after_a_partition_and_its_results_open_without_it() {
     program.path = WRONG;
     program.ends_with(0, "observe results/latest");
     assert_eq!(program.figure("whole", "stale"), stale);
+}
+
+/// If this fails, the merge of histograms breaks a law, or a program with its own data types lacks the bundled one.
+#[test]
+fn histograms_converge_after_a_partition() {
+    let program = program(PAPERS);
+    let text = program.ends_with(0, &format!("{SHORT} --set workload.type=histogram"));
+    assert_eq!(marks(&program), "✓✓✓✓", "{text}");
+    assert!(
+        text.contains("✓ once all replicas are up and writes stop, they become equal"),
+        "{text}"
+    );
+}
+
+/// If this fails to compile, the bundled histogram needs more than the public API. If it fails, a read shows the wrong summary.
+#[test]
+fn the_histogram_works_in_another_crate() {
+    let mut histogram = histogram::Histogram::default();
+    let record = serde_json::json!({ "Record": [1, Vec::from_iter(2..=100)] });
+    histogram
+        .apply(serde_json::from_value(record).unwrap(), Author::new(1, 0))
+        .unwrap();
+    let summary = [
+        ("count", "100"),
+        ("min", "1"),
+        ("p50", "50"),
+        ("p90", "90"),
+        ("p99", "99"),
+        ("p99.9", "100"),
+        ("max", "100"),
+    ];
+    let fields = summary.map(|(name, number)| (name.into(), number.into()));
+    assert_eq!(histogram.value(), Value::Map(fields.into()));
 }
 
 /// If this fails, a wrong merge passes, or a law is blamed that it keeps.
@@ -150,7 +185,7 @@ fn a_plan_that_would_lose_commands_is_refused() {
             "workload.commands=['pop']",
             "choose among: add, remove",
         ),
-        ("orset", "seed=1", "this program has added or-set, account"),
+        ("orset", "seed=1", "choose one of: or-set, account"),
     ] {
         let text = program.ends_with(
             3,

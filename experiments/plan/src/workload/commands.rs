@@ -11,7 +11,7 @@ use tidemark_replica::request::Update;
 
 pub(super) const ENTRY: Entry<Build> = Entry {
     name: "commands",
-    about: "reads keys of a data type that the program has added, and sends them random commands",
+    about: "reads histograms, or keys of a data type that the program has added, and sends them random commands",
     promises: &[],
     resolve: resolve::<CommandsOptions>,
     schema: schema::<CommandsOptions>,

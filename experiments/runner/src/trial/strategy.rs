@@ -15,7 +15,7 @@ use tidemark_maelstrom::driver::{SeedResult, TestSuite, backend, drive, grade};
 use tidemark_plan::{Cell, UnresolvedPlan};
 use tidemark_real::programs::TimeMode;
 use tidemark_replica::datatype::CustomType;
-use tidemark_replica::plugin::{DATA_TYPE, registered};
+use tidemark_replica::plugin::{DATA_TYPE, seam_and_name};
 use tidemark_report::table::table;
 use tidemark_results::record::simulated::NeededResults;
 use tidemark_results::record::{RunFolder, point_latest};
@@ -30,7 +30,7 @@ pub(super) fn settings(command: &[String]) -> anyhow::Result<Option<Vec<String>>
         return Ok(None);
     };
     let quoted = json!(name);
-    let seam = registered().into_iter().find(|(_, kind)| kind == name);
+    let seam = seam_and_name(name);
     let strategy_settings = match seam {
         Some(("replication", _)) => vec![format!("replication={{ kind = {quoted} }}")],
         Some(("repair", _)) => vec![format!("repair=[{{ kind = {quoted} }}]")],

@@ -1,16 +1,26 @@
-//! The data types that a program has added. Their states are bytes here; `plugin/datatype.rs` converts them.
+//! The data types that a program has added, and the bundled ones that are written in the same way.
+//! Their states are bytes here; `adapter.rs` converts them.
 
-use super::DataType;
+mod adapter;
+mod histogram;
+mod words;
+
+pub use adapter::{Crdt, DataType};
+pub(crate) use adapter::{with_merge, without_merge};
+
+use super::Value;
 use crate::request::{Refusal, StatusCode, Update};
 use bytes::Bytes;
-use std::sync::OnceLock;
+use std::sync::{LazyLock, OnceLock};
 
 /// A data type from another crate, as functions on its encoded states. An empty byte string stands for its initial state.
 pub struct CustomType {
     /// The type's name, and how its states are merged and decoded.
-    pub entry: DataType,
+    pub entry: super::DataType,
     /// The names of its commands, in lower case.
     pub commands: Vec<String>,
+    /// True if the type comes with Tidemark.
+    pub(crate) is_bundled: bool,
     pub apply: ApplyCommand,
     /// Draws random arguments for a command. It takes the command's name, the number of different values that each argument can have,
     /// and a source of randomness.
@@ -58,10 +68,10 @@ impl Author {
 }
 
 impl CustomType {
-    /// Every data type that the program has registered.
+    /// Every data type that the program has registered, and then the bundled ones.
     #[must_use]
     pub fn all() -> &'static [Self] {
-        REGISTERED.get().map_or(&[], Vec::as_slice)
+        REGISTERED.get().unwrap_or_else(|| &BUNDLED)
     }
 
     /// Finds a registered data type by its name, ignoring case. The error lists the choices.
@@ -69,11 +79,8 @@ impl CustomType {
         let names = || Self::all().iter().map(|custom| custom.entry.name);
         match names().position(|known_name| known_name.eq_ignore_ascii_case(name)) {
             Some(index) => Ok(&Self::all()[index]),
-            None if Self::all().is_empty() => Err(format!(
-                "there is no data type \"{name:.64}\", because this program has added none"
-            )),
             None => Err(format!(
-                "there is no data type \"{name:.64}\"; this program has added {}",
+                "there is no data type \"{name:.64}\"; choose one of: {}",
                 Vec::from_iter(names()).join(", ")
             )),
         }
@@ -112,12 +119,22 @@ impl CustomType {
     }
 
     /// Makes these data types known to the whole process. Fails if some were registered before.
-    pub(crate) fn register(types: Vec<Self>) -> Result<(), String> {
-        if types.is_empty() || REGISTERED.set(types).is_ok() {
-            Ok(())
-        } else {
-            Err("data types are already registered; use one Registry".to_owned())
+    pub(crate) fn register(mut types: Vec<Self>) -> Result<(), String> {
+        if types.is_empty() {
+            return Ok(());
         }
+
+        // A program may be older than a bundled type, and have its own under the same name. Its own type then counts.
+        for bundled in bundled_types() {
+            let has_same_name =
+                |own: &Self| own.entry.name.eq_ignore_ascii_case(bundled.entry.name);
+            if !types.iter().any(has_same_name) {
+                types.push(bundled);
+            }
+        }
+        REGISTERED
+            .set(types)
+            .map_err(|_| "data types are already registered; use one Registry".to_owned())
     }
 }
 
@@ -131,7 +148,17 @@ pub(crate) fn check_without_log(update: &Update, keeps_siblings: bool) -> Result
     checked.map_err(|reason| Refusal::new(StatusCode::FailedPrecondition, reason))
 }
 
+/// The data types that are written like those of other crates, but come with every program.
+fn bundled_types() -> Vec<CustomType> {
+    let mut histogram =
+        with_merge::<histogram::Histogram>("histogram").expect("its commands are an enum");
+    histogram.entry.about = "counts numbers in logarithmic buckets, for percentiles within 1%; concurrent records all count";
+    histogram.is_bundled = true;
+    vec![histogram]
+}
+
 /// The tag in the stored values of all data types from other crates. The type's name and a zero byte come before the state.
 pub(crate) const CUSTOM_TAG: u8 = 0x7f;
 
 static REGISTERED: OnceLock<Vec<CustomType>> = OnceLock::new();
+static BUNDLED: LazyLock<Vec<CustomType>> = LazyLock::new(bundled_types);

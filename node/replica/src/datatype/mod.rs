@@ -5,7 +5,7 @@
 
 mod applied;
 mod counter;
-mod custom;
+pub(crate) mod custom;
 mod elements;
 mod growing;
 mod items;

@@ -27,8 +27,7 @@ use tidemark_core::time::Now;
 pub struct LocalStore {
     pub(crate) storage: Box<dyn Storage>,
     pub(crate) versioning: Box<dyn Versioning>,
-    /// True if the program has registered its own data types, and the versioning keeps concurrent writes as siblings for those types to
-    /// merge.
+    /// True if the versioning keeps concurrent writes as siblings, so that custom data types can merge them.
     pub(crate) merges_custom_types: bool,
     pub(crate) hints: HintStore,
     pub(crate) collected: CollectedTombstones,

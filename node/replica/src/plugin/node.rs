@@ -1,11 +1,11 @@
 //! What every plugin can do on its node: read clocks, draw random numbers, send messages and set timers.
 
-use super::encoding::{Data, decode, decode_own, encode};
-use super::trace;
 use super::version::with_writes;
 use crate::context::Context;
 use crate::identity::NodeIdentity;
 use crate::input::Output;
+use crate::plugin_values::encoding::{Data, decode, decode_own, encode};
+use crate::plugin_values::trace;
 use crate::random;
 use bytes::Bytes;
 use foldhash::fast::FixedState;

@@ -1,11 +1,11 @@
 //! Turns plugins into entries, and adds them to the seams.
 
-use super::datatype::{Crdt, DataType, with_merge, without_merge};
 use super::entry::{Options, ProtocolNeeds, resolve, schema_with_declaration};
 use super::protocol::Protocol;
 use super::repair::Repair;
 use super::selection::Selection;
 use super::versioning::Versioning;
+use crate::datatype::custom::{Crdt, DataType, with_merge, without_merge};
 use crate::datatype::{self, CustomType};
 use crate::declaration::Declaration;
 use crate::{repair, replication, selection, versioning};
@@ -168,10 +168,23 @@ pub fn registered() -> Vec<(&'static str, &'static str)> {
         Vec::from_iter(
             CustomType::all()
                 .iter()
+                .filter(|custom| !custom.is_bundled)
                 .map(|custom| (DATA_TYPE, custom.entry.name)),
         ),
     ]
     .concat()
+}
+
+/// Looks a name up among what the program has [`registered`], and then among the bundled data types.
+#[must_use]
+pub fn seam_and_name(wanted: &str) -> Option<(&'static str, &'static str)> {
+    let data_types = CustomType::all()
+        .iter()
+        .map(|custom| (DATA_TYPE, custom.entry.name));
+    registered()
+        .into_iter()
+        .chain(data_types)
+        .find(|(_seam, name)| *name == wanted)
 }
 
 /// The name that [`registered`] gives as the seam of a data type. Unlike the other seams, it is not a key of a plan.

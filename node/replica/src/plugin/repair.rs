@@ -1,6 +1,5 @@
 //! A repair strategy from another crate.
 
-use super::encoding::Data;
 use super::entry::{Options, own_options};
 use super::node::{InputCause, Node, PluginRuntime};
 use super::version::Version;
@@ -9,6 +8,7 @@ use crate::declaration::DeclaredPromise as Promise;
 use crate::identity::NodeIdentity;
 use crate::local_store::LocalStore;
 use crate::notification::Notification;
+use crate::plugin_values::encoding::Data;
 use crate::{repair, versioning};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

@@ -1,10 +1,10 @@
 //! A replica selection from another crate.
 
-use super::encoding::Data;
 use super::entry::{Options, own_options};
 use super::node::{InputCause, Node, PluginRuntime};
 use crate::context::Context;
 use crate::identity::NodeIdentity;
+use crate::plugin_values::encoding::Data;
 use crate::selection::{self, NUMBER};
 use bytes::Bytes;
 use std::collections::BTreeMap;

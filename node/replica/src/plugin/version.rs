@@ -1,6 +1,6 @@
 //! A version as a plugin sees it, and which writes a message carries.
 
-use super::trace::{describe, is_describing};
+use crate::plugin_values::trace::{describe, is_describing};
 use bytes::Bytes;
 use serde::ser::SerializeStruct as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

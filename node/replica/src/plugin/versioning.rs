@@ -1,9 +1,9 @@
 //! A versioning strategy from another crate.
 
-use super::encoding::{Data, clocks_in, context_of, decode, decode_own, encode};
 use super::entry::{Options, own_options};
 use crate::declaration::DeclaredPromise as Promise;
 use crate::identity::NodeIdentity;
+use crate::plugin_values::encoding::{Data, clocks_in, context_of, decode, decode_own, encode};
 use crate::versioning::{self, StampedWrite, Versions};
 use bytes::Bytes;
 use tidemark_core::id::{Actor, NodeId, OperationId};

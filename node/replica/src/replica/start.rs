@@ -6,7 +6,6 @@ use crate::admission::AdmissionControl;
 use crate::config::{
     Config, ConfigError, PlacementConfig, StrategyChoice, build, check_sessions, partitioner,
 };
-use crate::datatype::CustomType;
 use crate::feed::Feed;
 use crate::handover::{Handover, QuorumFeatures, TransferOwner};
 use crate::identity::NodeIdentity;
@@ -93,8 +92,7 @@ impl Replica {
                 .map(|(shape, leaf_hash)| MerkleForest::new(id, replicas, shape, leaf_hash)),
             storage,
             versioning,
-            merges_custom_types: !CustomType::all().is_empty()
-                && !promises(config, false).contains(&Promise::NoSiblings),
+            merges_custom_types: !promises(config, false).contains(&Promise::NoSiblings),
             index: Default::default(),
             written: None,
             changed: repairs

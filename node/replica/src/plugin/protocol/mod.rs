@@ -6,12 +6,12 @@ mod state;
 
 pub use adapter::build;
 
-use super::encoding::{Data, decode, decode_own, encode};
 use super::entry::Options;
 use super::node::Node;
-use super::trace::{describe, note};
 use super::version::Version;
 use crate::declaration::{Assumption, DeclaredPromise as Promise, ReplicaPlacement as Placement};
+use crate::plugin_values::encoding::{Data, decode, decode_own, encode};
+use crate::plugin_values::trace::{describe, note};
 use crate::versioning::Versions;
 use bytes::Bytes;
 use serde::Serialize;

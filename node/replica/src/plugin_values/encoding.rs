@@ -14,7 +14,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Data for T {}
 
 /// Encodes a plugin's value. Panics if its type uses a serde attribute that needs field names.
 #[track_caller]
-pub(super) fn encode<T: Serialize + ?Sized>(value: &T) -> Bytes {
+pub(crate) fn encode<T: Serialize + ?Sized>(value: &T) -> Bytes {
     match postcard::to_extend(value, Vec::with_capacity(64)) {
         Ok(bytes) => bytes.into(),
         Err(error) => panic!("{} cannot be encoded: {error}; {ADVICE}", type_name::<T>()),
@@ -22,14 +22,14 @@ pub(super) fn encode<T: Serialize + ?Sized>(value: &T) -> Bytes {
 }
 
 /// Decodes a plugin's value. Returns `None` unless the bytes are exactly one value of this type.
-pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
     rest.is_empty().then_some(value)
 }
 
 /// Decodes bytes that this node has encoded itself. A failure is a mistake in the plugin, so it panics with advice.
 #[track_caller]
-pub(super) fn decode_own<T: DeserializeOwned>(bytes: &[u8]) -> T {
+pub(crate) fn decode_own<T: DeserializeOwned>(bytes: &[u8]) -> T {
     match decode(bytes) {
         Some(value) => value,
         None => panic!(
@@ -40,7 +40,7 @@ pub(super) fn decode_own<T: DeserializeOwned>(bytes: &[u8]) -> T {
 }
 
 /// Builds a client's context from the encoded clocks of the versions that the client has read.
-pub(super) fn context_of<'a>(clocks: impl Iterator<Item = &'a Bytes>) -> Bytes {
+pub(crate) fn context_of<'a>(clocks: impl Iterator<Item = &'a Bytes>) -> Bytes {
     let clocks: Vec<&[u8]> = clocks.map(|clock| &clock[..]).collect();
     if clocks.is_empty() {
         Bytes::new()
@@ -50,7 +50,7 @@ pub(super) fn context_of<'a>(clocks: impl Iterator<Item = &'a Bytes>) -> Bytes {
 }
 
 /// Decodes the clocks in a client's context; `None` if [`context_of`] did not make it from clocks of this type.
-pub(super) fn clocks_in<C: DeserializeOwned>(context: &[u8]) -> Option<Vec<C>> {
+pub(crate) fn clocks_in<C: DeserializeOwned>(context: &[u8]) -> Option<Vec<C>> {
     if context.is_empty() {
         return Some(Vec::new());
     }

@@ -46,7 +46,7 @@ impl Drop for PluginTrace {
 }
 
 /// Records a note if a trace is on. Otherwise `text` is not called.
-pub(super) fn note(text: impl FnOnce() -> String) {
+pub(crate) fn note(text: impl FnOnce() -> String) {
     if IS_ON.get() {
         let text = text();
         NOTES.with_borrow_mut(|notes| notes.push(text));
@@ -54,7 +54,7 @@ pub(super) fn note(text: impl FnOnce() -> String) {
 }
 
 /// If a trace is on, records the text of a message that a plugin sends, so that [`PluginTrace::content`] can find it by its payload.
-pub(super) fn on_send(kind: MessageType, payload: &Bytes, message: &impl Serialize) {
+pub(crate) fn on_send(kind: MessageType, payload: &Bytes, message: &impl Serialize) {
     if IS_ON.get() {
         let text = describe(message);
 
@@ -69,7 +69,7 @@ pub(super) fn on_send(kind: MessageType, payload: &Bytes, message: &impl Seriali
 }
 
 /// Formats a value as `Debug` would, but without quotes, and cut to a limited length.
-pub(super) fn describe(value: &impl Serialize) -> String {
+pub(crate) fn describe(value: &impl Serialize) -> String {
     // While the flag is set, versions inside the value serialize themselves in a short form for people.
     let was_describing = IS_DESCRIBING.replace(true);
     let text = serde_fmt::to_debug(value).to_string();
@@ -81,7 +81,7 @@ pub(super) fn describe(value: &impl Serialize) -> String {
 }
 
 /// True while [`describe`] runs on this thread. Versions then serialize themselves in a short form for people.
-pub(super) fn is_describing() -> bool {
+pub(crate) fn is_describing() -> bool {
     IS_DESCRIBING.get()
 }
 

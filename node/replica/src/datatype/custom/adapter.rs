@@ -1,9 +1,9 @@
 //! Data types from other crates.
 
-use super::encoding::{Data, decode, decode_own, encode};
-use super::trace::describe;
 use super::words::Words;
 use crate::datatype::{self, Author, CUSTOM_TAG, CommandEffect, CustomType, Value};
+use crate::plugin_values::encoding::{Data, decode, decode_own, encode};
+use crate::plugin_values::trace::describe;
 use crate::request::{Refusal, StatusCode};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
@@ -34,7 +34,7 @@ pub trait Crdt: DataType + PartialEq {
 }
 
 /// Wraps the data type `T`, so that the node can work on its encoded states. Fails if its commands are not an enum.
-pub(super) fn without_merge<T: DataType>(name: &'static str) -> Result<CustomType, String> {
+pub(crate) fn without_merge<T: DataType>(name: &'static str) -> Result<CustomType, String> {
     let commands = Words::commands::<T::Command>();
     if commands.is_empty() {
         return Err(format!(
@@ -50,6 +50,7 @@ pub(super) fn without_merge<T: DataType>(name: &'static str) -> Result<CustomTyp
             value: |body| Some(sorted(decode_state::<T>(body).value())),
         },
         commands,
+        is_bundled: false,
         apply: apply::<T>,
         draw: |command, values, random| Words::draw::<T::Command>(command, values, random),
         are_equal: |a, b| a == b,
@@ -59,7 +60,7 @@ pub(super) fn without_merge<T: DataType>(name: &'static str) -> Result<CustomTyp
 }
 
 /// Wraps the CRDT `T` like [`without_merge`], and adds its merge and its comparison of states.
-pub(super) fn with_merge<T: Crdt>(name: &'static str) -> Result<CustomType, String> {
+pub(crate) fn with_merge<T: Crdt>(name: &'static str) -> Result<CustomType, String> {
     let mut custom = without_merge::<T>(name)?;
     custom.entry.about = format!("a CRDT; commands: {}", custom.commands.join(", ")).leak();
     custom.entry.merge = Some(|a, b| {
