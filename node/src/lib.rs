@@ -192,9 +192,8 @@ pub mod replication {
     /// A replicated log for each partition: the options that Raft and Harpoon share.
     pub mod log {
         pub use crate::compat::config::{LogOptions, Placement};
-        pub use tidemark_replica::replication::log::{
-            Collection, CollectionKind as Kind, CollectionMode as Mode, ReadMode as Reads,
-        };
+        pub use crate::compat::log::{Collection, Kind};
+        pub use tidemark_replica::replication::log::{CollectionMode as Mode, ReadMode as Reads};
     }
 
     /// Quorum replication: a coordinator sends each request to the key's replicas, and waits for R or W of them.
@@ -210,15 +209,16 @@ pub mod replication {
 
 /// Client requests and replies, as the core represents them.
 pub mod request {
+    pub use crate::compat::log::{Change, Changes};
     pub use crate::compat::replica::Enrolled;
     pub use crate::compat::request::{Answer, Reply, Request, Scanned, ScannedKey, Updated};
     pub use crate::compat::update::{Call, Update};
     pub use tidemark_replica::request::{
-        CallId as Ticket, Change, ChangePage as Changes, Condition, ConditionalPut as Assign,
-        Expiry, ListEnd as End, ListUpdate, MapUpdate, ReadQuorumOptions as ReadNeeds, Refusal,
-        RequestOptions as Terms, ReturnSiblings as Siblings, ReturnedVersion as AnsweredVersion,
-        Scan, ScanFrom, ScanValues, SetUpdate, StatusCode as Code, UpdateOutcome as Outcome, Watch,
-        WatchBatch as Watched, WatchEvent as WatchedChange, WriteQuorumOptions as WriteNeeds,
+        CallId as Ticket, Condition, ConditionalPut as Assign, Expiry, ListEnd as End, ListUpdate,
+        MapUpdate, ReadQuorumOptions as ReadNeeds, Refusal, RequestOptions as Terms,
+        ReturnSiblings as Siblings, ReturnedVersion as AnsweredVersion, Scan, ScanFrom, ScanValues,
+        SetUpdate, StatusCode as Code, UpdateOutcome as Outcome, Watch, WatchBatch as Watched,
+        WatchEvent as WatchedChange, WriteQuorumOptions as WriteNeeds,
     };
 }
 

@@ -4,7 +4,7 @@ use prost::Message as _;
 use std::fs;
 use std::path::Path;
 
-const FILES: [&str; 9] = [
+const FILES: [&str; 10] = [
     "kv.proto",
     "feed.proto",
     "peer.proto",
@@ -14,6 +14,7 @@ const FILES: [&str; 9] = [
     "members.proto",
     "log.proto",
     "multi_kv.proto",
+    "topics.proto",
 ];
 
 /// The methods of some services have default bodies, so that a new method breaks no program that implements the service.
@@ -25,7 +26,7 @@ struct Services {
 impl prost_build::ServiceGenerator for Services {
     fn generate(&mut self, service: prost_build::Service, code: &mut String) {
         let generator = match service.name.as_str() {
-            "Peer" | "Membership" | "MultiKv" => &mut self.with_defaults,
+            "Peer" | "Membership" | "MultiKv" | "Topics" => &mut self.with_defaults,
             _ => &mut self.others,
         };
         generator.generate(service, code);

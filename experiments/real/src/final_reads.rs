@@ -311,6 +311,7 @@ fn writes_in(reply: Reply) -> Option<Vec<OperationId>> {
         Reply::Written(_)
         | Reply::Updated(_)
         | Reply::Changes(_)
+        | Reply::Records(_)
         | Reply::Scanned(_)
         | Reply::MultiKey(_)
         | Reply::Watched(_)

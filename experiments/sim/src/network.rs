@@ -348,9 +348,11 @@ fn reply_content_size(reply: &Reply) -> usize {
             let value_sizes = answer.versions.iter().map(|version| version.value.len());
             value_sizes.sum::<usize>() + answer.context.len()
         }
-        Reply::Updated(_) | Reply::Changes(_) | Reply::Scanned(_) | Reply::Watched(_) => {
-            reply.clone().encode().len()
-        }
+        Reply::Updated(_)
+        | Reply::Changes(_)
+        | Reply::Records(_)
+        | Reply::Scanned(_)
+        | Reply::Watched(_) => reply.clone().encode().len(),
         Reply::MultiKey(reply) => reply.parts.iter().map(reply_content_size).sum(),
         Reply::Refused(refusal) => refusal.message.len(),
     }
@@ -363,6 +365,7 @@ fn request_content_size(request: &Request) -> usize {
         RequestKind::Get { .. }
         | RequestKind::Probe
         | RequestKind::Changes { .. }
+        | RequestKind::ReadTopic(_)
         | RequestKind::Scan(_)
         | RequestKind::Watch(_) => 0,
         RequestKind::Update { update, .. } => wire::Update::from(update.clone()).encoded_len(),

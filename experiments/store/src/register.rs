@@ -78,6 +78,7 @@ pub trait RegisterServer: Send + Sync + 'static {
             RequestKind::Delete { .. } => self.remove(key).await.map(|()| written(node)),
             RequestKind::Update { .. }
             | RequestKind::Changes { .. }
+            | RequestKind::ReadTopic(_)
             | RequestKind::Scan(_)
             | RequestKind::MultiKey(_)
             | RequestKind::Watch(_) => Err(unsupported()),
@@ -214,6 +215,7 @@ fn answer(node: NodeId, versions: Vec<ReturnedVersion>) -> Answer {
         versions,
         lapsed: Vec::new(),
         is_off_replica: false,
+        offset: None,
         answered: vec![node],
         coordinator: Some(node),
         ..Answer::default()

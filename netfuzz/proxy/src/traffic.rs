@@ -29,6 +29,8 @@ pub(super) fn classify(path: &str) -> Option<(CallKind, &str)> {
     };
     let kind = match service {
         "Kv" | "MultiKv" => CallKind::Unary,
+        // A read of a topic counts as a poll of the log.
+        "Topics" => return Some((CallKind::Unary, "Changes")),
         "Peer" => CallKind::Peer,
         _ => CallKind::Unknown,
     };

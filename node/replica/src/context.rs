@@ -93,6 +93,7 @@ impl Context<'_> {
             | Reply::Written(_)
             | Reply::Updated(_)
             | Reply::Changes(_)
+            | Reply::Records(_)
             | Reply::Scanned(_)
             | Reply::MultiKey(_)
             | Reply::Watched(_) => RequestOutcome::Ok,

@@ -7,6 +7,7 @@ mod forwarding;
 mod multi_key;
 mod options;
 mod rpc;
+mod topic;
 mod update;
 mod wire;
 
@@ -16,6 +17,7 @@ pub use multi_key::MultiKeyReply;
 pub use options::RequestOptions;
 pub(crate) use options::SupportedOptions;
 pub use rpc::Rpc;
+pub use topic::TopicRead;
 pub use update::{
     Condition, ConditionalPut, Expiry, ListEnd, ListUpdate, MapUpdate, SetUpdate, Update,
     UpdateOutcome, UpdateResult,
@@ -29,6 +31,7 @@ use std::time::Duration;
 use tidemark_core::event::Operation;
 use tidemark_core::id::{Actor, NodeId, OperationId};
 use tidemark_core::message::Method;
+use tidemark_core::wire::ReadTopicReply;
 
 /// Identifies a client's open call. The reply carries it back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -65,10 +68,22 @@ impl Request {
             RequestKind::Put { .. } | RequestKind::MultiKey(_) => Method::Put,
             RequestKind::Delete { .. } => Method::Delete,
             RequestKind::Update { .. } => Method::Update,
-            RequestKind::Changes { .. } => Method::Changes,
+            RequestKind::Changes { .. } | RequestKind::ReadTopic(_) => Method::Changes,
             RequestKind::Scan(_) => Method::Scan,
             RequestKind::Watch(_) => Method::Watch,
         }
+    }
+
+    /// The key as the wire format requires it. Fails if it is not UTF-8.
+    fn key_as_text(&self) -> Result<String, Refusal> {
+        String::from_utf8(self.key.to_vec())
+            .map_err(|_| Refusal::invalid("the key is not UTF-8 text"))
+    }
+
+    /// The timeout in milliseconds. It is rounded up, so that a forwarded request does not get less time than was asked for.
+    fn timeout_ms(&self) -> Option<u32> {
+        let milliseconds = self.timeout?.as_nanos().div_ceil(1_000_000);
+        Some(u32::try_from(milliseconds).unwrap_or(u32::MAX))
     }
 }
 
@@ -120,6 +135,8 @@ pub enum RequestKind {
         /// The largest number of changes to return.
         limit: u32,
     },
+    /// Read a page of records from the topic with the request's key.
+    ReadTopic(TopicRead),
     /// List a page of keys. The request's key is a prefix that they must have.
     Scan(Scan),
     /// Begin or poll a watch.
@@ -176,6 +193,8 @@ pub enum Reply {
     Updated(Box<UpdateResult>),
     /// The result of a poll of a log.
     Changes(Box<ChangePage>),
+    /// A page of a topic.
+    Records(ReadTopicReply),
     /// A page of a scan.
     Scanned(ScanPage),
     /// The result of a step of a watch.
@@ -194,6 +213,7 @@ impl Reply {
             Self::Got(answer) | Self::Written(answer) => Some(answer),
             Self::Updated(updated) => Some(&updated.answer),
             Self::Changes(_)
+            | Self::Records(_)
             | Self::Scanned(_)
             | Self::Watched(_)
             | Self::MultiKey(_)
@@ -228,6 +248,7 @@ impl Reply {
             Self::Got(answer) | Self::Written(answer) => Some(answer),
             Self::Updated(updated) => Some(&mut updated.answer),
             Self::Changes(_)
+            | Self::Records(_)
             | Self::Scanned(_)
             | Self::Watched(_)
             | Self::MultiKey(_)
@@ -278,6 +299,8 @@ pub struct Answer {
     pub session: Bytes,
     /// True if this answers a read of one node's own copy, and that node is not a replica of the key.
     pub is_off_replica: bool,
+    /// If a write appended a record to a topic, that record's offset.
+    pub offset: Option<u64>,
 }
 
 impl Answer {
@@ -350,6 +373,13 @@ impl StatusCode {
             Self::Unavailable => "UNAVAILABLE",
             Self::DataLoss => "DATA_LOSS",
         }
+    }
+
+    /// True if the same request may succeed a little later.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_transient(self) -> bool {
+        self.leaves_unknown() || self == Self::ResourceExhausted
     }
 
     /// True if a write that was refused with this code may still take effect.

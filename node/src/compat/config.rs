@@ -1,5 +1,6 @@
 //! The released configuration of a node.
 
+use super::log::{Collection, Kind};
 use std::collections::BTreeSet;
 use std::path::Path;
 use tidemark_core::connection::ConnectionLimits;
@@ -8,7 +9,7 @@ use tidemark_core::id::NodeId;
 use tidemark_core::registry::{OptionError, Options};
 use tidemark_core::registry::{current_name, former_name};
 use tidemark_core::span::{Period, Span};
-use tidemark_proto::compat::{Released, Unreleased, known, released};
+use tidemark_proto::compat::{Released, Unreleased, known, lossless, released};
 use tidemark_proto::registry::{Entry, Promise};
 use tidemark_proto::{released_entries, released_struct, released_traits, released_wrapper};
 use tidemark_replica::admission::AdmissionOptions;
@@ -18,7 +19,7 @@ use tidemark_replica::handover::HandoverOptions;
 use tidemark_replica::limits::FeedLimits;
 use tidemark_replica::partitioner::{Build, MemberList, Partitioner, PreferenceList};
 use tidemark_replica::promises::LevelPromise;
-use tidemark_replica::replication::log::{Collection, ReadMode};
+use tidemark_replica::replication::log::ReadMode;
 use tidemark_replica::replication::quorum::SpeculateAfter;
 use tidemark_replica::replication::quorum::{CoordinatorPolicy, FailedWrite, ReadSet};
 use tidemark_replica::storage::Storage;
@@ -137,7 +138,7 @@ released_struct! {
         split_keys: Option<u32>,
         split_rate: Option<u32>,
         max_partitions: u32,
-        collections: Vec<Collection>,
+        collections: Vec<Collection> as converted,
     }
     drops {
         session: None,
@@ -146,7 +147,18 @@ released_struct! {
     }
 }
 
-released_traits!(LogOptions: Serialize, DeserializeLossless, JsonSchema);
+released_traits!(LogOptions: Serialize, JsonSchema);
+
+impl<'de> serde::Deserialize<'de> for LogOptions {
+    /// Refuses newer keys, as the release did. But it accepts a topic, so that the options of every released preset can still be read.
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let mut open = <Self as Released>::Open::deserialize(deserializer)?;
+        for collection in &mut open.collections {
+            collection.kind = released::<Kind>(collection.kind).into_open();
+        }
+        lossless(open).map_err(serde::de::Error::custom)
+    }
+}
 
 impl LogOptions {
     /// Whether every key is linearizable, as long as disks and clocks work.

@@ -3,6 +3,7 @@
 pub(crate) mod config;
 pub(crate) mod context;
 pub(crate) mod deletion;
+pub(crate) mod log;
 pub(crate) mod membership;
 pub(crate) mod planted;
 pub(crate) mod repair;

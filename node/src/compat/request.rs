@@ -1,5 +1,6 @@
 //! The released requests and replies.
 
+use super::log::{Change, Changes};
 use super::update::{Call, decoded};
 use bytes::Bytes;
 use std::time::Duration;
@@ -11,8 +12,7 @@ use tidemark_proto::message::Method;
 use tidemark_proto::{released_enum, released_struct, released_traits, released_wrapper};
 use tidemark_replica::feed::cursor::{Position, StartPosition};
 use tidemark_replica::request::{
-    Change, ChangePage, Refusal, RequestOptions, ReturnedVersion, ScanFrom, UpdateOutcome,
-    WatchBatch,
+    Refusal, RequestOptions, ReturnedVersion, ScanFrom, UpdateOutcome, WatchBatch,
 };
 
 released_wrapper! {
@@ -41,10 +41,13 @@ impl Cursor {
     pub fn answered(
         &mut self,
         poll: Poll,
-        reply: ChangePage,
-        deliver: impl FnMut(Change, &Position),
+        reply: Changes,
+        mut deliver: impl FnMut(Change, &Position),
     ) {
-        self.0.answered(poll.into_open(), reply, deliver)
+        self.0
+            .answered(poll.into_open(), reply.into_open(), |change, position| {
+                deliver(released(change), position)
+            })
     }
 
     /// Handles the refusal of a poll. `Cursor::polls` will return the poll again.
@@ -174,7 +177,7 @@ released_enum! {
         Got(it: Answer as converted),
         Written(it: Answer as converted),
         Updated(it: Box<Updated> as converted),
-        Changes(it: Box<ChangePage>),
+        Changes(it: Box<Changes> as converted),
         Scanned(it: Scanned as converted),
         Watched(it: WatchBatch),
         Refused(it: Refusal),
@@ -229,6 +232,7 @@ released_struct! {
         session: Bytes::new(),
         is_off_replica: false,
         covered_writes: Vec::new(),
+        offset: None,
     }
 }
 

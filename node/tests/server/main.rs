@@ -410,7 +410,7 @@ async fn an_operation_that_names_no_participant_is_refused() {
         let forward = Message::Forward(Box::new(Forward {
             request: 1,
             call: Some(forward::Call::Get(get)),
-            parts: Vec::new(),
+            ..Default::default()
         }));
         let store = Message::Store(Store {
             key: "k".into(),

@@ -179,6 +179,9 @@ pub struct PutReply {
     /// are left out because they have expired or are empty collections.
     #[prost(fixed64, repeated, tag = "7")]
     pub covered: ::prost::alloc::vec::Vec<u64>,
+    /// If the write appended a record to a topic: the record's offset.
+    #[prost(uint64, optional, tag = "8")]
+    pub offset: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct UpdateRequest {
@@ -301,13 +304,13 @@ pub mod update {
         Command(super::TypeCommand),
     }
 }
-/// A command of a data type that the nodes' program has added.
+/// A command of the data type `histogram`, or of one that the nodes' program has added.
 ///
 /// INVALID_ARGUMENT: there is no such type or command, or the arguments do not fit it.
 /// FAILED_PRECONDITION: the type refuses the command, the key holds another type, or the cluster cannot run this type.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TypeCommand {
-    /// The type and its command, like "or-set.add".
+    /// The type and its command, like "histogram.record".
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
     /// Numbers are written in decimal digits.
@@ -415,7 +418,7 @@ pub struct Outcome {
 /// A decoded value.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Held {
-    /// plain, register, counter, set, map, list, or a type that the nodes' program has added.
+    /// plain, register, counter, set, map, list, histogram, or a type that the nodes' program has added.
     #[prost(string, tag = "1")]
     pub kind: ::prost::alloc::string::String,
     /// A string. Counters are written in decimal digits.
@@ -476,6 +479,9 @@ pub struct Change {
     pub value: ::core::option::Option<::prost::bytes::Bytes>,
     #[prost(fixed64, tag = "4")]
     pub operation: u64,
+    /// If the value is a record of a topic: its offset.
+    #[prost(uint64, optional, tag = "5")]
+    pub offset: ::core::option::Option<u64>,
 }
 /// One version of a key.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1280,6 +1286,9 @@ pub struct SubscribeRequest {
     #[prost(string, tag = "1")]
     pub prefix: ::prost::alloc::string::String,
     /// "start", "now", or the position of a change or message that was received. Empty means "now".
+    ///
+    /// "offset:17" follows the one topic whose key is `prefix`, beginning with the record at that offset. "offset:first" begins with
+    /// its oldest record, and "offset:end" with the next new one. The compaction of the log does not affect such a subscription.
     #[prost(string, tag = "2")]
     pub from: ::prost::alloc::string::String,
 }
@@ -1313,6 +1322,9 @@ pub struct FeedChange {
     /// The decoded value, if it has a data type or an expiry.
     #[prost(message, optional, tag = "5")]
     pub held: ::core::option::Option<Held>,
+    /// If the value is a record of a topic: its offset. Absent for a watch.
+    #[prost(uint64, optional, tag = "6")]
+    pub offset: ::core::option::Option<u64>,
 }
 /// Generated client implementations.
 #[cfg(feature = "rpc")]
@@ -1435,7 +1447,7 @@ pub mod feed_client {
         }
         /// Streams every committed change exactly once, in the order of its partition's log. It needs a replicated log.
         ///
-        /// FAILED_PRECONDITION: the cluster has no log, or the position was removed by compaction.
+        /// FAILED_PRECONDITION: the cluster has no log, or the position was removed by compaction or by a topic's retention.
         /// INVALID_ARGUMENT: the position cannot be read.
         /// UNAVAILABLE: the node is shutting down, or cannot reach a partition. Resume at any node from the last position.
         pub async fn subscribe(
@@ -1501,7 +1513,7 @@ pub mod feed_server {
             + 'static;
         /// Streams every committed change exactly once, in the order of its partition's log. It needs a replicated log.
         ///
-        /// FAILED_PRECONDITION: the cluster has no log, or the position was removed by compaction.
+        /// FAILED_PRECONDITION: the cluster has no log, or the position was removed by compaction or by a topic's retention.
         /// INVALID_ARGUMENT: the position cannot be read.
         /// UNAVAILABLE: the node is shutting down, or cannot reach a partition. Resume at any node from the last position.
         async fn subscribe(
@@ -1718,6 +1730,355 @@ pub mod feed_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadTopicRequest {
+    #[prost(string, tag = "1")]
+    pub key: ::prost::alloc::string::String,
+    /// The offset of the first record to return. Absent: the oldest record that the topic still has.
+    #[prost(uint64, optional, tag = "2")]
+    pub offset: ::core::option::Option<u64>,
+    /// The largest number of records to return. If 0 or above the node's limit, that limit applies.
+    #[prost(uint32, tag = "3")]
+    pub limit: u32,
+    /// Whether to wait a moment if the record at the offset does not exist yet. The page may be empty all the same.
+    #[prost(bool, tag = "4")]
+    pub wait: bool,
+    /// As for Kv.Get.
+    #[prost(uint32, optional, tag = "5")]
+    pub timeout_ms: ::core::option::Option<u32>,
+    #[prost(fixed64, tag = "6")]
+    pub operation: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReadTopicReply {
+    /// Empty if the offset is at or beyond the end.
+    #[prost(message, repeated, tag = "1")]
+    pub records: ::prost::alloc::vec::Vec<TopicRecord>,
+    /// The offset of the oldest record that the topic still has. If it has none, this equals `end_offset`.
+    #[prost(uint64, tag = "2")]
+    pub first_offset: u64,
+    /// The offset that the next record will get.
+    #[prost(uint64, tag = "3")]
+    pub end_offset: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TopicRecord {
+    #[prost(uint64, tag = "1")]
+    pub offset: u64,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub value: ::prost::bytes::Bytes,
+    /// The operation that appended it.
+    #[prost(fixed64, tag = "3")]
+    pub operation: u64,
+    /// When it was appended, by the leader's clock. It is never before the time of the record before it.
+    #[prost(uint64, tag = "4")]
+    pub appended_unix_ms: u64,
+    /// The index of its entry in the partition's log.
+    #[prost(uint64, tag = "5")]
+    pub log_index: u64,
+}
+/// Generated client implementations.
+#[cfg(feature = "rpc")]
+pub mod topics_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Any node accepts any request.
+    #[derive(Debug, Clone)]
+    pub struct TopicsClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl TopicsClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> TopicsClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> TopicsClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            TopicsClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Returns a page of consecutive records. For the next page, pass the offset after that of the last record.
+        ///
+        /// FAILED_PRECONDITION: the key is not a topic, or the record at the offset has been removed.
+        /// DEADLINE_EXCEEDED, UNAVAILABLE: the topic's partition did not answer in time.
+        pub async fn read(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReadTopicRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReadTopicReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::Codec::default();
+            let path = http::uri::PathAndQuery::from_static("/tidemark.v1.Topics/Read");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("tidemark.v1.Topics", "Read"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+#[cfg(feature = "rpc")]
+pub mod topics_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with TopicsServer.
+    #[async_trait]
+    pub trait Topics: std::marker::Send + std::marker::Sync + 'static {
+        /// Returns a page of consecutive records. For the next page, pass the offset after that of the last record.
+        ///
+        /// FAILED_PRECONDITION: the key is not a topic, or the record at the offset has been removed.
+        /// DEADLINE_EXCEEDED, UNAVAILABLE: the topic's partition did not answer in time.
+        async fn read(
+            &self,
+            request: tonic::Request<super::ReadTopicRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReadTopicReply>, tonic::Status> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
+    }
+    /// Any node accepts any request.
+    #[derive(Debug)]
+    pub struct TopicsServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> TopicsServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for TopicsServer<T>
+    where
+        T: Topics,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/tidemark.v1.Topics/Read" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReadSvc<T: Topics>(pub Arc<T>);
+                    impl<T: Topics> tonic::server::UnaryService<super::ReadTopicRequest>
+                    for ReadSvc<T> {
+                        type Response = super::ReadTopicReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReadTopicRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Topics>::read(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReadSvc(inner);
+                        let codec = crate::codec::Codec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for TopicsServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "tidemark.v1.Topics";
+    impl<T> tonic::server::NamedService for TopicsServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
 /// A message and the checksum that guards it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Envelope {
@@ -1833,6 +2194,9 @@ pub struct Forward {
     /// In place of `call`: the parts of a request for several keys. The first has the session, and the other options of all.
     #[prost(message, repeated, tag = "8")]
     pub parts: ::prost::alloc::vec::Vec<Forward>,
+    /// In place of `call`.
+    #[prost(message, optional, tag = "9")]
+    pub read_topic: ::core::option::Option<ReadTopicRequest>,
     #[prost(oneof = "forward::Call", tags = "2, 3, 4, 5, 6, 7")]
     pub call: ::core::option::Option<forward::Call>,
 }
@@ -1864,6 +2228,9 @@ pub struct ForwardReply {
     /// In place of `result`, for a request for several keys.
     #[prost(message, optional, tag = "9")]
     pub multi_key: ::core::option::Option<PartReplies>,
+    /// In place of `result`, for a read of a topic.
+    #[prost(message, optional, tag = "10")]
+    pub records: ::core::option::Option<ReadTopicReply>,
     #[prost(oneof = "forward_reply::Result", tags = "3, 4, 5, 6, 7, 8")]
     pub result: ::core::option::Option<forward_reply::Result>,
 }
@@ -7577,8 +7944,8 @@ pub mod cluster_server {
 pub struct LogEntry {
     #[prost(uint64, tag = "1")]
     pub term: u64,
-    /// All writes of a request for several keys, which take effect together. `write` is then invalid on purpose, so that a node
-    /// that does not know this field refuses the entry.
+    /// All writes of a request for several keys, which take effect together, or one write to a topic. `write` is then invalid on
+    /// purpose, so that a node that does not know this field refuses the entry.
     #[prost(message, repeated, tag = "4")]
     pub more_writes: ::prost::alloc::vec::Vec<LogWrite>,
     #[prost(oneof = "log_entry::Body", tags = "2, 3")]
@@ -7619,6 +7986,31 @@ pub struct LogWrite {
     /// The gRPC status code of the refusal.
     #[prost(uint32, tag = "8")]
     pub code: u32,
+    /// If the write changes a topic: the topic's bounds afterwards. A `value` is then its new last record, even without `changes`.
+    #[prost(message, optional, tag = "9")]
+    pub topic: ::core::option::Option<TopicBounds>,
+}
+/// Which records a topic has. No field ever decreases along the log.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TopicBounds {
+    /// The offset of the oldest record.
+    #[prost(uint64, tag = "1")]
+    pub first: u64,
+    /// The offset after that of the newest record.
+    #[prost(uint64, tag = "2")]
+    pub end: u64,
+    /// When the newest record was appended.
+    #[prost(uint64, tag = "3")]
+    pub appended_unix_ms: u64,
+}
+/// What a node stores about a topic, besides its records.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TopicState {
+    #[prost(message, optional, tag = "1")]
+    pub bounds: ::core::option::Option<TopicBounds>,
+    /// The records before this offset are gone from the disk. Those from here to `bounds.first` are still to be erased.
+    #[prost(uint64, tag = "2")]
+    pub erased_until: u64,
 }
 /// The keys and hosts of a partition. An entry that ends earlier than the one before splits the partition.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -7761,6 +8153,9 @@ pub struct AppendReply {
     pub verdict: i32,
     #[prost(uint64, tag = "5")]
     pub index: u64,
+    /// With PAGE_STORED: the offset of the first record that the sender lacks in the page's last topic.
+    #[prost(uint64, tag = "6")]
+    pub topic_end: u64,
 }
 /// Nested message and enum types in `AppendReply`.
 pub mod append_reply {
@@ -7815,7 +8210,7 @@ pub mod append_reply {
         }
     }
 }
-/// One page of Raft's InstallSnapshot.
+/// One page of Raft's InstallSnapshot. A snapshot has all keys, and then all topics.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Snapshot {
     #[prost(fixed64, tag = "1")]
@@ -7826,7 +8221,7 @@ pub struct Snapshot {
     pub stamp: u64,
     #[prost(message, optional, tag = "4")]
     pub base: ::core::option::Option<LogBase>,
-    /// The last key of the previous page; absent on the first page.
+    /// The last key of the previous page; absent on the first page, and with `topics_from`.
     #[prost(bytes = "bytes", optional, tag = "5")]
     pub after: ::core::option::Option<::prost::bytes::Bytes>,
     #[prost(message, repeated, tag = "6")]
@@ -7834,6 +8229,30 @@ pub struct Snapshot {
     /// Present on the last page.
     #[prost(message, optional, tag = "7")]
     pub operations: ::core::option::Option<LogOperations>,
+    /// Where the page begins, if an earlier page has reached the topics.
+    #[prost(message, optional, tag = "8")]
+    pub topics_from: ::core::option::Option<TopicPosition>,
+    #[prost(message, repeated, tag = "9")]
+    pub topics: ::prost::alloc::vec::Vec<SnapshotTopic>,
+}
+/// A place among all topics, in the order of their keys.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TopicPosition {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub key: ::prost::bytes::Bytes,
+    #[prost(uint64, tag = "2")]
+    pub offset: u64,
+}
+/// Consecutive records of one topic.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SnapshotTopic {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub key: ::prost::bytes::Bytes,
+    /// The offset of the oldest record that the topic has.
+    #[prost(uint64, tag = "2")]
+    pub first: u64,
+    #[prost(message, repeated, tag = "3")]
+    pub records: ::prost::alloc::vec::Vec<TopicRecord>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SnapshotKey {

@@ -318,7 +318,10 @@ fn forwarded_operation(forward: &wire::Forward) -> u64 {
         Some(Call::Update(update)) => update.operation,
         Some(Call::Changes(changes)) => changes.operation,
         Some(Call::Scan(scan)) => scan.operation,
-        None => forward.parts.first().map_or(0, forwarded_operation),
+        None => match &forward.read_topic {
+            Some(read) => read.operation,
+            None => forward.parts.first().map_or(0, forwarded_operation),
+        },
     }
 }
 

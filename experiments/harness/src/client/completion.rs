@@ -63,7 +63,7 @@ impl Clients {
                 self.on_scan_page(now, &pending, page, actions);
                 self.end_operation(now, client);
             }
-            Reply::Changes(_) | Reply::Watched(_) | Reply::MultiKey(_) => {
+            Reply::Changes(_) | Reply::Records(_) | Reply::Watched(_) | Reply::MultiKey(_) => {
                 let refusal =
                     Refusal::new(StatusCode::Unavailable, "the reply is for another method");
                 self.fail(now, pending, &refusal, actions);

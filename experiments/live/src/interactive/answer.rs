@@ -1,6 +1,6 @@
 //! Formats an answer: as text for people, and as JSON with stable keys for programs.
 
-use super::typed::{decoded, held_json, held_text, outcome_text};
+use super::typed::{decoded, held_json, held_text, is_answered_query, outcome_text};
 use anyhow::{Context as _, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -68,11 +68,17 @@ impl ManualOperation {
     pub fn outcome(&self) -> Option<Outcome> {
         match &self.reply {
             Reply::Got(answer) if answer.versions.is_empty() => None,
+            Reply::Updated(updated)
+                if is_answered_query(&updated.outcome, self.update.as_ref()) =>
+            {
+                Some(Outcome::Ok)
+            }
             Reply::Updated(updated) if !updated.outcome.applied => None,
             Reply::Got(_)
             | Reply::Written(_)
             | Reply::Updated(_)
             | Reply::Changes(_)
+            | Reply::Records(_)
             | Reply::Scanned(_)
             | Reply::MultiKey(_)
             | Reply::Watched(_) => Some(Outcome::Ok),
@@ -105,6 +111,7 @@ impl ManualOperation {
             Reply::Updated(updated) => self.answered(&updated.answer, length),
             Reply::MultiKey(reply) => format!("{} keys\n", reply.parts.len()),
             Reply::Scanned(page) => format!("{} keys\n", page.entries.len()),
+            Reply::Records(page) => format!("{} records\n", page.records.len()),
             Reply::Watched(seen) => format!("{} changes\n", seen.changes.len()),
             Reply::Changes(changes) => format!("{} changes\n", changes.changes.len()),
             Reply::Refused(refusal) => format!("{}\n", self.refused(refusal)),
@@ -129,6 +136,7 @@ impl ManualOperation {
                 "versions": versions_json(&answer.versions),
                 "held": Some(decoded(answer)).filter(|values| !values.is_empty())
                     .map(|values| values.iter().map(held_json).collect::<Value>()),
+                "offset": answer.offset,
                 "context": encode(&answer.context),
                 "clock": clock_json(&answer.clock),
                 "coordinator": answer.coordinator.map(|node| node.to_string()),
@@ -144,6 +152,7 @@ impl ManualOperation {
             }),
             Reply::MultiKey(reply) => json!({ "keys": reply.parts.len() }),
             Reply::Scanned(page) => json!({ "keys": page.entries.len() }),
+            Reply::Records(page) => json!({ "records": page.records.len() }),
             Reply::Watched(seen) => json!({ "changes": seen.changes.len() }),
             Reply::Changes(changes) => json!({ "through": changes.through }),
             Reply::Refused(refusal) => json!({
@@ -171,7 +180,10 @@ impl ManualOperation {
                 Some(outcome_text(&updated.outcome, self.update.as_ref(), length))
             }
             (_, OperationKind::Get) => None,
-            (_, OperationKind::Put) => Some("written".to_owned()),
+            (_, OperationKind::Put) => Some(match answer.offset {
+                Some(offset) => format!("appended at offset {offset}"),
+                None => "written".to_owned(),
+            }),
             (_, OperationKind::Delete) => Some("deleted".to_owned()),
         };
         let contents = match answer.versions.len() {

@@ -14,6 +14,7 @@ use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::status::is_unanswered;
 use tidemark_core::wire::feed_client::FeedClient;
 use tidemark_core::wire::kv_client::KvClient;
+use tidemark_core::wire::topics_client::TopicsClient;
 use tidemark_core::wire::{ClusterNoteRequest, GetRequest, forward};
 use tidemark_replica::request::{
     Refusal, Reply, Request, RequestKind, RequestOptions, ReturnSiblings, Scan, ScanPage,
@@ -22,7 +23,7 @@ use tidemark_replica::request::{
 use tidemark_results::record::{ClusterRecord, RunFolder};
 use tidemark_store::Store;
 use tidemark_store::call::{refusal, try_call};
-use tidemark_store::system::feed;
+use tidemark_store::system::{feed, topics};
 use tidemark_support::bundle::commit;
 use tidemark_support::name::short;
 use tidemark_support::program::program;
@@ -73,6 +74,7 @@ impl NodeConnection {
             | RequestKind::Delete { .. }
             | RequestKind::Update { .. }
             | RequestKind::Changes { .. }
+            | RequestKind::ReadTopic(_)
             | RequestKind::Scan(_)
             | RequestKind::MultiKey(_)
             | RequestKind::Watch(_) => Bytes::new(),
@@ -169,10 +171,25 @@ impl NodeConnection {
             .collect()
     }
 
+    /// A client with which to read topics through this node.
+    pub fn topics(&self) -> anyhow::Result<TopicsClient<Channel>> {
+        anyhow::ensure!(
+            matches!(self.client, NodeClient::Kv(_)),
+            "only Tidemark's own nodes have topics"
+        );
+        topics(&self.address)
+    }
+
+    /// How long to wait for the answer to a request with this timeout; `None` stands for the cluster's timeout.
+    #[must_use]
+    pub fn patience(&self, timeout: Option<Duration>) -> Duration {
+        timeout.unwrap_or(self.default_timeout) + TRANSIT_ALLOWANCE
+    }
+
     /// Sends a request. Returns the reply, and `false` if the caller must see to it that the history has the operation, because no node
     /// reports it.
     async fn send(&self, request: Request, timeout: Option<Duration>) -> (Reply, bool) {
-        let wait = timeout.unwrap_or(self.default_timeout) + TRANSIT_ALLOWANCE;
+        let wait = self.patience(timeout);
         let has_options = request.options != RequestOptions::default();
         let wire = match request.clone().try_into() {
             Ok(wire) => wire,
@@ -235,6 +252,7 @@ impl NodeConnection {
             Reply::Written(_)
             | Reply::Updated(_)
             | Reply::Changes(_)
+            | Reply::Records(_)
             | Reply::Scanned(_)
             | Reply::MultiKey(_)
             | Reply::Watched(_) => (value, "OK"),
@@ -313,6 +331,7 @@ fn request_siblings(call: &mut RequestKind) -> bool {
         | RequestKind::Delete { .. }
         | RequestKind::Update { .. }
         | RequestKind::Changes { .. }
+        | RequestKind::ReadTopic(_)
         | RequestKind::Scan(_)
         | RequestKind::MultiKey(_)
         | RequestKind::Watch(_) => false,

@@ -75,9 +75,7 @@ impl Subscriber {
             };
             self.stream = None;
             failures += 1;
-            let is_transient =
-                refusal.code.leaves_unknown() || refusal.code == StatusCode::ResourceExhausted;
-            if !is_transient || failures == MAX_ATTEMPTS {
+            if !refusal.code.is_transient() || failures == MAX_ATTEMPTS {
                 return Err(refusal);
             }
             self.nodes.rotate_left(1);

@@ -19,12 +19,20 @@ fn number_name(update: &Update) -> Option<&'static str> {
     }
 }
 
+/// True if a command of a data type has replied without changing anything, as `histogram.percentiles` does. That is no failure.
+pub(super) fn is_answered_query(outcome: &UpdateOutcome, update: Option<&Update>) -> bool {
+    matches!(update, Some(Update::Command { .. })) && !outcome.applied && !outcome.values.is_empty()
+}
+
 /// An outcome in words, like `not applied; it held apples`.
 pub(super) fn outcome_text(
     outcome: &UpdateOutcome,
     update: Option<&Update>,
     length: ValueTruncation,
 ) -> String {
+    if is_answered_query(outcome, update) {
+        return listed(&outcome.values, length);
+    }
     let applied = if outcome.applied {
         "applied"
     } else {
@@ -37,6 +45,7 @@ pub(super) fn outcome_text(
     if !outcome.values.is_empty() {
         let verb = match update {
             Some(Update::Set(_) | Update::List(_)) => "removed",
+            Some(Update::Command { .. }) => "the reply is",
             _ => "it held",
         };
         parts.push(format!("{verb} {}", listed(&outcome.values, length)));

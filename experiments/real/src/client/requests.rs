@@ -62,6 +62,7 @@ pub(super) async fn execute(
         }
         RequestKind::Update { .. }
         | RequestKind::Changes { .. }
+        | RequestKind::ReadTopic(_)
         | RequestKind::Scan(_)
         | RequestKind::MultiKey(_)
         | RequestKind::Watch(_) => {

@@ -38,6 +38,7 @@ impl KeyValueEncoding {
             RequestKind::Delete { .. }
             | RequestKind::Update { .. }
             | RequestKind::Changes { .. }
+            | RequestKind::ReadTopic(_)
             | RequestKind::Scan(_)
             | RequestKind::MultiKey(_)
             | RequestKind::Watch(_) => return None,

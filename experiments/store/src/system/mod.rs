@@ -8,7 +8,7 @@ pub mod tidemark;
 pub use hosting::{Capabilities, ClientCommand, Hosting, ModelPreset, installed_by_script};
 pub use maelstrom::EXAMPLES;
 pub use template::{NodeList, Template};
-pub use tidemark::{NodeClients, feed, kv};
+pub use tidemark::{NodeClients, feed, kv, topics};
 
 use crate::{BoxFuture, Store};
 use anyhow::{Context as _, ensure};

@@ -20,6 +20,7 @@ use tidemark_core::registry::{Entry, resolve, schema};
 use tidemark_core::wire::feed_client::FeedClient;
 use tidemark_core::wire::forward::Call as WireCall;
 use tidemark_core::wire::kv_client::KvClient;
+use tidemark_core::wire::topics_client::TopicsClient;
 use tidemark_replica::request::{
     Answer, ReadQuorumOptions, Refusal, Reply, Request, RequestKind, ReturnSiblings, StatusCode,
     WriteQuorumOptions,
@@ -261,6 +262,12 @@ pub fn kv(address: &str) -> anyhow::Result<KvClient<Channel>> {
 /// Like [`kv`], for watches and subscriptions.
 pub fn feed(address: &str) -> anyhow::Result<FeedClient<Channel>> {
     Ok(FeedClient::new(endpoint(address)?.connect_lazy())
+        .max_decoding_message_size(MAX_ANSWER_BYTES))
+}
+
+/// Like [`kv`], for reads of topics.
+pub fn topics(address: &str) -> anyhow::Result<TopicsClient<Channel>> {
+    Ok(TopicsClient::new(endpoint(address)?.connect_lazy())
         .max_decoding_message_size(MAX_ANSWER_BYTES))
 }
 

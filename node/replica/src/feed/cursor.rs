@@ -4,7 +4,7 @@
 //! is only polled once its parent has been delivered up to the split. The changes of a key therefore keep their order, and none is
 //! skipped or repeated. There is no order between partitions.
 
-use crate::request::{Change, ChangePage, Refusal, Request, RequestKind, StatusCode};
+use crate::request::{Change, ChangePage, Refusal, Request, RequestKind};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -193,13 +193,10 @@ impl Cursor {
     /// The refusal is permanent, so polling again would not help.
     pub fn refused(&mut self, poll: PartitionPoll, refusal: &Refusal) -> Result<(), Refusal> {
         self.open.remove(&poll.partition);
-        match refusal.code {
-            StatusCode::DeadlineExceeded
-            | StatusCode::Unavailable
-            | StatusCode::ResourceExhausted => Ok(()),
-            StatusCode::InvalidArgument | StatusCode::FailedPrecondition | StatusCode::DataLoss => {
-                Err(refusal.clone())
-            }
+        if refusal.code.is_transient() {
+            Ok(())
+        } else {
+            Err(refusal.clone())
         }
     }
 

@@ -7,6 +7,7 @@ pub mod cursor;
 mod interest;
 mod page;
 mod scan;
+pub mod topic;
 mod watch;
 
 use crate::context::Context;

@@ -107,6 +107,7 @@ impl RandomPast {
         }
         let drawn = past[below(&mut self.rng, past.len())].clone();
         *answer = Answer {
+            offset: None,
             versions: drawn.versions,
             lapsed: drawn.lapsed,
             covered_writes: Vec::new(),

@@ -54,6 +54,7 @@ pub(crate) fn check(
         | RequestKind::Probe
         | RequestKind::Update { .. }
         | RequestKind::Changes { .. }
+        | RequestKind::ReadTopic(_)
         | RequestKind::Scan(_)
         | RequestKind::Watch(_) => {}
     }

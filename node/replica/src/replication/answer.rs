@@ -56,6 +56,7 @@ pub(crate) fn answer(
         coordinator: Some(context.id),
         session: Default::default(),
         is_off_replica: false,
+        offset: None,
     }
 }
 

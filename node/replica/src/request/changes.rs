@@ -28,6 +28,8 @@ pub struct Change {
     pub value: Option<Bytes>,
     /// The operation that made the change.
     pub operation: OperationId,
+    /// If the value is a record of a topic, its offset.
+    pub offset: Option<u64>,
 }
 
 impl From<ChangePage> for wire::ChangesReply {
@@ -59,6 +61,7 @@ impl From<Change> for wire::Change {
             key: String::from_utf8_lossy(&change.key).into_owned(),
             value: change.value,
             operation: change.operation.bits(),
+            offset: change.offset,
         }
     }
 }
@@ -70,6 +73,7 @@ impl From<wire::Change> for Change {
             key: change.key.into(),
             value: change.value,
             operation: OperationId::from_bits(change.operation),
+            offset: change.offset,
         }
     }
 }

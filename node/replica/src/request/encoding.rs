@@ -1,6 +1,6 @@
 //! Encodes and decodes requests and replies as clients send and get them.
 
-use super::{Refusal, Reply, Request};
+use super::{Refusal, Reply, Request, RequestKind};
 use bytes::Bytes;
 use prost::Message;
 use tidemark_core::message::Method;
@@ -9,6 +9,9 @@ use tidemark_core::wire;
 impl Request {
     /// Encodes the request as clients send it.
     pub fn encode(self) -> Result<Vec<u8>, Refusal> {
+        if let RequestKind::ReadTopic(read) = self.call {
+            return Ok(read.into_wire(&self)?.encode_to_vec());
+        }
         if self.is_multi_key() {
             return Ok(match self.method() {
                 Method::Get => wire::MultiGetRequest::try_from(self)?.encode_to_vec(),
@@ -77,6 +80,7 @@ impl Reply {
             Self::Written(answer) => wire::PutReply::from(answer).encode_to_vec(),
             Self::Updated(updated) => wire::UpdateReply::from(*updated).encode_to_vec(),
             Self::Changes(changes) => wire::ChangesReply::from(*changes).encode_to_vec(),
+            Self::Records(page) => page.encode_to_vec(),
             Self::Scanned(page) => wire::ScanReply::from(page).encode_to_vec(),
             Self::MultiKey(reply) => wire::MultiReply::from(reply).encode_to_vec(),
             Self::Watched(_) | Self::Refused(_) => Vec::new(),

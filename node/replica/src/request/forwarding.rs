@@ -9,9 +9,12 @@ impl Request {
     pub(crate) fn into_forward(self, number: u64) -> Result<wire::Forward, Refusal> {
         let mut forward = wire::Forward {
             request: number,
-            call: None,
-            parts: Vec::new(),
+            ..wire::Forward::default()
         };
+        if let RequestKind::ReadTopic(read) = self.call {
+            forward.read_topic = Some(read.into_wire(&self)?);
+            return Ok(forward);
+        }
         if !self.is_multi_key() {
             forward.call = Some(self.try_into()?);
             return Ok(forward);
@@ -31,6 +34,9 @@ impl Request {
         let decode = |call: Option<wire::forward::Call>| {
             Self::try_from(call.ok_or(Refusal::invalid("a forwarded request is empty"))?)
         };
+        if let (None, Some(read)) = (&forward.call, forward.read_topic) {
+            return Ok(read.into());
+        }
         if forward.parts.is_empty() {
             return decode(forward.call);
         }
@@ -60,8 +66,7 @@ impl Reply {
         let mut message = wire::ForwardReply {
             request: number,
             operation: operation.bits(),
-            result: None,
-            multi_key: None,
+            ..wire::ForwardReply::default()
         };
         match self {
             Self::MultiKey(reply) => {
@@ -74,6 +79,7 @@ impl Reply {
                     atomic: reply.is_atomic,
                 });
             }
+            Self::Records(page) => message.records = Some(page),
             single => message.result = Some(single.into()),
         }
         message
@@ -86,6 +92,9 @@ impl Reply {
                 || Refusal::new(StatusCode::Unavailable, "the coordinator's reply is empty");
             result.map_or_else(|| Self::Refused(empty()), Self::from)
         };
+        if let Some(page) = message.records {
+            return Self::Records(page);
+        }
         let Some(reply) = message.multi_key else {
             return decode(message.result);
         };

@@ -1,12 +1,12 @@
 //! The gRPC calls that carry the requests of clients.
 
 use super::encoding::decode_message;
-use super::{Refusal, Reply, Request};
+use super::{Refusal, Reply, Request, RequestKind};
 use bytes::Bytes;
 use tidemark_core::message::Method;
 use tidemark_core::wire;
 
-/// A call of the service `Kv` or `MultiKv`. For network rules and in the history, the calls of both services have the same [`Method`]s.
+/// A call of the service `Kv`, `MultiKv` or `Topics`. For network rules and in the history, each counts as a [`Method`] of `Kv`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rpc {
     /// A call of `Kv`.
@@ -15,12 +15,17 @@ pub enum Rpc {
     MultiGet,
     /// `MultiKv.Put`.
     MultiPut,
+    /// `Topics.Read`.
+    ReadTopic,
 }
 
 impl Rpc {
     /// The call that carries a request.
     #[must_use]
     pub fn of(request: &Request) -> Self {
+        if let RequestKind::ReadTopic(_) = request.call {
+            return Self::ReadTopic;
+        }
         match request.method() {
             method if !request.is_multi_key() => Self::Kv(method),
             Method::Get => Self::MultiGet,
@@ -28,7 +33,7 @@ impl Rpc {
         }
     }
 
-    /// The call with this HTTP path; `None` if neither service has it.
+    /// The call with this HTTP path; `None` if none of the services has it.
     #[must_use]
     pub fn at_path(path: &str) -> Option<Self> {
         PATHS
@@ -50,6 +55,7 @@ impl Rpc {
             Self::Kv(method) => return Request::decode(method, message),
             Self::MultiGet => decode_message::<wire::MultiGetRequest>(message)?.try_into()?,
             Self::MultiPut => decode_message::<wire::MultiPutRequest>(message)?.try_into()?,
+            Self::ReadTopic => decode_message::<wire::ReadTopicRequest>(message)?.into(),
         };
         request.check_issuer()?;
         Ok(request)
@@ -59,6 +65,7 @@ impl Rpc {
     pub fn decode_reply(self, message: Bytes) -> Result<Reply, Refusal> {
         match self {
             Self::Kv(method) => Reply::decode(method, message),
+            Self::ReadTopic => decode_message(message).map(Reply::Records),
             Self::MultiGet | Self::MultiPut => Ok(Reply::MultiKey(
                 decode_message::<wire::MultiReply>(message)?.into(),
             )),
@@ -66,7 +73,7 @@ impl Rpc {
     }
 }
 
-const PATHS: [(Rpc, &str); 8] = [
+const PATHS: [(Rpc, &str); 9] = [
     (Rpc::Kv(Method::Get), "/tidemark.v1.Kv/Get"),
     (Rpc::Kv(Method::Put), "/tidemark.v1.Kv/Put"),
     (Rpc::Kv(Method::Delete), "/tidemark.v1.Kv/Delete"),
@@ -75,4 +82,5 @@ const PATHS: [(Rpc, &str); 8] = [
     (Rpc::Kv(Method::Scan), "/tidemark.v1.Kv/Scan"),
     (Rpc::MultiGet, "/tidemark.v1.MultiKv/Get"),
     (Rpc::MultiPut, "/tidemark.v1.MultiKv/Put"),
+    (Rpc::ReadTopic, "/tidemark.v1.Topics/Read"),
 ];

@@ -11,6 +11,7 @@ use tidemark_core::wire;
 
 const WATCH_IS_A_STREAM: &str = "a watch is a stream, and cannot be sent as a single call";
 const NEEDS_MULTI_KV: &str = "a request for several keys needs the service MultiKv";
+const NEEDS_TOPICS: &str = "a read of a topic needs the service Topics";
 
 impl From<wire::GetRequest> for Request {
     fn from(get: wire::GetRequest) -> Self {
@@ -149,14 +150,10 @@ impl TryFrom<Request> for wire::forward::Call {
 
     /// Fails if the key is not UTF-8, which the wire format requires.
     fn try_from(request: Request) -> Result<Self, Refusal> {
-        let key = String::from_utf8(request.key.to_vec())
-            .map_err(|_| Refusal::invalid("the key is not UTF-8 text"))?;
+        let key = request.key_as_text()?;
         let operation = request.operation.bits();
         let may_repeat = request.may_repeat;
-        let timeout_ms = request.timeout.map(|timeout| {
-            // Rounded up: a forwarded request must not be given less time than was asked for.
-            u32::try_from(timeout.as_nanos().div_ceil(1_000_000)).unwrap_or(u32::MAX)
-        });
+        let timeout_ms = request.timeout_ms();
         let mut call = match request.call {
             RequestKind::Get { needs } => Self::Get(wire::GetRequest {
                 key,
@@ -172,6 +169,7 @@ impl TryFrom<Request> for wire::forward::Call {
             RequestKind::Scan(scan) => Self::Scan(scan.into_wire(key, timeout_ms, operation)),
             RequestKind::Watch(_) => return Err(Refusal::invalid(WATCH_IS_A_STREAM)),
             RequestKind::MultiKey(_) => return Err(Refusal::invalid(NEEDS_MULTI_KV)),
+            RequestKind::ReadTopic(_) => return Err(Refusal::invalid(NEEDS_TOPICS)),
             RequestKind::Probe => Self::Get(wire::GetRequest {
                 key,
                 timeout_ms,
@@ -272,6 +270,7 @@ impl From<Answer> for wire::PutReply {
         Self {
             clock: clock_to_wire(&answer.clock),
             siblings: versions_to_wire(answer.versions),
+            offset: answer.offset,
             covered: (answer.covered_writes.into_iter().chain(answer.lapsed))
                 .map(OperationId::bits)
                 .collect(),
@@ -291,6 +290,7 @@ impl From<wire::GetReply> for Answer {
         Self {
             versions: versions_from_wire(reply.versions),
             is_off_replica: reply.not_a_replica,
+            offset: None,
             covered_writes: Vec::new(),
             lapsed: reply
                 .lapsed
@@ -310,6 +310,7 @@ impl From<wire::PutReply> for Answer {
     fn from(reply: wire::PutReply) -> Self {
         Self {
             versions: versions_from_wire(reply.siblings),
+            offset: reply.offset,
             lapsed: Vec::new(),
             covered_writes: reply
                 .covered
@@ -336,6 +337,7 @@ impl From<Reply> for wire::forward_reply::Result {
             Reply::Scanned(page) => Self::Scan(page.into()),
             Reply::Watched(_) => Self::Refusal(Refusal::invalid(WATCH_IS_A_STREAM).into()),
             Reply::MultiKey(_) => Self::Refusal(Refusal::invalid(NEEDS_MULTI_KV).into()),
+            Reply::Records(_) => Self::Refusal(Refusal::invalid(NEEDS_TOPICS).into()),
             Reply::Refused(refusal) => Self::Refusal(refusal.into()),
         }
     }
@@ -532,6 +534,7 @@ mod tests {
         };
         let answer = Answer {
             versions: vec![version],
+            offset: None,
             lapsed: Vec::new(),
             covered_writes: Vec::new(),
             is_off_replica: false,
@@ -544,6 +547,7 @@ mod tests {
         let refusals = StatusCode::ALL.map(|code| Reply::Refused(Refusal::new(code, code.name())));
         let deleted = Answer {
             covered_writes: vec![OperationId::new(NodeId::client(1), 3)],
+            offset: Some(0),
             ..answer.clone()
         };
         for reply in [Reply::Got(answer), Reply::Written(deleted)]

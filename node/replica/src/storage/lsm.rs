@@ -7,7 +7,7 @@ mod keyspace;
 
 use super::{
     Build, CorruptData, CrashSurvival, DiskFull, MULTI_KEY_RECORD, RANGE_RECORD_PREFIX, Storage,
-    StorageError, place,
+    StorageError, TOPIC_ENTRY_RECORD, TOPIC_RECORD_PREFIX, TOPIC_STATE_PREFIX, place,
 };
 use crate::durability::{Durability, SyncPolicy, default_interval};
 use crate::storage::sealed;
@@ -79,6 +79,10 @@ struct Lsm {
     /// The encoded versions of each key, indexed by the key's hash and then the key.
     keys: StagedKeyspace,
     records: StagedKeyspace,
+    /// The records of topics; `None` until the first is written. They never change. Among the short-lived entries of the log, the engine
+    /// would rewrite them at every compaction.
+    topic_records: Option<StagedKeyspace>,
+    memtable_bytes: u64,
     /// The keyspace that records the folder's format version and the node that owns the folder.
     metadata: Keyspace,
     /// The folder's format version.
@@ -108,10 +112,8 @@ impl Lsm {
             .open()
             .map_err(cannot_open)?;
         let memtable_bytes = options.memtable_bytes;
-        let open_keyspace = |name| {
-            let options = || KeyspaceCreateOptions::default().max_memtable_size(memtable_bytes);
-            engine.keyspace(name, options).map_err(cannot_open)
-        };
+        let open_keyspace =
+            |name| open_keyspace(&engine, name, memtable_bytes).map_err(cannot_open);
         let metadata = open_keyspace("about")?;
         let keys = open_keyspace("keys")?;
         let records = open_keyspace("records")?;
@@ -121,7 +123,12 @@ impl Lsm {
         for (name, accepted) in [
             (
                 "format",
-                &[FORMAT, FORMAT_OF_RANGES, FORMAT_OF_MULTI_KEY][..],
+                &[
+                    FORMAT,
+                    FORMAT_OF_RANGES,
+                    FORMAT_OF_MULTI_KEY,
+                    FORMAT_OF_TOPICS,
+                ][..],
             ),
             ("node", &[&*node]),
         ] {
@@ -148,14 +155,44 @@ impl Lsm {
             // Peers can restore the keys of a damaged block, but only this node has its records.
             keys: StagedKeyspace::new(keys, options.recent_bytes, Some(next_readable)),
             records: StagedKeyspace::new(records, 0, None),
+            topic_records: None,
+            memtable_bytes,
             metadata,
             format: Bytes::copy_from_slice(format.as_deref().unwrap_or_default()),
             fatal_error: OnceCell::new(),
             engine,
         };
+        if lsm.engine.keyspace_exists(TOPIC_KEYSPACE) {
+            lsm.open_topic_records().map_err(cannot_open)?;
+        }
         lsm.check_free_space()
             .map_err(|StorageError(reason)| refuse(reason))?;
         Ok(lsm)
+    }
+
+    /// The keyspace for the records of topics, which is created if need be.
+    fn open_topic_records(&mut self) -> fjall::Result<&mut StagedKeyspace> {
+        match &mut self.topic_records {
+            Some(open) => Ok(open),
+            closed => {
+                let keyspace = open_keyspace(&self.engine, TOPIC_KEYSPACE, self.memtable_bytes)?;
+                Ok(closed.insert(StagedKeyspace::new(keyspace, 0, None)))
+            }
+        }
+    }
+
+    /// The keyspace in which to look for the records with this name or prefix.
+    fn keyspace_of(&self, name: &[u8]) -> &StagedKeyspace {
+        match &self.topic_records {
+            Some(topic_records) if name.starts_with(TOPIC_RECORD_PREFIX) => topic_records,
+            Some(_) | None => &self.records,
+        }
+    }
+
+    fn keyspaces(&mut self) -> impl Iterator<Item = &mut StagedKeyspace> {
+        [&mut self.keys, &mut self.records]
+            .into_iter()
+            .chain(&mut self.topic_records)
     }
 
     /// Marks the folder with this format, unless it has a later one. The engine's journal keeps the order of writes, so the new format is
@@ -186,8 +223,9 @@ impl Lsm {
             return Err(fatal_error.clone());
         }
         let mut batch = self.engine.batch().durability(Some(PersistMode::Buffer));
-        self.keys.move_into_batch(&mut batch);
-        self.records.move_into_batch(&mut batch);
+        for keyspace in self.keyspaces() {
+            keyspace.move_into_batch(&mut batch);
+        }
         let written = batch.commit().and_then(|()| match mode {
             PersistMode::Buffer => Ok(()),
             PersistMode::SyncData | PersistMode::SyncAll => self.engine.persist(mode),
@@ -252,7 +290,7 @@ impl Storage for Lsm {
     }
 
     fn record(&self, name: &[u8]) -> Option<Bytes> {
-        self.unwrap_or_fail(self.records.get(name))
+        self.unwrap_or_fail(self.keyspace_of(name).get(name))
     }
 
     fn write_record(&mut self, name: &[u8], value: Option<Bytes>) -> Result<(), DiskFull> {
@@ -262,8 +300,18 @@ impl Storage for Lsm {
             self.raise_format(FORMAT_OF_RANGES);
         } else if name == MULTI_KEY_RECORD {
             self.raise_format(FORMAT_OF_MULTI_KEY);
+        } else if name == TOPIC_ENTRY_RECORD || name.starts_with(TOPIC_STATE_PREFIX) {
+            self.raise_format(FORMAT_OF_TOPICS);
         }
-        self.records.put(Bytes::copy_from_slice(name), value);
+        let name = Bytes::copy_from_slice(name);
+        if name.starts_with(TOPIC_RECORD_PREFIX) {
+            let staged = self
+                .open_topic_records()
+                .map(|keyspace| keyspace.put(name, value));
+            self.unwrap_or_fail(staged);
+        } else {
+            self.records.put(name, value);
+        }
         Ok(())
     }
 
@@ -271,7 +319,7 @@ impl Storage for Lsm {
         let first = Bytes::copy_from_slice(prefix);
         let after = after.map(Bytes::copy_from_slice);
         self.unwrap_or_fail(
-            self.records
+            self.keyspace_of(prefix)
                 .range(first, after, limit, |name| name.starts_with(prefix)),
         )
     }
@@ -283,6 +331,10 @@ impl Storage for Lsm {
     fn is_dirty(&self) -> bool {
         self.keys.has_staged_writes()
             || self.records.has_staged_writes()
+            || self
+                .topic_records
+                .iter()
+                .any(StagedKeyspace::has_staged_writes)
             || self.fatal_error.get().is_some()
     }
 
@@ -296,8 +348,9 @@ impl Storage for Lsm {
 
     /// Simulates a crash by discarding the staged writes. Only tests call this: a real crash kills the process.
     fn crash(&mut self) -> CrashSurvival {
-        self.keys.discard_staged_writes();
-        self.records.discard_staged_writes();
+        for keyspace in self.keyspaces() {
+            keyspace.discard_staged_writes();
+        }
         CrashSurvival::Everything
     }
 
@@ -315,6 +368,13 @@ impl Storage for Lsm {
         self.keys.put(name, Some(sealed::flip(&sealed, bit)));
         true
     }
+}
+
+/// Opens a keyspace of the engine, and creates it if need be.
+fn open_keyspace(engine: &Database, name: &str, memtable_bytes: u64) -> fjall::Result<Keyspace> {
+    engine.keyspace(name, || {
+        KeyspaceCreateOptions::default().max_memtable_size(memtable_bytes)
+    })
 }
 
 /// The name under which the engine stores a key: the key's hash and then the key, so that the engine sorts keys by hash.
@@ -357,5 +417,8 @@ const FORMAT: &str = "1";
 const FORMAT_OF_RANGES: &str = "2";
 /// The layout version of a folder whose log has had an entry with several writes. It may also have ranges of keys.
 const FORMAT_OF_MULTI_KEY: &str = "3";
+/// The layout version of a folder that has had a topic. It may also have all that the earlier versions allow.
+const FORMAT_OF_TOPICS: &str = "4";
+const TOPIC_KEYSPACE: &str = "topics";
 /// The size of the hash that precedes each key in the engine.
 const HASH_BYTES: usize = 8;

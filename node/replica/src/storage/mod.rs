@@ -145,6 +145,12 @@ pub(crate) const RANGE_RECORD_PREFIX: &[u8] = b"range ";
 /// The name of an empty record that a log strategy writes before its first entry with several writes. Earlier releases would lose those
 /// writes.
 pub(crate) const MULTI_KEY_RECORD: &[u8] = b"log multi-key";
+/// The name prefix of the bounds of topics.
+pub(crate) const TOPIC_STATE_PREFIX: &[u8] = b"topic state ";
+/// The name prefix of the records that were appended to topics. An engine may keep them apart, and list them only under this prefix.
+pub(crate) const TOPIC_RECORD_PREFIX: &[u8] = b"topic record ";
+/// The name of an empty record that a log strategy writes before its first entry for a topic.
+pub(crate) const TOPIC_ENTRY_RECORD: &[u8] = b"topic in log";
 /// [`Storage::rot`] damages one in this many keys.
 const KEYS_PER_ROTTEN_KEY: usize = 10;
 /// How many keys [`Storage::rot`] lists at once.

@@ -1,4 +1,4 @@
-//! The client services: the methods of `Kv` and `MultiKv`.
+//! The client services: the methods of `Kv`, `MultiKv` and `Topics`.
 
 use super::manual::ValueForm;
 use super::messages::{RequestStream, answer, exhausted_status};
@@ -64,6 +64,7 @@ impl KvService {
                 RequestKind::Delete { .. }
                 | RequestKind::Update { .. }
                 | RequestKind::Changes { .. }
+                | RequestKind::ReadTopic(_)
                 | RequestKind::Scan(_)
                 | RequestKind::Watch(_)
                 | RequestKind::MultiKey(_) => {}
@@ -99,6 +100,7 @@ impl KvService {
             Reply::Changes(changes) => {
                 answer(call, &wire::ChangesReply::from(*changes)).map_err(exhausted_status)
             }
+            Reply::Records(page) => answer(call, &page).map_err(exhausted_status),
             Reply::Scanned(page) => {
                 let mut page = wire::ScanReply::from(page);
                 for entry in &mut page.entries {
@@ -149,4 +151,4 @@ pub(super) fn refusal_status(refusal: Refusal) -> Status {
     status(Code::from_i32(refusal.code as i32), refusal.message)
 }
 
-const KNOWN_METHODS: &str = "choose one of: Get, Put, Delete, Update, Changes, Scan; the service MultiKv has only Get and Put";
+const KNOWN_METHODS: &str = "choose one of: Get, Put, Delete, Update, Changes, Scan; the service MultiKv has only Get and Put, and Topics only Read";

@@ -15,12 +15,15 @@ use tidemark_core::connection;
 use tidemark_core::id::OperationId;
 use tidemark_core::status::status;
 use tidemark_core::time::Timestamp;
-use tidemark_core::wire::{FeedChange, SubscribeReply, SubscribeRequest, WatchReply, WatchRequest};
+use tidemark_core::wire::{
+    FeedChange, ReadTopicReply, SubscribeReply, SubscribeRequest, WatchReply, WatchRequest,
+};
 use tidemark_replica::datatype;
 use tidemark_replica::feed::cursor::{Cursor, PartitionPoll, StartPosition};
+use tidemark_replica::feed::topic::TopicOffset;
 use tidemark_replica::limits::FeedLimits;
 use tidemark_replica::request::{
-    Refusal, Reply, Request, RequestKind, StatusCode, Watch, WatchBatch,
+    Refusal, Reply, Request, RequestKind, StatusCode, TopicRead, Watch, WatchBatch,
 };
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -43,6 +46,7 @@ pub(super) struct FeedService {
 enum FeedRequest {
     Watch(WatchRequest),
     Subscribe { prefix: Bytes, start: StartPosition },
+    FollowTopic { key: Bytes, start: TopicOffset },
 }
 
 /// The changes of one message of a subscription.
@@ -68,9 +72,15 @@ impl FeedService {
             "Subscribe" => {
                 let request = SubscribeRequest::decode(incoming.single_message().await?)
                     .map_err(invalid_status)?;
-                FeedRequest::Subscribe {
-                    prefix: request.prefix.into(),
-                    start: request.from.parse().map_err(invalid_status)?,
+                match TopicOffset::from_position(&request.from) {
+                    Some(start) => FeedRequest::FollowTopic {
+                        key: request.prefix.into(),
+                        start: start.map_err(invalid_status)?,
+                    },
+                    None => FeedRequest::Subscribe {
+                        prefix: request.prefix.into(),
+                        start: request.from.parse().map_err(invalid_status)?,
+                    },
                 }
             }
             _ => return Err(Status::unimplemented("choose one of: Watch, Subscribe")),
@@ -84,6 +94,9 @@ impl FeedService {
                     FeedRequest::Watch(request) => self.watch(request, &sender).await,
                     FeedRequest::Subscribe { prefix, start } => {
                         self.subscribe(prefix, start, &sender).await
+                    }
+                    FeedRequest::FollowTopic { key, start } => {
+                        self.follow_topic(key, start, &sender).await
                     }
                 }
             };
@@ -173,6 +186,7 @@ impl FeedService {
                         let position = position.to_string();
                         changes.push(FeedChange {
                             position,
+                            offset: change.offset,
                             ..wire_change(&change.key, change.value, change.operation)
                         });
                     });
@@ -203,6 +217,74 @@ impl FeedService {
                 };
                 sender.send(&message).await?;
             }
+        }
+    }
+
+    /// Streams the records of one topic to a client, from `start` on.
+    async fn follow_topic(
+        &self,
+        key: Bytes,
+        start: TopicOffset,
+        sender: &StreamSender,
+    ) -> Result<(), Status> {
+        let mut next = start;
+        let mut sequence = 0;
+        let mut next_heartbeat = Duration::ZERO;
+        loop {
+            // The first read does not wait. It turns `first` or `end` into a number, from which the client can resume.
+            let read = TopicRead {
+                waits: sequence > 0,
+                ..next.read()
+            };
+            let page = self.read_topic(&key, read).await?;
+            next = TopicOffset::At(next.after(&page));
+            let now = self.clock.elapsed();
+            if page.records.is_empty() && now < next_heartbeat {
+                continue;
+            }
+            next_heartbeat = now + self.limits.patience();
+            let changes = page.records.into_iter().map(|record| FeedChange {
+                position: TopicOffset::At(record.offset.saturating_add(1)).position(),
+                offset: Some(record.offset),
+                ..wire_change(
+                    &key,
+                    Some(record.value),
+                    OperationId::from_bits(record.operation),
+                )
+            });
+            for ChangeBatch { changes, position } in
+                self.batches(changes.collect(), next.position())
+            {
+                sequence += 1;
+                sender
+                    .send(&SubscribeReply {
+                        sequence,
+                        changes,
+                        position,
+                    })
+                    .await?;
+            }
+        }
+    }
+
+    /// Reads a page of a topic. It tries again for as long as the lease, so that a subscription outlasts an election.
+    async fn read_topic(&self, key: &Bytes, read: TopicRead) -> Result<ReadTopicReply, Status> {
+        let deadline = self.clock.elapsed() + self.limits.lease();
+        loop {
+            let refusal = match ask(&self.inbox, read.request(key.clone())).await {
+                Ok(Reply::Records(page)) => return Ok(page),
+                Ok(_) => return Err(Status::unavailable(UNEXPECTED)),
+                Err(refusal) if refusal.code.is_transient() => refusal,
+                Err(refusal) => return Err(refusal_status(refusal)),
+            };
+            if self.clock.elapsed() > deadline {
+                let message = format!(
+                    "the topic cannot be read through this node: {}",
+                    refusal.message
+                );
+                return Err(status(tonic::Code::Unavailable, message));
+            }
+            sleep(self.limits.patience()).await;
         }
     }
 
@@ -277,6 +359,7 @@ fn wire_change(key: &[u8], value: Option<Bytes>, operation: OperationId) -> Feed
         value,
         operation: operation.bits(),
         position: String::new(),
+        offset: None,
     }
 }
 

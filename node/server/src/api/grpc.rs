@@ -18,7 +18,7 @@ use tidemark_core::wire;
 use tidemark_core::wire::discovery_server::DiscoveryServer;
 use tidemark_core::wire::membership_server::{Membership, MembershipServer};
 use tidemark_core::wire::{
-    feed_server, kv_server, membership_server, multi_kv_server, peer_server,
+    feed_server, kv_server, membership_server, multi_kv_server, peer_server, topics_server,
 };
 use tidemark_replica::limits::Limits;
 use tidemark_replica::membership_order::{MembershipOrder, OrderAction};
@@ -93,6 +93,7 @@ fn generated_services(
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
             .with_service_name(kv_server::SERVICE_NAME)
             .with_service_name(multi_kv_server::SERVICE_NAME)
+            .with_service_name(topics_server::SERVICE_NAME)
             .with_service_name(feed_server::SERVICE_NAME)
             .with_service_name(membership_server::SERVICE_NAME)
             .with_service_name(peer_server::SERVICE_NAME)
@@ -114,7 +115,12 @@ fn generated_services(
 
 /// Sets the health status of the node and of its client services.
 pub(crate) async fn set_health(health: &HealthReporter, status: ServingStatus) {
-    for service in ["", kv_server::SERVICE_NAME, multi_kv_server::SERVICE_NAME] {
+    for service in [
+        "",
+        kv_server::SERVICE_NAME,
+        multi_kv_server::SERVICE_NAME,
+        topics_server::SERVICE_NAME,
+    ] {
         health.set_service_status(service, status).await;
     }
 }
@@ -151,7 +157,9 @@ impl ServiceRouter {
         };
         let service = request.uri().path().split('/').nth(1);
         match service.unwrap_or_default() {
-            kv_server::SERVICE_NAME | multi_kv_server::SERVICE_NAME => {
+            kv_server::SERVICE_NAME
+            | multi_kv_server::SERVICE_NAME
+            | topics_server::SERVICE_NAME => {
                 let clients = Arc::clone(&self.clients);
                 Box::pin(async move {
                     let answer = clients.answer(&mut call, request).await;

@@ -151,6 +151,7 @@ impl Run {
             reply.through = index;
             match *entry {
                 Entry::Write(key, number) => reply.changes.push(Change {
+                    offset: None,
                     index,
                     key: Bytes::from(vec![key as u8]),
                     value: None,

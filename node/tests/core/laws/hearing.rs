@@ -206,14 +206,14 @@ fn message() -> impl Strategy<Value = Message> {
                 4 => Message::Forward(Box::new(wire::Forward {
                     request,
                     call: None,
-                    parts: Vec::new(),
+                    ..Default::default()
                 })),
                 5 => {
                     let reply = wire::ForwardReply {
                         request,
                         operation,
                         result: None,
-                        multi_key: None,
+                        ..Default::default()
                     };
                     Message::ForwardReply(Box::new(reply))
                 }

@@ -3,7 +3,9 @@
 mod beyond;
 mod multi_key;
 mod multi_key_faults;
-mod net;
+pub(crate) mod net;
 mod nonsense;
 mod raft;
 mod ranges;
+mod topic_faults;
+mod topics;

@@ -16,6 +16,10 @@ fn a_message_that_means_nothing_ends_no_node() {
     let mut ranges = options();
     ranges["partition_by"] = "range".into();
     assert_eq!(garble(&ranges).len(), 8);
+    let mut topics = options();
+    topics["collections"] =
+        json!([{ "prefix": "", "kind": "topic", "retention": { "age": "10ms" } }]);
+    assert_eq!(garble(&topics).len(), 8);
     let each = json!({ "a": 1, "b": 1 });
     let causal = json!({ "kind": "causal", "n": each, "sites": ["a", "b"], "period": "1ms", "retry": "10ms", "timeout": "50ms" });
     assert_eq!(garble(&causal).len(), 4);

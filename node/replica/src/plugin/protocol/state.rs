@@ -132,6 +132,7 @@ impl ProtocolState {
             RequestKind::MultiKey(_) => return Err(Refusal::not_forwarded()),
             RequestKind::Update { .. }
             | RequestKind::Changes { .. }
+            | RequestKind::ReadTopic(_)
             | RequestKind::Scan(_)
             | RequestKind::Watch(_) => {
                 return Err(Refusal::new(

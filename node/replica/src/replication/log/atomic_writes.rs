@@ -49,7 +49,8 @@ impl RaftGroup {
                 if !parts.iter().all(|part| self.raft_log.contains(&part.key)) {
                     return;
                 }
-                let writes = self.effects(context, shared, parts);
+                let mut writes = self.effects(context, shared, parts);
+                self.assign_offsets(context, &shared.options, &mut writes);
                 let entry = entry::of_writes(self.raft_log.term(), writes);
                 let Ok(index) = self.propose_entry(context, shared, entry) else {
                     return;

@@ -2,7 +2,9 @@
 
 use super::extent::Extent;
 use super::group::{GroupContext, RaftGroup};
+use super::options::CollectionKind;
 use super::placement::Placement;
+use super::topic_store::appended_offset;
 use crate::datatype::reported_value;
 use crate::request::{Change, ChangePage, Refusal, StatusCode};
 use bytes::Bytes;
@@ -26,9 +28,13 @@ impl RaftGroup {
             return Ok(self.page_at_current_index(shared));
         };
         if after < base_index {
+            let advice = if shared.options.kind(prefix) == CollectionKind::Topic {
+                "a topic keeps its older records, so subscribe to its key from offset:first, or from an offset like offset:17"
+            } else {
+                "subscribe from now, or raise `keep` and `keep_bytes`"
+            };
             let message = format!(
-                "the position in partition {partition:016x} is {after}, but its log now begins after {base_index}; subscribe from now, or \
-                 raise `keep`"
+                "the position in partition {partition:016x} is {after}, but its log now begins after {base_index}; {advice}"
             );
             return Err(Refusal::new(StatusCode::FailedPrecondition, message));
         }
@@ -53,7 +59,9 @@ impl RaftGroup {
         for previous_index in after..page.through {
             let index = previous_index + 1;
             let writes = self.raft_log.writes_at(index).iter();
-            let writes = writes.filter(|write| write.changes && write.key.starts_with(prefix));
+            let writes = writes
+                .filter(|write| write.changes || appended_offset(write).is_some())
+                .filter(|write| write.key.starts_with(prefix));
 
             // The next poll continues after an index, so a page cannot end within an entry. Only its first entry may exceed the limit.
             let room = limit.saturating_sub(page.changes.len());
@@ -69,6 +77,7 @@ impl RaftGroup {
                     index,
                     key: write.key.clone(),
                     value: reported_value(write.value.as_ref()),
+                    offset: appended_offset(write),
                     operation: OperationId::from_bits(write.operation),
                 });
             }

@@ -1,12 +1,12 @@
 //! Brings requests to the host that can serve them, and the replies back.
 
 use super::group::QueuedReply;
-use super::multi_key;
 use super::raft_log::{hosts, is_host};
 use super::recency::Session;
 use super::relay::Requester;
 use super::scan::{RangeScan, routing_key};
 use super::{BatchState, LogReplication};
+use super::{multi_key, topic_reads};
 use crate::context::Context;
 use crate::replication::admission::check_key;
 use crate::replication::answer::local_answer;
@@ -108,6 +108,9 @@ impl LogReplication {
             admission::check_parts(context, parts, std::iter::repeat(in_flight))?;
         } else {
             admission::check(context, request, in_flight)?;
+        }
+        if let RequestKind::ReadTopic(_) = request.call {
+            topic_reads::check_is_topic(&self.shared.options, &request.key)?;
         }
         request
             .options
@@ -259,8 +262,9 @@ impl LogReplication {
     }
 
     /// Runs at the end of every input. It resends the requests whose partition has a new leader, new hosts or a new range of keys,
-    /// delivers the queued replies, and restores damaged keys.
+    /// delivers the queued replies, and does the background work on topics and damaged keys.
     pub(super) fn finish_input(&mut self, context: &mut Context<'_>) {
+        self.clean_topics(context);
         while std::mem::take(&mut self.shared.directory.has_changed) {
             self.deliver_replies(context);
             for number in self.relay.numbers() {

@@ -2,14 +2,18 @@
 //!
 //! A single write is the entry's body. Several writes are all in `more_writes`, and the body is a *guard*: a write with an invalid
 //! operation ID. A node of an earlier release does not know `more_writes`, and would silently drop those writes. It refuses the guard.
+//! A write to a topic is guarded too, because such a node would take it for an ordinary put.
 
+use crate::storage::{DiskFull, MULTI_KEY_RECORD, Storage, TOPIC_ENTRY_RECORD};
+use bytes::Bytes;
 use tidemark_core::wire::log_entry::Body;
 use tidemark_core::wire::{LogEntry, LogWrite};
 
 /// Builds the entry that holds these writes. At most one of them may change each key, because their versions get the same clock.
 pub(super) fn of_writes(term: u64, writes: Vec<LogWrite>) -> LogEntry {
     let (first, more_writes) = match <[LogWrite; 1]>::try_from(writes) {
-        Ok([only]) => (only, Vec::new()),
+        Ok([only]) if only.topic.is_none() => (only, Vec::new()),
+        Ok(topic_write) => (guard(), topic_write.into()),
         Err(writes) => (guard(), writes),
     };
     LogEntry {
@@ -31,6 +35,37 @@ pub(super) fn writes(entry: &LogEntry) -> &[LogWrite] {
 /// False if an entry has `more_writes` without the guard.
 pub(super) fn is_well_formed(entry: &LogEntry) -> bool {
     entry.more_writes.is_empty() || entry.body == Some(Body::Write(guard()))
+}
+
+/// The empty records that make earlier releases refuse a storage with entries that they cannot read. It remembers which of them are
+/// stored, because asking the storage would take longer than the rest of an append.
+#[derive(Default)]
+pub(super) struct FormatMarkers {
+    stored: Vec<&'static [u8]>,
+}
+
+impl FormatMarkers {
+    /// Stores the marker that must precede this entry, if it needs one.
+    pub(super) fn store_for(
+        &mut self,
+        storage: &mut dyn Storage,
+        entry: &LogEntry,
+    ) -> Result<(), DiskFull> {
+        if entry.more_writes.is_empty() {
+            return Ok(());
+        }
+        let has_topic = entry.more_writes.iter().any(|write| write.topic.is_some());
+        let marker = if has_topic {
+            TOPIC_ENTRY_RECORD
+        } else {
+            MULTI_KEY_RECORD
+        };
+        if !self.stored.contains(&marker) {
+            storage.write_record(marker, Some(Bytes::new()))?;
+            self.stored.push(marker);
+        }
+        Ok(())
+    }
 }
 
 fn guard() -> LogWrite {

@@ -1,5 +1,5 @@
 //! The writes of an atomic request, while the leader works them out. Only the last change of each key keeps its value, because no other
-//! request can ever see the earlier ones.
+//! request can ever see the earlier ones. Topics are the exception, because they keep every value.
 
 use super::keys::{self, LogPosition};
 use crate::context::Context;
@@ -43,7 +43,7 @@ impl EntryDraft {
         }
     }
 
-    /// Adds a write. An earlier change of its key keeps only its result.
+    /// Adds a write. An earlier change of its key keeps only its result, and its record if the key is a topic.
     pub(super) fn push(&mut self, write: LogWrite) {
         if write.changes
             && let Some(place) = self
@@ -52,7 +52,9 @@ impl EntryDraft {
         {
             let replaced = &mut self.writes[place];
             replaced.changes = false;
-            self.bytes -= replaced.value.take().map_or(0, |value| value.len());
+            if replaced.topic.is_none() {
+                self.bytes -= replaced.value.take().map_or(0, |value| value.len());
+            }
         }
         self.bytes += write.encoded_len();
         self.writes.push(write);

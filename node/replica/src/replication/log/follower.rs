@@ -6,9 +6,10 @@ use super::election::VoteRound;
 use super::extent::Extent;
 use super::group::{GrantedLease, GroupContext, IncomingSnapshot, RaftGroup, Role};
 use super::keys::LogPosition;
+use super::snapshot::SnapshotCursor;
+use super::topic_store::StoredTopic;
 use crate::context::Context;
 use crate::storage::DiskFull;
-use bytes::Bytes;
 use tidemark_core::id::NodeId;
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::{Message, Method};
@@ -36,13 +37,13 @@ impl RaftGroup {
         let complete_at = append.complete_at;
         let result = self.store_entries(context, from, append);
         self.on_complete_through(commit, complete_at);
-        self.reply_to_leader(context, from, stamp, result);
+        context.send(from, Message::AppendReply(self.reply(stamp, result)));
         if take_over {
             self.campaign(context, shared, VoteRound::TakeOver);
         }
     }
 
-    /// Handles a page of the leader's snapshot: stores its keys, and replies.
+    /// Handles a page of the leader's snapshot: stores its keys and records, and replies.
     pub(super) fn on_snapshot_page(
         &mut self,
         context: &mut Context<'_>,
@@ -51,10 +52,18 @@ impl RaftGroup {
         page: Snapshot,
     ) {
         let stamp = page.stamp;
-        if self.follow(context, shared, from, page.term) {
-            let result = self.store_page(context, shared, page);
-            self.reply_to_leader(context, from, stamp, result);
+        if !self.follow(context, shared, from, page.term) {
+            return;
         }
+        let last_topic = page.topics.last().map(|topic| topic.key.clone());
+        let result = self.store_page(context, shared, page);
+        let mut reply = self.reply(stamp, result);
+        if let Some(key) = last_topic {
+            reply.topic_end = StoredTopic::load(&*context.local_store.storage, &key)
+                .bounds
+                .end;
+        }
+        context.send(from, Message::AppendReply(reply));
     }
 
     /// Accepts the sender of a message as the leader of its term, and puts off the next election. Returns `false`, after replying, if the
@@ -69,7 +78,7 @@ impl RaftGroup {
         let now = context.now.elapsed;
         if !self.observe_term(context, shared, term) {
             // The reply only serves to tell a deposed leader the new term. It has the stamp 0, so that it extends no lease.
-            self.reply_to_leader(context, leader, 0, Err(DiskFull));
+            context.send(leader, Message::AppendReply(self.reply(0, Err(DiskFull))));
             return false;
         }
         self.role = Role::Follower;
@@ -82,24 +91,17 @@ impl RaftGroup {
         true
     }
 
-    /// Sends the leader this follower's reply. The reply echoes `stamp`, which identifies the leader's round of messages that it
-    /// answers.
-    fn reply_to_leader(
-        &self,
-        context: &mut Context<'_>,
-        to: NodeId,
-        stamp: u64,
-        result: AppendResult,
-    ) {
+    /// This follower's reply to the leader. It echoes `stamp`, which identifies the leader's round of messages that it answers.
+    fn reply(&self, stamp: u64, result: AppendResult) -> AppendReply {
         let (verdict, index) = result.unwrap_or((Verdict::Full, 0));
-        let reply = AppendReply {
+        AppendReply {
             partition: self.partition(),
             term: self.raft_log.term(),
             stamp,
             verdict: verdict.into(),
             index,
-        };
-        context.send(to, Message::AppendReply(reply));
+            topic_end: 0,
+        }
     }
 
     /// Appends the leader's entries if the log matches at the entry before them, and replaces conflicting entries (Raft §5.3).
@@ -185,7 +187,7 @@ impl RaftGroup {
             .unwrap_or(lowest)
     }
 
-    /// Stores the keys in a page of a snapshot. After the last page, the follower drops its log, and starts a new one at the log
+    /// Stores the keys and records in a page of a snapshot. After the last page, the follower drops its log, and starts a new one at the log
     /// position that the snapshot stands for.
     fn store_page(
         &mut self,
@@ -193,7 +195,7 @@ impl RaftGroup {
         shared: &mut GroupContext,
         page: Snapshot,
     ) -> AppendResult {
-        let base = page.base.unwrap_or_default();
+        let base = page.base.clone().unwrap_or_default();
         let index = base.index;
 
         // The log already reaches the snapshot's base, so the snapshot is not needed.
@@ -201,26 +203,17 @@ impl RaftGroup {
             return Ok((Verdict::Matches, index));
         }
         let extent = Extent::of_base(self.partition(), &base);
-
-        // The keys of a snapshot are ordered by rank, and then by the key itself.
-        let position =
-            |key: &Option<Bytes>| key.clone().map(|key| (extent.first.of_key(&key), key));
+        let start = SnapshotCursor::start_of(&page, &extent);
 
         // Every page but the first must continue the snapshot that is arriving, without a gap.
         let continues = self.receiving.as_ref().is_some_and(|snapshot| {
-            snapshot.term == page.term
-                && snapshot.base == base
-                && position(&page.after) <= position(&snapshot.last_key)
+            snapshot.term == page.term && snapshot.base == base && start <= snapshot.received
         });
-        if page.after.is_some() && !continues {
+        if start != SnapshotCursor::Start && !continues {
             return Ok((Verdict::NeedsSnapshot, 0));
         }
         self.leftovers = None;
-        let last_key = page
-            .keys
-            .last()
-            .map(|entry| entry.key.clone())
-            .or(page.after);
+        let mut received = SnapshotCursor::end_of(&page, &extent);
         for entry in page.keys {
             let version = StoredVersion {
                 clock: entry.clock,
@@ -236,6 +229,14 @@ impl RaftGroup {
                 Method::Snapshot,
             )?;
         }
+        let mut last_topic_end = 0;
+        for part in &page.topics {
+            let storage = &mut *context.local_store.storage;
+            let mut topic = StoredTopic::load(storage, &part.key);
+            topic.extend(storage, part.first, &part.records)?;
+            last_topic_end = topic.bounds.end;
+        }
+        received.skip_records(last_topic_end);
 
         // Only the last page has the compacted operations.
         if let Some(compacted) = page.operations {
@@ -243,17 +244,13 @@ impl RaftGroup {
             return Ok((Verdict::Matches, index));
         }
         // A late copy of an earlier page must not undo the progress.
-        let earlier_last_key = match self.receiving.take() {
-            Some(snapshot) if continues => snapshot.last_key,
-            Some(_) | None => None,
-        };
-        let last_key = std::cmp::max_by(earlier_last_key, last_key, |a, b| {
-            position(a).cmp(&position(b))
-        });
+        if let Some(snapshot) = self.receiving.take().filter(|_| continues) {
+            received = received.max(snapshot.received);
+        }
         self.receiving = Some(IncomingSnapshot {
             term: page.term,
             base,
-            last_key,
+            received,
         });
         Ok((Verdict::PageStored, index))
     }

@@ -9,6 +9,8 @@ use super::options::{LogOptions, PartitionBy, ReadMode};
 use super::raft_log::{RaftLog, hosts, is_host};
 use super::recency::Recency;
 use super::relay::Requester;
+use super::snapshot::SnapshotCursor;
+use super::topic_store::StoredTopic;
 use super::{key_order, keys};
 use crate::context::Context;
 use crate::random::below;
@@ -64,8 +66,8 @@ pub(super) struct IncomingSnapshot {
     /// The term of the leader that sends the snapshot.
     pub(super) term: u64,
     pub(super) base: LogBase,
-    /// The last key that has arrived.
-    pub(super) last_key: Option<Bytes>,
+    /// The follower has everything before this place.
+    pub(super) received: SnapshotCursor,
 }
 
 /// The keys that are still stored after a node has discarded its copy of a partition. They are removed in batches.
@@ -296,7 +298,7 @@ impl RaftGroup {
         Ok(None)
     }
 
-    /// Stores the version of a write in the entry at `position`, if the write changes its key.
+    /// Stores the version of a write in the entry at `position`, if the write changes its key, and its effect on a topic.
     fn apply_write(
         &self,
         context: &mut Context<'_>,
@@ -304,6 +306,10 @@ impl RaftGroup {
         position: LogPosition,
         write: &LogWrite,
     ) -> Result<(), DiskFull> {
+        // The extent of an arriving snapshot does not count here: this host may still lack the topic's earlier records.
+        if write.topic.is_some() && self.raft_log.has_copy_of(&write.key) {
+            StoredTopic::apply(&mut *context.local_store.storage, position.index, write)?;
+        }
         if !write.changes {
             return Ok(());
         }

@@ -11,7 +11,7 @@
 //! 3. It sends the entry to the followers (`leader.rs`, `progress.rs`), which store it (`follower.rs`).
 //! 4. Once a majority has the entry, it is committed. Each host applies it to its keys (`group.rs`), and the leader replies.
 //!
-//! A request for several keys takes the same steps; see `multi_key.rs`.
+//! A request for several keys takes the same steps; see `multi_key.rs`. So does an append to a topic; see `topic_store.rs`.
 //!
 //! Reference: Ongaro and Ousterhout, In search of an understandable consensus algorithm, USENIX ATC 2014.
 
@@ -41,13 +41,20 @@ mod restore;
 mod scan;
 mod serve;
 mod shape;
+mod snapshot;
 mod splits;
+mod topic_cleaner;
+mod topic_reads;
+mod topic_store;
+mod topic_writes;
 mod validation;
 mod writes;
 
 pub(super) use group::ElectionMode;
 pub(crate) use key_order::check_storage;
-pub use options::{Collection, CollectionKind, CollectionMode, LogOptions, PartitionBy, ReadMode};
+pub use options::{
+    Collection, CollectionKind, CollectionMode, LogOptions, PartitionBy, ReadMode, Retention,
+};
 pub use placement::Placement;
 
 use super::{DeclinedCall, Replication};
@@ -73,6 +80,7 @@ use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Message;
 use tidemark_core::registry::{OptionError, Promise};
 use tidemark_core::wire::{KeyRange, LogBase, LogShape, PartitionHosts};
+use topic_cleaner::TopicCleaner;
 
 /// What every log strategy promises.
 pub(super) const PROMISES: &[Promise] = &[
@@ -95,6 +103,7 @@ pub(super) struct LogReplication {
     /// When the next page of keys is to be checked for damage. The first input at or after this time does the check. Heartbeats bring
     /// enough inputs, so no timer is needed.
     scrub_due: Duration,
+    topic_cleaner: TopicCleaner,
 }
 
 impl LogReplication {
@@ -121,6 +130,7 @@ impl LogReplication {
             founders: Some(Vec::new()),
             scrubber: Scrubber::default(),
             scrub_due: Duration::ZERO,
+            topic_cleaner: TopicCleaner::default(),
         })
     }
 
@@ -350,7 +360,11 @@ impl Replication for LogReplication {
         let operation = message.operation();
         match message {
             Message::Forward(forward) => self.on_forward(context, from, *forward),
-            Message::ForwardReply(reply) if reply.result.is_none() && reply.multi_key.is_none() => {
+            Message::ForwardReply(reply)
+                if reply.result.is_none()
+                    && reply.multi_key.is_none()
+                    && reply.records.is_none() =>
+            {
                 context.record_refusal(operation, "the leader's reply is empty");
             }
             Message::ForwardReply(reply) => {
@@ -411,6 +425,7 @@ impl Replication for LogReplication {
         let start = self.founders.as_ref().map(|_| Duration::ZERO);
         group_timeouts
             .chain(start)
+            .chain(self.topic_cleaner.next_timeout())
             .chain(self.relay.next_timeout())
             .min()
     }

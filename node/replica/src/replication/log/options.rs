@@ -1,12 +1,13 @@
 //! The options that all log strategies share.
 
-use crate::request::{Request, RequestKind};
+use crate::request::{Condition, Expiry, Request, RequestKind, Update};
 use crate::session::CatchUpPolicy;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use tidemark_core::registry::OptionError;
 use tidemark_core::span::{Period, Span};
+use tidemark_core::wire::TopicBounds;
 
 /// Where the partitions are, how their logs are replicated, and how they are read.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
@@ -139,6 +140,44 @@ pub struct Collection {
     /// How its keys are replicated.
     #[serde(default)]
     pub mode: CollectionMode,
+    /// For the kind `topic`: when old records are removed. Absent: never.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-fuzz" = false))]
+    pub retention: Option<Retention>,
+}
+
+/// When the old records of a topic are removed. The newest record always stays.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Retention {
+    /// Each topic keeps at most this many records. Too few: slow readers lose their place. Absent: no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub records: Option<u32>,
+    /// A record is removed soon after it has reached this age, by the leader's clock. Absent: no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub age: Option<Span>,
+}
+
+impl Retention {
+    /// The offset of the oldest record that the option `records` lets a topic with these bounds keep.
+    pub(super) fn first_by_count(self, bounds: &TopicBounds) -> u64 {
+        let kept = self.records.map_or(u64::MAX, u64::from);
+        bounds.first.max(bounds.end.saturating_sub(kept))
+    }
+
+    /// Refuses a retention that would keep nothing, or that has no effect in this kind of collection.
+    fn check(self, kind: CollectionKind) -> Result<(), &'static str> {
+        if kind != CollectionKind::Topic {
+            Err("retention is set, but only topics have one; set kind = \"topic\", or leave it out")
+        } else if self.records == Some(0) {
+            Err("records is 0; choose 1 or more, or leave it out for no limit")
+        } else if self.age.is_some_and(|age| age.0.is_zero()) {
+            Err("age is 0s; choose a longer one, or leave it out for no limit")
+        } else {
+            Ok(())
+        }
+    }
 }
 
 /// What a put does.
@@ -148,10 +187,29 @@ pub enum CollectionKind {
     /// It replaces the value.
     #[default]
     Kv,
-    /// It appends to a list. The key can be deleted, but not changed in other ways.
+    /// It appends to a list, which is stored and replicated as one value. The key can be deleted, but not changed in other ways.
     Log,
     /// It creates the key, and fails if the key exists. The key can be deleted, but not changed.
     Object,
+    /// It appends a record, and returns the record's offset. Clients read records from any offset, and a get returns the newest.
+    #[schemars(extend("x-fuzz" = false))]
+    Topic,
+}
+
+impl CollectionKind {
+    /// True if a key of this kind accepts the update.
+    pub(super) fn allows(self, update: &Update) -> bool {
+        match (self, update) {
+            (Self::Kv, _) => true,
+            // This is how the Redis and REST front ends send a plain put.
+            (Self::Topic, Update::Put(put)) => {
+                put.condition == Condition::Always && put.expiry == Expiry::Never
+            }
+            // A `take` would seem to remove one record, but remove all.
+            (Self::Topic, _) => *update == Update::Delete,
+            (Self::Log | Self::Object, _) => update.deletes(),
+        }
+    }
 }
 
 /// How a collection is replicated.
@@ -219,6 +277,12 @@ impl LogOptions {
                 let option = format!("collections[{index}].prefix");
                 return Err(OptionError::of(option, reason));
             }
+            if let Some(retention) = collection.retention {
+                let option = format!("collections[{index}].retention");
+                retention
+                    .check(collection.kind)
+                    .map_err(|reason| OptionError::of(option, reason))?;
+            }
         }
         Ok(())
     }
@@ -229,7 +293,14 @@ impl LogOptions {
             .map_or(CollectionKind::Kv, |collection| collection.kind)
     }
 
-    /// The read mode of gets or a scan; `None` for other requests. A scan can span collections, so it ignores their modes.
+    /// The retention of the topic with this key. The default keeps all records.
+    pub(super) fn retention(&self, key: &[u8]) -> Retention {
+        self.collection(key)
+            .and_then(|collection| collection.retention)
+            .unwrap_or_default()
+    }
+
+    /// The read mode of a request that reads keys or a topic; `None` for other requests. A scan can span collections, so it ignores their modes.
     pub(super) fn read_mode_of(&self, request: &Request) -> Option<ReadMode> {
         match &request.call {
             // Several gets are read together, so the strictest of their modes applies.
@@ -242,8 +313,14 @@ impl LogOptions {
                 }
                 Some(strictest)
             }
-            RequestKind::Get { .. } if self.is_asynchronous(&request.key) => Some(ReadMode::Any),
-            RequestKind::Get { .. } | RequestKind::Scan(_) => Some(self.reads),
+            RequestKind::Get { .. } | RequestKind::ReadTopic(_)
+                if self.is_asynchronous(&request.key) =>
+            {
+                Some(ReadMode::Any)
+            }
+            RequestKind::Get { .. } | RequestKind::ReadTopic(_) | RequestKind::Scan(_) => {
+                Some(self.reads)
+            }
             _ => None,
         }
     }

@@ -2,18 +2,18 @@
 //!
 //! Reference: Ongaro, Consensus: bridging theory and practice, 2014, §5.1, §10.2.2 (batching and pipelining).
 
-use super::keys::{self, LogPosition};
+use super::keys::LogPosition;
 use super::options::LogOptions;
 use super::raft_log::RaftLog;
+use super::snapshot::{FULL_MESSAGE_BYTES, SnapshotCursor, SnapshotSource};
 use crate::context::Context;
-use bytes::Bytes;
 use prost::Message as _;
 use std::collections::VecDeque;
 use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_core::message::Message;
 use tidemark_core::wire::append_reply::Verdict;
-use tidemark_core::wire::{Append, AppendReply, LogBase, LogOperations, Snapshot, SnapshotKey};
+use tidemark_core::wire::{Append, AppendReply, LogBase, LogOperations, Snapshot};
 
 /// A leader's record of how far one follower has got. The follower is in one of three states, which etcd calls probe, replicate and
 /// snapshot:
@@ -48,18 +48,18 @@ pub(super) struct FollowerProgress {
 struct SnapshotTransfer {
     /// The log position that the snapshot stands for.
     base: LogBase,
-    /// The last key that the follower has confirmed; the next page begins after it.
-    after: Option<Bytes>,
+    /// The follower has everything before this place, so the next page begins there.
+    confirmed: SnapshotCursor,
     /// The page that the follower has not confirmed yet.
     page_in_flight: Option<SentPage>,
 }
 
 /// A snapshot page that was sent, perhaps several times.
 struct SentPage {
-    /// The stamp of the round of messages in which a page that ends at `last_key` was first sent. A reply that echoes this stamp or a
+    /// The stamp of the round of messages in which a page that ends at `end` was first sent. A reply that echoes this stamp or a
     /// later one confirms the page.
     first_stamp: u64,
-    last_key: Option<Bytes>,
+    end: SnapshotCursor,
 }
 
 /// The leader's state for one round of messages to its followers.
@@ -176,7 +176,8 @@ impl FollowerProgress {
                         .page_in_flight
                         .take_if(|page| reply.stamp >= page.first_stamp)
                 {
-                    transfer.after = page.last_key;
+                    transfer.confirmed = page.end;
+                    transfer.confirmed.skip_records(reply.topic_end);
                 }
             }
             // The next heartbeat finds out where a follower with a full disk stopped.
@@ -279,72 +280,35 @@ impl FollowerProgress {
             term: raft_log.term(),
             stamp: round.stamp,
             base: Some(base.clone()),
-            after: transfer.after.clone(),
-            ..Snapshot::default()
+            ..transfer.confirmed.empty_page()
         };
+        let extent = raft_log.stored_extent().expect("a leader has a copy");
+        let source = SnapshotSource {
+            storage: &*context.local_store.storage,
+            extent: &extent,
+            base_index: base.index,
+            applied: LogPosition {
+                term: raft_log.term_at(round.applied).unwrap_or(0),
+                index: round.applied,
+            },
+            batch: options.batch as usize,
+        };
+
         // A silent follower gets no keys until it replies.
         let is_silent = context.now.elapsed > self.last_contact + options.election.0;
-        if !is_silent && fill_page(&mut page, context, round) {
+        if !is_silent && source.fill(&mut page) {
             // The last page carries the IDs of the compacted writes, so that the follower can recognize their retries.
             let operations = raft_log.operations_through(base.index, options.remember);
             page.operations = Some(LogOperations { operations });
         }
-        let last_key = page
-            .keys
-            .last()
-            .map(|entry| entry.key.clone())
-            .or_else(|| page.after.clone());
+        let end = SnapshotCursor::end_of(&page, &extent);
 
-        // A reply to an earlier copy of the page confirms this copy only if both end at the same key.
+        // A reply to an earlier copy of the page confirms this copy only if both end at the same place.
         let first_stamp = match &transfer.page_in_flight {
-            Some(earlier) if earlier.last_key == last_key => earlier.first_stamp,
+            Some(earlier) if earlier.end == end => earlier.first_stamp,
             Some(_) | None => round.stamp,
         };
-        transfer.page_in_flight = Some(SentPage {
-            first_stamp,
-            last_key,
-        });
+        transfer.page_in_flight = Some(SentPage { first_stamp, end });
         context.send(self.node, Message::Snapshot(Box::new(page)));
     }
 }
-
-/// Adds the partition's next stored keys to a snapshot page. Returns `true` if this is the last page.
-fn fill_page(page: &mut Snapshot, context: &Context<'_>, round: &SendRound<'_>) -> bool {
-    let raft_log = round.raft_log;
-    let storage = &context.local_store.storage;
-    let extent = raft_log.stored_extent().expect("a leader has a copy");
-    let max_keys = round.options.batch as usize;
-    let applied = LogPosition {
-        term: raft_log.term_at(round.applied).unwrap_or(0),
-        index: round.applied,
-    };
-    let mut bytes = 0;
-    let page_keys = extent.keys(&**storage, page.after.as_ref(), max_keys);
-    let is_last = page_keys.len() < max_keys;
-    for key in page_keys {
-        if bytes > FULL_MESSAGE_BYTES {
-            return false;
-        }
-
-        // A damaged key is sent as a marker, which makes reads at the follower fail until the key is restored.
-        let stored = storage
-            .load(&key)
-            .ok()
-            .and_then(|mut versions| versions.pop());
-        let version = stored.unwrap_or_else(|| keys::damage_marker(applied));
-        let entry = SnapshotKey {
-            key,
-            clock: version.clock,
-            value: version.value,
-            operation: version.operation,
-        };
-        bytes += entry.encoded_len();
-        if entry.value.is_some() || !planted!("snapshot-without-deletes") {
-            page.keys.push(entry);
-        }
-    }
-    is_last
-}
-
-/// A message takes no more entries or keys once it has this many bytes.
-const FULL_MESSAGE_BYTES: usize = 1 << 20;

@@ -1,13 +1,13 @@
 //! One partition's durable state on one node: term, vote and entries. Every change goes to the storage first, and changes nothing
 //! if the disk is full.
 
-use super::entry;
+use super::entry::{self, FormatMarkers};
 use super::extent::Extent;
 use super::key_order::state_prefix;
 use super::keys::LogPosition;
 use super::options::{LogOptions, PartitionBy};
 use crate::hash_ordered_map::place;
-use crate::storage::{DiskFull, MULTI_KEY_RECORD, Storage};
+use crate::storage::{DiskFull, Storage};
 use bytes::Bytes;
 use foldhash::fast::FixedState;
 use prost::Message;
@@ -36,6 +36,7 @@ pub(super) struct RaftLog {
     compacted: VecDeque<u64>,
     /// The log index of each operation's entry, by operation ID; 0 if the entry is compacted. The map is never iterated.
     indexes: HashMap<u64, u64, FixedState>,
+    format_markers: FormatMarkers,
 }
 
 impl RaftLog {
@@ -64,6 +65,7 @@ impl RaftLog {
             bytes: 0,
             indexes: compacted.iter().map(|operation| (*operation, 0)).collect(),
             compacted: compacted.into(),
+            format_markers: FormatMarkers::default(),
         }
     }
 
@@ -214,6 +216,12 @@ impl RaftLog {
         })
     }
 
+    /// True if this copy of the partition covers the key, even if it is about to split it off.
+    pub(super) fn has_copy_of(&self, key: &Bytes) -> bool {
+        self.stored_extent()
+            .is_some_and(|extent| extent.contains(key))
+    }
+
     /// True if this copy of the partition covers the key, and is not about to split it off.
     pub(super) fn contains(&self, key: &Bytes) -> bool {
         self.extent_after_splits()
@@ -285,9 +293,7 @@ impl RaftLog {
         storage: &mut dyn Storage,
         entry: LogEntry,
     ) -> Result<(), DiskFull> {
-        if !entry.more_writes.is_empty() && storage.record(MULTI_KEY_RECORD).is_none() {
-            storage.write_record(MULTI_KEY_RECORD, Some(Bytes::new()))?;
-        }
+        self.format_markers.store_for(storage, &entry)?;
         let name = self.entry_name(self.last().index + 1);
         storage.write_record(&name, Some(entry.encode_to_vec().into()))?;
         self.push(entry);

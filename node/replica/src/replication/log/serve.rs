@@ -7,6 +7,7 @@ use super::keys::{self, LogPosition};
 use super::options::ReadMode;
 use super::relay::Requester;
 use super::scan::{RangeScan, routing_key};
+use super::topic_reads;
 use crate::context::Context;
 use crate::replication::answer::answer;
 use crate::request::{Refusal, Reply, Request, RequestKind, StatusCode};
@@ -33,12 +34,29 @@ pub(super) struct PendingWrite {
     pub(super) part_methods: Option<Vec<Method>>,
 }
 
-/// A subscriber's poll that waits for a change to return.
+/// A subscriber's poll that waits for a change, or for a record of a topic.
 struct PendingPoll {
     requester: Requester,
     request: Request,
     /// When the poll is answered even without a change.
     due: Duration,
+    /// The applied index at which the storage last had no record for this poll.
+    checked_index: Option<u64>,
+}
+
+impl PendingPoll {
+    /// True if there is something to return, now that the log is applied up to this index.
+    fn has_news(&mut self, context: &Context<'_>, applied: u64) -> bool {
+        match &self.request.call {
+            RequestKind::Changes { after, .. } => *after < Some(applied),
+            // This runs after every input, so it asks the storage only if the log has moved on.
+            RequestKind::ReadTopic(read) => {
+                self.checked_index.replace(applied) != Some(applied)
+                    && topic_reads::is_appended(context, &self.request.key, read)
+            }
+            _ => false,
+        }
+    }
 }
 
 /// A linearizable read that waits at the leader.
@@ -80,7 +98,7 @@ impl RaftGroup {
         if !self.raft_log.contains(routing_key(request)) {
             return false;
         }
-        if shared.options.read_mode_of(request) != Some(ReadMode::Any) {
+        if is_poll(request) || shared.options.read_mode_of(request) != Some(ReadMode::Any) {
             return self.is_leader();
         }
 
@@ -111,6 +129,7 @@ impl RaftGroup {
         // A subscription that starts now learns the current index by a linearizable read.
         let mut read_mode = match request.call {
             RequestKind::Changes { after: None, .. } => Some(ReadMode::ReadIndex),
+            _ if is_poll(&request) => None,
             _ => shared.options.read_mode_of(&request),
         };
         // A read from the host's own copy is answered at once, unless that copy is behind the session or `max_staleness`, or is
@@ -150,7 +169,7 @@ impl RaftGroup {
         }
 
         // A poll waits for changes, but is answered before it times out or its requester sends it again.
-        if let RequestKind::Changes { after: Some(_), .. } = request.call {
+        if is_poll(&request) {
             let timeout = request.timeout.unwrap_or(shared.options.timeout.0);
             let due = now + (timeout / 2).min(shared.options.election.0 / 4);
             waiting.polls.retain(|poll| poll.requester != requester);
@@ -158,6 +177,7 @@ impl RaftGroup {
                 requester,
                 request,
                 due,
+                checked_index: None,
             });
         }
         leader.load.add(self.raft_log.rank(routing_key(&request)));
@@ -253,17 +273,32 @@ impl RaftGroup {
             }
         }
 
-        let ready_polls = leader.waiting.polls.extract_if(.., |poll| {
-        let has_news = matches!(poll.request.call, RequestKind::Changes { after, .. } if after < Some(applied));
-        has_news || poll.due <= now
-        });
-        ready.extend(ready_polls.map(|poll| (poll.requester, poll.request)));
+        let ended_polls: Vec<PendingPoll> = leader
+            .waiting
+            .polls
+            .extract_if(.., |poll| {
+                poll.has_news(context, applied) || poll.due <= now
+            })
+            .collect();
+        for PendingPoll {
+            requester, request, ..
+        } in ended_polls
+        {
+            // A deposed leader must not go on telling a topic's reader that there is nothing new. So it first proves that it leads.
+            if let RequestKind::ReadTopic(read) = &request.call
+                && !topic_reads::is_appended(context, &request.key, read)
+            {
+                self.read(context, shared, requester, request, ReadMode::ReadIndex);
+            } else {
+                ready.push((requester, request));
+            }
+        }
         for (requester, request) in ready {
             self.reply_to_read(context, shared, requester, &request);
         }
     }
 
-    /// Answers a get, a scan or a poll from this host's copy, without further waiting.
+    /// Answers a read or a poll from this host's copy, without further waiting.
     fn reply_to_read(
         &self,
         context: &mut Context<'_>,
@@ -294,6 +329,9 @@ impl RaftGroup {
             }
             // The key has split off meanwhile, so the requester must ask its new partition.
             _ if !self.covers(key) => return,
+            RequestKind::ReadTopic(read) => {
+                topic_reads::read_page(context, key, &read).map(Reply::Records)
+            }
             _ => keys::load(context, key, request.operation).map(|versions| {
                 // The key may be newer than the applied index: it may be from a snapshot, or from before a restart.
                 seen_index = versions
@@ -317,5 +355,14 @@ impl RaftGroup {
         let reply = reply.unwrap_or_else(Reply::Refused);
         let token = self.token(shared, [key], seen_index);
         shared.queue_reply(requester, reply, token);
+    }
+}
+
+/// True if a request waits at the leader until there is something to return.
+fn is_poll(request: &Request) -> bool {
+    match request.call {
+        RequestKind::Changes { after, .. } => after.is_some(),
+        RequestKind::ReadTopic(read) => read.waits,
+        _ => false,
     }
 }

@@ -67,6 +67,9 @@ impl LogReplication {
                 }
             }
         }
+        if keys.is_empty() {
+            self.topic_cleaner.restart();
+        }
         let group = self.groups.get_mut(&partition).expect("it has leftovers");
         group.leftovers = keys.last().map(|last_key| LeftoverKeys {
             extent,

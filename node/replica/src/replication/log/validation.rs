@@ -11,7 +11,9 @@ use tidemark_core::id::OperationId;
 use tidemark_core::message::Message;
 use tidemark_core::rank::KeyRank;
 use tidemark_core::wire::log_entry::Body;
-use tidemark_core::wire::{Append, Leader, LogShape, Snapshot, SnapshotKey, StoredVersion};
+use tidemark_core::wire::{
+    Append, Leader, LogShape, LogWrite, Snapshot, SnapshotKey, SnapshotTopic, StoredVersion,
+};
 
 /// Returns the partition that a message is about; `None` if the message is malformed or not about a log.
 pub(super) fn partition(context: &Context<'_>, by: PartitionBy, message: &Message) -> Option<u64> {
@@ -42,9 +44,7 @@ fn is_valid_append(context: &Context<'_>, by: PartitionBy, append: &Append) -> b
     let mut entries = (first_index..).zip(&append.entries);
     let are_entries_valid = entries.all(|(index, entry)| match &entry.body {
         _ if !entry::is_well_formed(entry) => false,
-        Some(Body::Write(_)) => entry::writes(entry)
-            .iter()
-            .all(|write| is_valid_operation(write.operation) && is_valid_operation(write.read)),
+        Some(Body::Write(_)) => entry::writes(entry).iter().all(is_valid_write),
         Some(Body::Shape(shape)) => {
             shape.index == index && is_valid_shape(context, by, shape, append.partition)
         }
@@ -68,6 +68,25 @@ fn is_valid_page(context: &Context<'_>, by: PartitionBy, page: &Snapshot) -> boo
         && Extent::of_shape(page.partition, shape).includes(&base_extent)
         && is_valid_shape(context, by, shape, page.partition)
         && page.keys.iter().all(is_valid_key)
+        && page.topics.iter().all(is_valid_topic)
+}
+
+/// True if a write has valid operation IDs, and no offset that could overflow.
+fn is_valid_write(write: &LogWrite) -> bool {
+    is_valid_operation(write.operation)
+        && is_valid_operation(write.read)
+        && write
+            .topic
+            .is_none_or(|bounds| bounds.first <= bounds.end && bounds.end < TERM_AND_INDEX_LIMIT)
+}
+
+/// True if a topic in a snapshot has valid operation IDs, and no offset that could overflow.
+fn is_valid_topic(topic: &SnapshotTopic) -> bool {
+    let mut records = topic.records.iter();
+    topic.first < TERM_AND_INDEX_LIMIT
+        && records.all(|record| {
+            record.offset < TERM_AND_INDEX_LIMIT && is_valid_operation(record.operation)
+        })
 }
 
 /// True if a key in a snapshot has a valid operation ID, and a log position as its clock.
@@ -120,5 +139,5 @@ fn is_valid_operation(bits: u64) -> bool {
     OperationId::from_bits(bits).is_known()
 }
 
-/// Terms and indexes in messages must be below this, so that incrementing them cannot overflow.
+/// Terms, indexes and offsets in messages must be below this, so that incrementing them cannot overflow.
 const TERM_AND_INDEX_LIMIT: u64 = 1 << 62;

@@ -4,10 +4,11 @@
 //! the IDs of its latest operations instead.
 
 use super::group::{GroupContext, RaftGroup, Role};
-use super::keys;
 use super::options::CollectionKind;
 use super::relay::Requester;
 use super::serve::PendingWrite;
+use super::topic_store::appended_offset;
+use super::{entry, keys};
 use crate::context::Context;
 use crate::datatype::{self, UpdateWrite};
 use crate::replication::answer::answer;
@@ -19,8 +20,7 @@ use crate::versioning::Versions;
 use bytes::Bytes;
 use tidemark_core::id::OperationId;
 use tidemark_core::message::Method;
-use tidemark_core::wire::log_entry::Body;
-use tidemark_core::wire::{self, LogWrite, StoredVersion};
+use tidemark_core::wire::{self, LogWrite, StoredVersion, TopicBounds};
 
 impl RaftGroup {
     /// At the leader, appends a write to the log, and replies or queues the requester until the entry is applied.
@@ -40,8 +40,10 @@ impl RaftGroup {
             None => {
                 let latest =
                     |context: &mut Context<'_>| self.latest(context, &key, requester.operation);
-                let write = Body::Write(Self::effect(context, shared, request, latest));
-                let Ok(index) = self.propose(context, shared, Some(write)) else {
+                let mut writes = vec![Self::effect(context, shared, request, latest)];
+                self.assign_offsets(context, &shared.options, &mut writes);
+                let entry = entry::of_writes(self.raft_log.term(), writes);
+                let Ok(index) = self.propose_entry(context, shared, entry) else {
                     return;
                 };
                 index
@@ -107,7 +109,18 @@ impl RaftGroup {
         let kind = shared.options.kind(&write.key);
         let key_text = || String::from_utf8_lossy(&write.key).into_owned();
         let result = match (request.call, kind) {
-            (RequestKind::Put { value, .. }, CollectionKind::Kv) => {
+            // Such a value could expire or count as empty, and a record can do neither.
+            (
+                RequestKind::Put { value, .. }
+                | RequestKind::Update {
+                    update: Update::Put(ConditionalPut { value, .. }),
+                    ..
+                },
+                CollectionKind::Topic,
+            ) if datatype::is_encoded(&value) => {
+                Err(Refusal::new(StatusCode::InvalidArgument, TYPED_RECORD))
+            }
+            (RequestKind::Put { value, .. }, CollectionKind::Kv | CollectionKind::Topic) => {
                 write.changes = true;
                 write.value = Some(value);
                 Ok(())
@@ -127,9 +140,7 @@ impl RaftGroup {
                 let refusal = Refusal::new(StatusCode::FailedPrecondition, exists_message);
                 result.and(if write.changes { Ok(()) } else { Err(refusal) })
             }
-            (RequestKind::Update { update, .. }, _)
-                if kind == CollectionKind::Kv || update.deletes() =>
-            {
+            (RequestKind::Update { update, .. }, _) if kind.allows(&update) => {
                 Self::update(context, latest, &update, &mut write)
             }
             (RequestKind::Update { .. }, _) => {
@@ -156,6 +167,11 @@ impl RaftGroup {
             }
             write.code = refusal.code as u32;
             write.refusal = refusal.message.into_owned();
+        }
+
+        // `assign_offsets` fills in the bounds, once all writes of the entry are known.
+        if kind == CollectionKind::Topic && write.changes {
+            write.topic = Some(TopicBounds::default());
         }
         write
     }
@@ -276,7 +292,8 @@ pub(super) fn logged_reply(context: &Context<'_>, method: Method, write: &LogWri
         ));
     }
     let no_versions = Versions::new();
-    let answer = answer(context, &write.key, &no_versions, Bytes::new(), answered_by);
+    let mut answer = answer(context, &write.key, &no_versions, Bytes::new(), answered_by);
+    answer.offset = appended_offset(write);
     if method != Method::Update {
         return Reply::Written(answer);
     }
@@ -289,5 +306,6 @@ pub(super) fn logged_reply(context: &Context<'_>, method: Method, write: &LogWri
 }
 
 /// The refusal of a retry whose result can no longer be looked up in the log.
-pub(super) const RESULT_COMPACTED: &str =
-    "the operation was carried out earlier, and compaction has removed its result; raise `keep`";
+pub(super) const RESULT_COMPACTED: &str = "the operation was carried out earlier, and compaction has removed its result; raise `keep` and `keep_bytes`";
+const TYPED_RECORD: &str =
+    "the record begins with \\xfftidemark, which marks a data type; put other bytes before it";

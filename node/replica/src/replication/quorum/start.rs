@@ -82,6 +82,7 @@ impl Coordinator {
         match request.call {
             RequestKind::Probe
             | RequestKind::Changes { .. }
+            | RequestKind::ReadTopic(_)
             | RequestKind::Scan(_)
             | RequestKind::MultiKey(_)
             | RequestKind::Watch(_) => return Ok(context.id),
@@ -149,7 +150,7 @@ impl Coordinator {
                 let forward = wire::Forward {
                     request: request_number,
                     call: Some(call),
-                    parts: Vec::new(),
+                    ..wire::Forward::default()
                 };
                 context.send(coordinator, Message::Forward(Box::new(forward)));
             }
@@ -306,7 +307,7 @@ impl Coordinator {
             RequestKind::Scan(_) | RequestKind::Watch(_) | RequestKind::MultiKey(_) => {
                 Err(Refusal::not_forwarded())
             }
-            RequestKind::Changes { .. } => Err(Refusal::new(
+            RequestKind::Changes { .. } | RequestKind::ReadTopic(_) => Err(Refusal::new(
                 StatusCode::FailedPrecondition,
                 admission::NO_LOG,
             )),

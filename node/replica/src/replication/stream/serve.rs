@@ -65,7 +65,7 @@ impl StreamReplication {
             RequestKind::Scan(_) | RequestKind::Watch(_) | RequestKind::MultiKey(_) => {
                 return Err(Refusal::not_forwarded());
             }
-            RequestKind::Changes { .. } => {
+            RequestKind::Changes { .. } | RequestKind::ReadTopic(_) => {
                 return Err(Refusal::new(StatusCode::FailedPrecondition, NO_LOG));
             }
             RequestKind::Get { .. }
@@ -102,7 +102,7 @@ impl StreamReplication {
             let forward = wire::Forward {
                 request: number,
                 call,
-                parts: Vec::new(),
+                ..wire::Forward::default()
             };
             context.send(site_replica, Message::Forward(Box::new(forward)));
             return Ok(());

@@ -176,6 +176,7 @@ fn result_to_wire(reply: Reply) -> wire::KeyResult {
         // Only a confused peer answers a get or a put with one of these.
         Reply::Updated(_)
         | Reply::Changes(_)
+        | Reply::Records(_)
         | Reply::Scanned(_)
         | Reply::Watched(_)
         | Reply::MultiKey(_) => {

@@ -36,6 +36,7 @@ pub(in crate::api) fn unmark(request: &mut Request) -> Option<OperationId> {
         | RequestKind::Probe
         | RequestKind::Update { .. }
         | RequestKind::Changes { .. }
+        | RequestKind::ReadTopic(_)
         | RequestKind::Scan(_)
         | RequestKind::Watch(_) => None,
         RequestKind::MultiKey(parts) => {

@@ -67,6 +67,7 @@ impl CallRecord {
             RequestKind::Get { .. }
             | RequestKind::Probe
             | RequestKind::Changes { .. }
+            | RequestKind::ReadTopic(_)
             | RequestKind::Scan(_)
             | RequestKind::Watch(_) => (OperationKind::Get, None),
             RequestKind::MultiKey(_) => unreachable!("each part has a record of its own"),
@@ -124,7 +125,7 @@ impl CallRecord {
         match reply {
             Reply::Got(answer) | Reply::Written(answer) => self.on_answer(answer),
             Reply::Updated(updated) => updated.record(&mut self.operation),
-            Reply::Changes(_) | Reply::Scanned(_) | Reply::Watched(_) => {
+            Reply::Changes(_) | Reply::Records(_) | Reply::Scanned(_) | Reply::Watched(_) => {
                 self.operation.outcome = Outcome::Ok
             }
             Reply::MultiKey(reply) => {
@@ -233,6 +234,7 @@ impl ValueForm {
             | RequestKind::Probe
             | RequestKind::Delete { .. }
             | RequestKind::Changes { .. }
+            | RequestKind::ReadTopic(_)
             | RequestKind::Scan(_)
             | RequestKind::Watch(_)
             | RequestKind::MultiKey(_) => Vec::new(),

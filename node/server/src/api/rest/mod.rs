@@ -195,6 +195,9 @@ fn read_response(front: &FrontEndHandle, answer: &Answer) -> Response<Bytes> {
 fn write_response(answer: &Answer) -> Response<Bytes> {
     let mut response = Response::default();
     *response.status_mut() = StatusCode::NO_CONTENT;
+    if let Some(offset) = answer.offset {
+        response.headers_mut().insert(OFFSET_HEADER, offset.into());
+    }
     with_context(response, answer)
 }
 
@@ -340,6 +343,8 @@ impl HttpError {
 }
 
 const CONTEXT_HEADER: &str = "tidemark-context";
+/// The response header with the offset of a record that was appended to a topic.
+const OFFSET_HEADER: &str = "tidemark-offset";
 /// The header value for an empty context, which covers no version. It is not an empty string, because curl omits empty headers.
 const EMPTY_CONTEXT: &str = "-";
 const JSON: &str = "application/json";
