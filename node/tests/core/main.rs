@@ -6,6 +6,7 @@ mod elastic;
 mod feed;
 mod full_disk;
 mod harness;
+mod histogram;
 mod laws;
 mod log;
 mod membership;
