@@ -14,6 +14,7 @@ use tidemark_live::interactive::connection::NodeConnection;
 use tidemark_live::interactive::feed::{Subscriber, Watcher};
 use tidemark_live::interactive::node_selector::NodeSelector;
 use tidemark_replica::feed::cursor::StartPosition;
+use tidemark_replica::feed::topic::TopicOffset;
 use tidemark_replica::request::{Refusal, ScanEntry, ScanFrom, ScanValues};
 use tidemark_replica::{datatype, request};
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
@@ -69,6 +70,9 @@ pub(super) struct SubscribeArguments {
     /// Where to begin: `start`, `now`, or after a position that was printed with a change.
     #[arg(long, value_name = "POSITION", default_value = "now")]
     from: String,
+    /// Follow the one topic whose key is PREFIX, beginning at this offset: a number, `first` for its oldest record, or `end` for its next.
+    #[arg(long, requires = "prefix", conflicts_with = "from")]
+    offset: Option<TopicOffset>,
     #[command(flatten)]
     following: FollowArguments,
 }
@@ -86,13 +90,13 @@ struct FollowArguments {
 }
 
 #[derive(clap::Args)]
-struct OutputArguments {
+pub(super) struct OutputArguments {
     /// Print one JSON object per line, with values in base64.
     #[arg(long)]
-    json: bool,
+    pub(super) json: bool,
     /// Print long values in full.
     #[arg(long)]
-    full: bool,
+    pub(super) full: bool,
 }
 
 /// Connects to the chosen node, and runs a command there.
@@ -175,21 +179,33 @@ impl WatchArguments {
 impl SubscribeArguments {
     /// Subscribes to the log, and prints its changes.
     pub(super) async fn run(self, connection: &NodeConnection) -> anyhow::Result<()> {
-        self.from
-            .parse::<StartPosition>()
+        let from = self.offset.map_or(self.from, TopicOffset::position);
+        let topic_start = TopicOffset::from_position(&from)
+            .transpose()
             .class(ErrorClass::Usage)?;
         let prefix = self.prefix.unwrap_or_default();
-        let from = self.from;
+        let explanation = if topic_start.is_some() {
+            format!("following only the topic {prefix:?}; each line has a record's offset after #")
+        } else {
+            from.parse::<StartPosition>().class(ErrorClass::Usage)?;
+            "each line begins with the position that --from resumes after".to_owned()
+        };
+
+        // In a topic, the position only repeats the offset, so it is left to programs.
+        let shows_positions = topic_start.is_none() || self.following.format.json;
         let mut subscriber =
             Subscriber::new(connection.feeds()?, SubscribeRequest { prefix, from });
         let mut has_begun = false;
         let next = async || {
-            let message = subscriber.next().await?;
+            let mut message = subscriber.next().await?;
             if !has_begun {
                 has_begun = true;
-                eprintln!(
-                    "subscribed; each line begins with the position that --from resumes after"
-                );
+                eprintln!("subscribed; {explanation}");
+            }
+            if !shows_positions {
+                for change in &mut message.changes {
+                    change.position.clear();
+                }
             }
             Ok(message.changes)
         };
@@ -246,13 +262,16 @@ impl OutputArguments {
     }
 
     /// Formats one change as a line of text or JSON.
-    fn change(&self, change: &FeedChange) -> String {
+    pub(super) fn change(&self, change: &FeedChange) -> String {
         let position = Some(&change.position).filter(|position| !position.is_empty());
         if self.json {
             let mut fields = change.value.as_ref().map_or(json!({}), value_json);
             fields["key"] = json!(change.key);
             fields["deleted"] = json!(change.value.is_none());
             fields["operation"] = json!(OperationId::from_bits(change.operation).to_string());
+            if let Some(offset) = change.offset {
+                fields["offset"] = json!(offset);
+            }
             if let Some(position) = position {
                 fields["position"] = json!(position);
             }
@@ -261,6 +280,12 @@ impl OutputArguments {
         let position =
             position.map_or_else(String::new, |position| format!("{}  ", escaped(position)));
         let key = shown(change.key.as_bytes(), ValueTruncation::Full);
+        if let (Some(offset), Some(record)) = (change.offset, &change.value) {
+            return format!(
+                "{position}{key} #{offset} = {}\n",
+                shown(record, self.truncation())
+            );
+        }
         // Quorum replication stores an emptied collection instead of a tombstone. It decodes to no value, and so counts as deleted.
         match self.values(&change.value).first() {
             Some(value) => format!("{position}{key} = {value}\n"),
@@ -268,14 +293,17 @@ impl OutputArguments {
         }
     }
 
-    /// Decodes and merges siblings, and formats each remaining value. The node has already dropped expired values.
-    fn values<'a>(&self, values: impl IntoIterator<Item = &'a Bytes>) -> Vec<String> {
-        let length = if self.full {
+    fn truncation(&self) -> ValueTruncation {
+        if self.full {
             ValueTruncation::Full
         } else {
             ValueTruncation::Cut
-        };
-        let show = |value: &Bytes| shown(value, length);
+        }
+    }
+
+    /// Decodes and merges siblings, and formats each remaining value. The node has already dropped expired values.
+    fn values<'a>(&self, values: impl IntoIterator<Item = &'a Bytes>) -> Vec<String> {
+        let show = |value: &Bytes| shown(value, self.truncation());
         let join = |items: Vec<String>| items.join(", ");
         let typed = datatype::read(values, Timestamp(0)).into_iter();
         typed
@@ -301,6 +329,6 @@ fn value_json(value: &Bytes) -> Value {
     json!({ "value": encode(value), "text": std::str::from_utf8(value).ok() })
 }
 
-fn refusal_error(refusal: Refusal) -> anyhow::Error {
+pub(super) fn refusal_error(refusal: Refusal) -> anyhow::Error {
     anyhow!("{}: {}", refusal.code.name(), refusal.message)
 }

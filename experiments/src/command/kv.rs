@@ -1,6 +1,8 @@
 //! `tidemark get`, `put`, `delete` and `update`: one operation by hand.
 
+use super::feed::OutputArguments;
 use super::session::SessionFile;
+use super::topic::RecordListing;
 use super::update;
 use anyhow::{Context as _, ensure};
 use bytes::Bytes;
@@ -11,6 +13,7 @@ use tidemark_core::id::OperationId;
 use tidemark_core::span::Span;
 use tidemark_live::interactive::answer::{ValueTruncation, decode};
 use tidemark_live::interactive::node_selector::NodeSelector;
+use tidemark_replica::feed::topic::TopicOffset;
 use tidemark_replica::level::Level;
 use tidemark_replica::request::{
     ReadQuorumOptions, RequestKind, RequestOptions, ReturnSiblings, WriteQuorumOptions,
@@ -33,6 +36,12 @@ pub(super) struct GetArguments {
     /// Read only what the contacted node holds itself.
     #[arg(long, conflicts_with_all = ["r", "pr"])]
     local: bool,
+    /// Print the records of a topic, one per line, beginning at this offset: a number, or `first` for its oldest record.
+    #[arg(long, conflicts_with_all = ["r", "pr", "local", "level", "session"])]
+    offset: Option<TopicOffset>,
+    /// With --offset: stop after this many records; by default after the newest.
+    #[arg(long, value_name = "RECORDS", requires = "offset", value_parser = clap::value_parser!(u32).range(1..))]
+    limit: Option<u32>,
     #[command(flatten)]
     asking: RequestArguments,
 }
@@ -131,6 +140,9 @@ struct RequestArguments {
 }
 
 pub(super) fn get(arguments: GetArguments) -> anyhow::Result<ExitCode> {
+    if let Some(start) = arguments.offset {
+        return list_records(arguments, start);
+    }
     let needs = ReadQuorumOptions {
         quorum: arguments.r,
         primaries: arguments.pr,
@@ -142,6 +154,29 @@ pub(super) fn get(arguments: GetArguments) -> anyhow::Result<ExitCode> {
         RequestKind::Get { needs }
     };
     ask(OperationKind::Get, arguments.key, call, &arguments.asking)
+}
+
+fn list_records(arguments: GetArguments, start: TopicOffset) -> anyhow::Result<ExitCode> {
+    let RequestArguments {
+        place,
+        timeout,
+        json,
+        full,
+        ..
+    } = arguments.asking;
+    let listing = RecordListing {
+        key: arguments.key,
+        start,
+        limit: arguments.limit,
+        timeout: timeout.map(|timeout| timeout.0),
+        format: OutputArguments { json, full },
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    let connection = runtime.block_on(place.dial()).class(ErrorClass::Cluster)?;
+    runtime.block_on(listing.print(&connection))?;
+    Ok(ExitCode::SUCCESS)
 }
 
 pub(super) fn put(arguments: PutArguments) -> anyhow::Result<ExitCode> {

@@ -34,6 +34,7 @@ mod shell;
 mod showdown;
 mod submit;
 mod test;
+mod topic;
 mod update;
 mod why;
 
@@ -98,7 +99,7 @@ enum Command {
     Put(kv::PutArguments),
     /// Delete a key.
     Delete(kv::DeleteArguments),
-    /// Compare and set, take or expire a key, or change a counter, set, map or list.
+    /// Compare and set, take or expire a key, or change a counter, set, map, list or histogram.
     Update(kv::UpdateArguments),
     /// List keys in order, with their values.
     Scan(feed::WithNode<feed::ScanArguments>),

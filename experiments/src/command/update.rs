@@ -83,6 +83,17 @@ pub(super) enum Command {
         #[command(flatten)]
         side: EndArgument,
     },
+    /// Send a command to a histogram, or to a data type of your own. Prints the reply.
+    #[command(name = "command")]
+    OfDataType {
+        /// The type and its command, like histogram.record or histogram.percentiles.
+        name: String,
+        /// The key.
+        key: String,
+        /// The command's arguments, like the numbers to record, or percentiles from 0 to 100. Put `--` before one like -1e-5.
+        #[arg(allow_negative_numbers = true)]
+        arguments: Vec<String>,
+    },
 }
 
 #[derive(clap::Args)]
@@ -165,6 +176,14 @@ impl Command {
                 (elements.key, Update::List(push))
             }
             Self::ListPop { key, side } => (key, Update::List(ListUpdate::Pop(side.end(), 1))),
+            Self::OfDataType {
+                name,
+                key,
+                arguments,
+            } => {
+                let arguments = bytes(arguments);
+                (key, Update::Command { name, arguments })
+            }
         }
     }
 }
