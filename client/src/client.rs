@@ -1,16 +1,17 @@
-//! The client's operations. Each builds a request of `kv.proto`, and keeps the session token of the reply.
+//! The client's operations. Each builds a gRPC request, and keeps the session token of the reply.
 
 use crate::error::{Error, WriteError};
 use crate::failover::NodePool;
 use crate::options::ClientOptions;
 use crate::read::{Read, TYPE_MARKER};
+use crate::topic::TopicPage;
 use crate::write::{CompareAndSet, Context, Written};
 use bytes::Bytes;
 use std::sync::Arc;
 use tidemark_core::wire::assign::Condition;
 use tidemark_core::wire::{
-    Assign, DeleteRequest, GetReply, GetRequest, Nothing, PutReply, PutRequest, Update,
-    UpdateReply, UpdateRequest, update,
+    Assign, DeleteRequest, GetReply, GetRequest, Nothing, PutReply, PutRequest, ReadTopicReply,
+    ReadTopicRequest, Update, UpdateReply, UpdateRequest, update,
 };
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -139,6 +140,21 @@ impl Client {
         })
     }
 
+    /// Reads a page of a topic's records, from `offset` on, or from the oldest record if that is `None`. Any put to a topic appends a
+    /// record. This read is not part of the session.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if the key is not a topic, or the record at `offset` has been removed.
+    pub async fn read_topic(&self, key: &str, offset: Option<u64>) -> Result<TopicPage, Error> {
+        let request = ReadTopicRequest {
+            key: key.to_owned(),
+            offset,
+            ..ReadTopicRequest::default()
+        };
+        let reply: ReadTopicReply = self.nodes.read(READ_TOPIC_PATH, &request).await?;
+        Ok(TopicPage::from_reply(reply))
+    }
+
     /// Forgets what this client has read and written. This frees a session that is stuck because no replica still has what it saw.
     pub fn reset_session(&mut self) {
         self.session.clear();
@@ -183,3 +199,4 @@ pub(crate) const GET_PATH: &str = "/tidemark.v1.Kv/Get";
 const PUT_PATH: &str = "/tidemark.v1.Kv/Put";
 const DELETE_PATH: &str = "/tidemark.v1.Kv/Delete";
 const UPDATE_PATH: &str = "/tidemark.v1.Kv/Update";
+const READ_TOPIC_PATH: &str = "/tidemark.v1.Topics/Read";

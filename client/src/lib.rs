@@ -17,6 +17,7 @@ mod error;
 mod failover;
 mod options;
 mod read;
+mod topic;
 mod write;
 
 pub use bytes::Bytes;
@@ -26,6 +27,7 @@ pub use cluster::{ClusterError, LocalCluster};
 pub use error::{Error, NodeError, WriteError};
 pub use options::ClientOptions;
 pub use read::{Read, Value, ValueError, Version};
+pub use topic::{Record, TopicPage};
 pub use write::{CompareAndSet, Context, Written};
 
 /// If this fails, a program in the manual no longer compiles, or the shopping cart loses an item.

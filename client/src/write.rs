@@ -35,12 +35,15 @@ impl Context {
 pub struct Written {
     /// Covers this write, so that the next write can replace it without a get in between.
     pub context: Context,
+    /// If the write appended a record to a topic, that record's offset.
+    pub offset: Option<u64>,
 }
 
 impl Written {
     pub(crate) fn from_reply(key: &str, reply: PutReply) -> Self {
         Self {
             context: Context::new(key, reply.context),
+            offset: reply.offset,
         }
     }
 }

@@ -8,6 +8,28 @@ use tidemark_core::wire::update::Kind;
 use tidemark_core::wire::{Elements, GetReply, MapField, Update, UpdateRequest, Version};
 use tokio::task::JoinSet;
 
+/// If this fails, a put does not tell its offset, or a read of a topic skips a removed record.
+#[tokio::test]
+async fn a_topic_is_read_from_the_offset_of_a_put() {
+    let settings = "replication = { kind = 'raft', n = 3, timeout = '3s', collections = [{ prefix = '', kind = 'topic', retention.records = 2 }] }";
+    let cluster = LocalCluster::with_settings(3, settings).await.unwrap();
+    let mut client = Client::connect(cluster.addresses()).await.unwrap();
+    for (offset, value) in (0..).zip(["a", "b", "c"]) {
+        assert_eq!(
+            client.put_blind("key", value).await.unwrap().offset,
+            Some(offset)
+        );
+    }
+    let page = client.read_topic("key", Some(2)).await.unwrap();
+    assert_eq!(page.available, 1..3);
+    assert_eq!(
+        Vec::from_iter(page.records.into_iter().map(|record| record.value)),
+        ["c"]
+    );
+    let removed = client.read_topic("key", Some(0)).await;
+    assert!(matches!(removed, Err(Error::Refused(_))), "{removed:?}");
+}
+
 /// If this fails, an operation does not work with some way of replicating.
 #[tokio::test]
 async fn every_operation_works_on_every_store() {
