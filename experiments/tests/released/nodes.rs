@@ -59,6 +59,33 @@ fn a_data_folder_keeps_its_atomic_writes() {
     assert_eq!([&first["key"], &second["key"]], ["left", "right"]);
 }
 
+/// If this fails, a node loses the stored records of a topic, uses their offsets again, or cannot read a stored histogram.
+#[test]
+fn a_data_folder_keeps_its_topics_and_histograms() {
+    let place = TestFolder::with("format-4/topics");
+    let node = Node::alone(&place, "topics");
+    // The retention has removed two of eight records, and the log still has only the last few.
+    let oldest = node.ask("get", "topic/events --offset first --limit 1");
+    assert_eq!(oldest["offset"], 2);
+    assert_eq!(oldest["text"], "record-2");
+    assert_eq!(node.ask("put", "topic/events new")["offset"], 8);
+
+    let address = node.address();
+    let said = place.said(&format!(
+        "update --address {address} command histogram.percentiles latency 0 50 100"
+    ));
+    assert!(said.starts_with("latency: -1.5, 20, 3000.25\n"), "{said}");
+}
+
+/// If this fails, a program of an earlier release can no longer read the options of a preset that has gained a topic.
+#[test]
+fn released_options_show_a_topic_as_plain_keys() {
+    use tidemark_node::replication::log::{Kind, LogOptions};
+    let options: LogOptions =
+        toml::from_str("n = 3\ncollections = [{ prefix = 'topic/', kind = 'topic' }]").unwrap();
+    assert_eq!(options.collections[0].kind, Kind::Kv);
+}
+
 /// If this fails, a folder is read with partitions of the other kind, and its keys seem to be gone.
 #[test]
 fn a_data_folder_refuses_partitions_of_the_other_kind() {
