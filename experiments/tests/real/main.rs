@@ -15,5 +15,6 @@ mod protocols;
 mod released;
 mod stores;
 mod systems;
+mod topics;
 #[path = "../sim/workbench.rs"]
 mod workbench;
