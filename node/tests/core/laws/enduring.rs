@@ -159,6 +159,7 @@ fn a_folder_of_another_node_or_format_is_refused() {
         ("range state ", "2"),
         ("log multi-key", "3"),
         ("range state ", "3"),
+        ("topic in log", "4"),
     ] {
         let mut storage = open(folder.path(), json!({})).unwrap();
         storage
@@ -172,12 +173,12 @@ fn a_folder_of_another_node_or_format_is_refused() {
     }
     assert_eq!(why(NodeId::node(1)), None);
     raw(folder.path(), "about", |about| {
-        about.insert("format", "4").unwrap();
+        about.insert("format", "5").unwrap();
     });
     assert_eq!(
         why(NodeId::node(1)),
         Some(format!(
-            "the data in {at}: it is marked as format 4, but format 1 or 2 or 3 was expected"
+            "the data in {at}: it is marked as format 5, but format 1 or 2 or 3 or 4 was expected"
         ))
     );
     let lsm = find("storage", storage::ENTRIES, "lsm").unwrap();
