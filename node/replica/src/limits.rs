@@ -161,8 +161,8 @@ pub const MAX_ATOMIC_REQUEST_BYTES: usize = 4 << 20;
 /// proxy passes at most 16 MiB.
 pub const MAX_ATOMIC_RESULT_BYTES: usize = 8 << 20;
 /// The most bytes that an atomic request may read from keys that it has read before. Many changes of one collection take quadratic time,
-/// and the leader sends no heartbeats meanwhile.
-pub(crate) const MAX_ATOMIC_REREAD_BYTES: usize = 32 << 20;
+/// and the leader sends no heartbeats meanwhile. At this limit, the work still ends well within the default timeout of a request.
+pub(crate) const MAX_ATOMIC_REREAD_BYTES: usize = 8 << 20;
 /// The lower bound on the options `patience` and `lease`.
 const MIN_FEED_INTERVAL: Duration = Duration::from_millis(5);
 

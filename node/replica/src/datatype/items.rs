@@ -58,6 +58,11 @@ impl OrSet {
         encoded(&Self { clock, items })
     }
 
+    /// The number of items. Several of them may have the same name.
+    pub(super) fn len(&self) -> usize {
+        self.items.len()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.items.is_empty()
     }
@@ -91,14 +96,14 @@ impl OrSet {
         {
             let replaced = self.range(&name);
             let is_new = replaced.is_empty();
-            self.push(name, value, None, author);
-            let item = self.items.pop();
-            self.items.splice(replaced, item);
+            let item = self.new_item(name, value, None, author);
+            self.items.splice(replaced, [item]);
             return is_new.into();
         }
         let new_names = values.len() - self.remove(values.keys());
         for (name, value) in values {
-            self.push(name, value, None, author);
+            let item = self.new_item(name, value, None, author);
+            self.items.push(item);
         }
         self.items.sort();
         new_names
@@ -107,12 +112,12 @@ impl OrSet {
     /// Sets the sum of this actor's increments under a name. The items of other actors stay.
     pub(super) fn put_amount(&mut self, name: &Bytes, amount: i64, author: UpdateAuthor) {
         let actor = author.actor.bits();
-        self.retain(|item| {
-            let is_previous_sum = item.name == name && item.actor == actor && item.amount.is_some();
-            !is_previous_sum
-        });
-        self.push(name.clone(), Bytes::new(), Some(amount), author);
-        self.items.sort();
+        let is_previous_sum = |item: &OrSetEntry| item.actor == actor && item.amount.is_some();
+        let mut group = self.named(name).to_vec();
+        group.retain(|item| !is_previous_sum(item));
+        group.push(self.new_item(name.clone(), Bytes::new(), Some(amount), author));
+        group.sort();
+        self.items.splice(self.range(name), group);
     }
 
     /// Removes all items with these names. Returns how many of the names were present.
@@ -121,12 +126,14 @@ impl OrSet {
             .into_iter()
             .filter(|name| !self.named(name).is_empty());
         let present: BTreeSet<&Bytes> = present.collect();
-        self.retain(|item| !present.contains(&item.name));
-        present.len()
-    }
 
-    fn retain(&mut self, keeps: impl FnMut(&OrSetEntry) -> bool) {
-        self.items.retain(keeps);
+        // A single name is found without looking at every item.
+        if present.len() > 1 {
+            self.items.retain(|item| !present.contains(&item.name));
+        } else if let Some(name) = present.first() {
+            self.items.drain(self.range(name));
+        }
+        present.len()
     }
 
     /// The stamp for an actor's next item: the actor's wall time, or one more than its last stamp if that is greater. The stamps of
@@ -140,18 +147,24 @@ impl OrSet {
         author.wall.0.max(last_stamp.saturating_add(1))
     }
 
-    /// Adds an item at the end, without sorting.
-    fn push(&mut self, name: Bytes, value: Bytes, amount: Option<i64>, author: UpdateAuthor) {
+    /// Makes an item with the author's next dot. The caller must add it.
+    fn new_item(
+        &mut self,
+        name: Bytes,
+        value: Bytes,
+        amount: Option<i64>,
+        author: UpdateAuthor,
+    ) -> OrSetEntry {
         let actor = author.actor.bits();
         let stamp = self.next_stamp(author);
         self.clock.insert(actor, stamp);
-        self.items.push(OrSetEntry {
+        OrSetEntry {
             name,
             stamp,
             actor,
             value,
             amount,
-        });
+        }
     }
 
     /// The positions of the items with this name.

@@ -38,11 +38,10 @@ pub(super) fn update(
                 ..counted(added)
             }
         }
-        MapUpdate::PutIfAbsent(name, value) => {
-            let is_absent = items.named(name).is_empty();
-            let new_field = is_absent.then(|| (name.clone(), value.clone()));
-            counted(items.put(new_field, author))
+        MapUpdate::PutIfAbsent(name, value) if items.named(name).is_empty() => {
+            counted(items.put([(name.clone(), value.clone())], author))
         }
+        MapUpdate::PutIfAbsent(..) => counted(0),
         MapUpdate::Remove(names) => counted(items.remove(names)),
         MapUpdate::Increment(name, amount) => {
             let group = items.named(name);

@@ -6,8 +6,8 @@
 mod applied;
 mod counter;
 pub(crate) mod custom;
+mod decoded_collection;
 mod elements;
-mod growing;
 mod items;
 mod list;
 mod map;
@@ -20,7 +20,7 @@ pub(crate) use applied::check_value_length;
 pub use applied::{UpdateEffect, UpdateWrite, apply};
 pub use custom::{ApplyCommand, Author, CommandEffect, CustomType, RandomBelow};
 pub(crate) use custom::{CUSTOM_TAG, check_without_log};
-pub(crate) use growing::GrowingCollection;
+pub(crate) use decoded_collection::DecodedCollection;
 pub use mismatch::TypeMismatch;
 
 use crate::versioning::Versions;

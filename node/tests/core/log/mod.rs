@@ -7,5 +7,6 @@ pub(crate) mod net;
 mod nonsense;
 mod raft;
 mod ranges;
+mod repeated_updates;
 mod topic_faults;
 mod topics;

@@ -11,9 +11,7 @@ use tidemark_core::time::Timestamp;
 use tidemark_core::wire::log_entry::Body;
 use tidemark_replica::datatype::{self, Value as Typed};
 use tidemark_replica::feed::cursor::Cursor;
-use tidemark_replica::request::{
-    ListEnd, ListUpdate, MapUpdate, Reply, Request, RequestKind, SetUpdate, Update, Watch,
-};
+use tidemark_replica::request::{ListEnd, ListUpdate, Reply, Request, RequestKind, Update, Watch};
 
 /// If this fails, a write of several keys takes several entries, or works only at some nodes or with some read modes.
 #[test]
@@ -281,62 +279,6 @@ fn a_request_that_is_too_large_is_not_atomic() {
     }
 }
 
-/// If this fails, the shortcut for adding many elements gives other results or other bytes than separate updates do.
-#[test]
-fn many_additions_equal_separate_updates() {
-    let addition = |key: &str, number: usize| {
-        let element = Bytes::from((number * 7 % 40).to_string());
-        let end = [ListEnd::Front, ListEnd::Back][number % 2];
-        match key {
-            _ if number % 25 == 24 => Update::List(ListUpdate::Pop(end, 1)),
-            "set" => Update::Set(SetUpdate::Add(vec![element])),
-            "map" => Update::Map(MapUpdate::Put(vec![(element, number.to_string().into())])),
-            _ => Update::List(ListUpdate::Push(end, vec![element])),
-        }
-    };
-    let keys = ["set", "map", "list"];
-    let [mut whole, mut separate] = [(); 2].map(|()| Net::new(1, json!({})));
-    let parts: Vec<_> = (0..60)
-        .flat_map(|number| keys.map(|key| whole.update(key, addition(key, number))))
-        .collect();
-    let call_ids: Vec<_> = parts
-        .iter()
-        .map(|part| separate.ask(n(1), part.clone()))
-        .collect();
-    let expected: Vec<_> = call_ids
-        .into_iter()
-        .map(|call_id| separate.answer(call_id))
-        .collect();
-    assert_eq!(
-        whole.call(n(1), Request::multi_key(parts)).into_parts(180),
-        expected
-    );
-    for key in keys {
-        assert_eq!(
-            whole.cluster.held(n(1), key)[0].value,
-            separate.cluster.held(n(1), key)[0].value
-        );
-    }
-}
-
-/// If this fails, the longest request cannot fill one list, or can make it longer than a value may be.
-#[test]
-fn additions_are_limited_by_the_length_of_a_value() {
-    let mut net = Net::new(1, json!({}));
-    for (element_bytes, ending) in [(100, "INVALID_ARGUMENT"), (10, " 9999 10000")] {
-        let push = Update::List(ListUpdate::Push(
-            ListEnd::Back,
-            vec![vec![0; element_bytes].into()],
-        ));
-        let request = Request::multi_key(
-            (0..10_000)
-                .map(|_| net.update("list", push.clone()))
-                .collect(),
-        );
-        assert!(call(&mut net, 1, &request).ends_with(ending));
-    }
-}
-
 /// If this fails, an invalid part reaches the log.
 #[test]
 fn an_invalid_part_refuses_the_request() {
@@ -429,7 +371,7 @@ fn get(net: &mut Net, node: u16, keys: &[&str]) -> String {
     call(net, node, &request)
 }
 
-fn call(net: &mut Net, node: u16, request: &Request) -> String {
+pub(super) fn call(net: &mut Net, node: u16, request: &Request) -> String {
     describe(&net.call(n(node), request.clone()))
 }
 

@@ -148,7 +148,7 @@ impl RaftGroup {
         for part in parts {
             draft.check_limits()?;
             let allows_updates = shared.options.kind(&part.key) == CollectionKind::Kv;
-            if allows_updates && let Some(write) = draft.add_element(context, part) {
+            if allows_updates && let Some(write) = draft.update_collection(context, part) {
                 draft.push(write);
                 continue;
             }

@@ -3,7 +3,7 @@
 
 use super::keys::{self, LogPosition};
 use crate::context::Context;
-use crate::datatype::{GrowingCollection, check_value_length};
+use crate::datatype::{DecodedCollection, check_value_length};
 use crate::limits::{MAX_ATOMIC_REREAD_BYTES, MAX_ATOMIC_RESULT_BYTES};
 use crate::request::{Refusal, Request, RequestKind, StatusCode};
 use crate::versioning::{Versions, bytes_of};
@@ -19,18 +19,20 @@ pub(super) struct EntryDraft {
     writes: Vec<LogWrite>,
     /// For each key that changes, the place of its last change in `writes`.
     last_changes: BTreeMap<Bytes, usize>,
-    /// The collections that stay decoded while elements are added. The last change of such a key gets its value in [`Self::encode`].
-    growing: BTreeMap<Bytes, GrowingCollection>,
+    /// The collections that stay decoded between their updates. The last change of such a key gets its value in [`Self::encode`].
+    decoded: BTreeMap<Bytes, DecodedCollection>,
     /// The encoded size of `writes`.
     bytes: usize,
     read_keys: BTreeSet<Bytes>,
+    /// What the last read has found, for each key that was read more than once. Keeping every read could fill the memory.
+    reread_versions: BTreeMap<Bytes, Versions>,
     /// The size of the values that parts have read from a key that an earlier part had read too. It measures the leader's work.
     reread_bytes: usize,
 }
 
 impl EntryDraft {
-    /// The versions that the writes so far give a key; `None` if they do not change it. Their clock is not known yet. Call
-    /// [`Self::encode`] first.
+    /// The versions that the writes so far give a key; `None` if they do not change it. Their clock is not known yet, and their value
+    /// may be missing until [`Self::encode`] is called.
     pub(super) fn versions(&self, key: &Bytes) -> Option<Versions> {
         let write = &self.writes[*self.last_changes.get(key)?];
         Some(vec![keys::version(LogPosition::default(), write)])
@@ -40,6 +42,7 @@ impl EntryDraft {
     pub(super) fn count_read(&mut self, key: &Bytes, versions: &Versions) {
         if !self.read_keys.insert(key.clone()) {
             self.reread_bytes += bytes_of(key, versions) as usize;
+            self.reread_versions.insert(key.clone(), versions.clone());
         }
     }
 
@@ -60,9 +63,9 @@ impl EntryDraft {
         self.writes.push(write);
     }
 
-    /// A shortcut for a part that adds one element to a collection that an earlier part has changed. Returns its write, which must be
-    /// pushed next, or `None` for any other part.
-    pub(super) fn add_element(
+    /// A shortcut for a part that updates a collection which earlier parts have used. Returns its write, which must be pushed next, or
+    /// `None` for any other part.
+    pub(super) fn update_collection(
         &mut self,
         context: &Context<'_>,
         part: &Request,
@@ -70,36 +73,44 @@ impl EntryDraft {
         let RequestKind::Update { update, .. } = &part.call else {
             return None;
         };
-        let previous = &self.writes[*self.last_changes.get(&part.key)?];
-        let collection = match self.growing.entry(part.key.clone()) {
+        let versions = self
+            .versions(&part.key)
+            .or_else(|| self.reread_versions.get(&part.key).cloned())?;
+        let [latest] = versions.as_slice() else {
+            return None;
+        };
+        let collection = match self.decoded.entry(part.key.clone()) {
             Entry::Occupied(open) => open.into_mut(),
             Entry::Vacant(slot) => {
-                let value = previous.value.as_ref()?;
+                let value = latest.value.as_ref()?;
                 let collection =
-                    GrowingCollection::open(value, update, keys::actor(), context.now.wall)?;
+                    DecodedCollection::open(value, update, keys::actor(), context.now.wall)?;
                 self.reread_bytes += value.len();
                 slot.insert(collection)
             }
         };
-        let outcome = collection.add(update)?;
-        self.reread_bytes += collection.length() / MOVED_ELEMENTS_PER_BYTE;
+        let outcome = collection.apply(update)?;
+        self.reread_bytes += collection.work_in_bytes(update);
         Some(LogWrite {
             key: part.key.clone(),
             operation: part.operation.bits(),
-            changes: true,
+            changes: outcome.applied,
             outcome: Some(outcome.into()),
-            read: previous.operation,
+            read: latest.operation,
             ..LogWrite::default()
         })
     }
 
-    /// If the key's collection is decoded, gives its last change the value. Fails if that value is too long.
+    /// Ends the shortcut for a key. If the shortcut made the key's last change, gives that change its value. Fails if it is too long.
     pub(super) fn encode(&mut self, context: &Context<'_>, key: &Bytes) -> Result<(), Refusal> {
-        if let Some(collection) = self.growing.remove(key) {
+        if let Some(collection) = self.decoded.remove(key)
+            && let Some(&place) = self.last_changes.get(key)
+            && self.writes[place].value.is_none()
+        {
             let value = collection.into_bytes();
             check_value_length(&value, context.limits.value_bytes)?;
             self.bytes += value.len();
-            self.writes[self.last_changes[key]].value = Some(value);
+            self.writes[place].value = Some(value);
         }
         Ok(())
     }
@@ -123,13 +134,10 @@ impl EntryDraft {
 
     /// Returns the complete writes. Fails if they exceed a limit.
     pub(super) fn finish(mut self, context: &Context<'_>) -> Result<Vec<LogWrite>, Refusal> {
-        while let Some(key) = self.growing.keys().next().cloned() {
+        while let Some(key) = self.decoded.keys().next().cloned() {
             self.encode(context, &key)?;
         }
         self.check_limits()?;
         Ok(self.writes)
     }
 }
-
-/// A new element may move all others in memory. Moving this many counts as much work as reading one byte.
-const MOVED_ELEMENTS_PER_BYTE: usize = 2;
