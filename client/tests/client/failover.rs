@@ -80,6 +80,25 @@ async fn every_status_means_what_it_means_in_a_run() {
     }
 }
 
+/// If this fails, a run records a write as failed although the node may have carried it out.
+#[tokio::test]
+async fn a_lost_answer_is_unknown_in_a_run_too() {
+    // This plain gRPC client has no timeout, so it would wait for ever for a node that hangs.
+    let reactions = lost_answers()
+        .into_iter()
+        .filter(|reaction| !matches!(reaction, Reaction::Hang));
+    for reaction in reactions {
+        let node = MockNode::start(reaction.clone()).await;
+        let mut kv = tidemark_store::system::kv(&node.address.to_string()).unwrap();
+        let status = kv.put(PutRequest::default()).await.unwrap_err();
+        assert_eq!(node.requests().len(), 1, "{reaction:?}");
+        assert!(
+            refusal(&status).code.leaves_unknown(),
+            "{reaction:?}: {status:?}"
+        );
+    }
+}
+
 /// If this fails, one node's refusal hides that the next node may have written the value.
 #[tokio::test]
 async fn a_lost_answer_after_a_refusal_is_unknown() {

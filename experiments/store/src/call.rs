@@ -1,6 +1,7 @@
 //! A client's call over gRPC, in the core's own types.
 
 use std::time::Duration;
+use tidemark_core::status::is_unanswered;
 use tidemark_core::wire::forward::Call;
 use tidemark_core::wire::forward_reply::Result as Replied;
 use tidemark_core::wire::kv_client::KvClient;
@@ -61,6 +62,8 @@ pub fn refusal(status: &tonic::Status) -> Refusal {
     let code = match status.code() {
         tonic::Code::InvalidArgument => StatusCode::InvalidArgument,
         tonic::Code::DeadlineExceeded | tonic::Code::Cancelled => StatusCode::DeadlineExceeded,
+        // A broken connection can look like a refusal: HTTP/2's ENHANCE_YOUR_CALM becomes RESOURCE_EXHAUSTED.
+        tonic::Code::ResourceExhausted if is_unanswered(status) => StatusCode::Unavailable,
         tonic::Code::ResourceExhausted => StatusCode::ResourceExhausted,
         // A server that does not know the call has not carried it out.
         tonic::Code::FailedPrecondition | tonic::Code::Unimplemented => {
