@@ -4,13 +4,14 @@
 //! of a stretched run passes [`Plan::scaled`].
 
 use super::machine::{FaultKind, MachineFault, injections_of};
-use super::members::steps;
+use super::members::{ScheduledChange, steps};
 use super::{Fault, Plan};
 use crate::client::ContextPolicy;
 use crate::request::LengthDistribution;
 use crate::roles::RoleFault;
 use serde_json::Value;
 use std::time::Duration;
+use tidemark_core::registry::Options;
 use tidemark_network::Network;
 use tidemark_stats::words::{count, counted, level, number, seconds};
 use tidemark_store::system::OWN;
@@ -141,7 +142,9 @@ pub fn workload(plan: &Plan) -> Option<String> {
         (_, None) => format!("the workload “{kind}”"),
     };
     let mut parts = vec![popularity];
-    if let Some(reads) = reads {
+    if kind == "ycsb" {
+        parts.extend(ycsb_shares(options));
+    } else if let Some(reads) = reads {
         parts.push(format!("{} reads", level(reads)));
     }
     // YCSB's inserts are writes too, but have one key.
@@ -164,6 +167,28 @@ pub fn workload(plan: &Plan) -> Option<String> {
         parts.push(format!("a write first reads its {keys}"));
     }
     Some(parts.join("; "))
+}
+
+/// The operations of a YCSB workload with their shares, such as "5% inserts, 95% scans".
+fn ycsb_shares(options: &Options) -> Option<String> {
+    let share = |name| options.get(name).and_then(Value::as_f64).unwrap_or(0.0);
+
+    // The deletes take their share first, and YCSB's own five shares divide the rest.
+    let rest = 1.0 - share("deletes");
+    let shares = [
+        ("reads", rest * share("read")),
+        ("updates", rest * share("update")),
+        ("inserts", rest * share("insert")),
+        ("scans", rest * share("scan")),
+        ("read-modify-writes", rest * share("read_modify_write")),
+        ("deletes", share("deletes")),
+    ];
+    let texts: Vec<String> = shares
+        .into_iter()
+        .filter(|(_, share)| *share > 0.0)
+        .map(|(operations, share)| format!("{} {operations}", level(share)))
+        .collect();
+    (!texts.is_empty()).then(|| texts.join(", "))
 }
 
 /// The value of `keys_per_read` or `keys_per_write` in words, such as "4 keys" or "1 to 8 keys".
@@ -203,10 +228,14 @@ pub fn faults(plan: &Plan) -> Vec<String> {
             });
         }
     }
-    faults.extend(steps(plan).into_iter().map(|step| TimedText {
-        at: step.at,
-        text: format!("at {}: {}", time(step.at), step.name),
-    }));
+    for step in steps(plan) {
+        // A change without a name is called by its effect, such as "n4 joins".
+        let effect = ScheduledChange::new(step.at, None, step.change).name;
+        faults.push(TimedText {
+            at: step.at,
+            text: format!("at {}: {}", time(step.at), with_name(effect, &step.name)),
+        });
+    }
     faults.sort_by_key(|fault| fault.at);
     faults.into_iter().map(|fault| fault.text).collect()
 }
@@ -354,6 +383,25 @@ mod tests {
             text.starts_with("100 to 300 (mean: 200) operations"),
             "{text}"
         );
+    }
+
+    /// If this fails, a load of scans looks as if it only wrote, or its shares do not sum to 100%.
+    #[test]
+    fn a_ycsb_load_lists_its_operations() {
+        let plan = quickstart(&["workload={ kind = 'ycsb', preset = 'e', deletes = 0.2 }"]);
+        let text = workload(&plan).unwrap();
+        assert!(
+            text.contains("; 4% inserts, 76% scans, 20% deletes"),
+            "{text}"
+        );
+    }
+
+    /// If this fails, the name of a membership change hides which node joins or leaves.
+    #[test]
+    fn a_named_membership_change_says_what_changes() {
+        let (_, plan) = crate::load("../plans/elastic.toml", "sim", &[]).unwrap();
+        let first_fault = faults(&plan)[0].replace(SPACE, " ");
+        assert_eq!(first_fault, "at 3 s: n4 joins (“growing”)");
     }
 
     /// If this fails, the set-up gives a fault times that the run does not have.
