@@ -19,6 +19,12 @@ fn main() {
             "{number:>5}  {:>12}  {seconds:>8.2}  {cpu_seconds:>25.2}",
             round.acknowledged
         );
+
+        // Appends are retried until a new leader is elected. A round that still lost some would look cheaper than it is.
+        assert_eq!(
+            round.acknowledged as u64, APPENDS_PER_ROUND,
+            "some appends of round {number} were never acknowledged"
+        );
         rounds.push(round);
     });
     let first = &rounds[0];
