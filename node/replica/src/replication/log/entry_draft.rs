@@ -38,7 +38,8 @@ impl EntryDraft {
         Some(vec![keys::version(LogPosition::default(), write)])
     }
 
-    /// Counts a part's read of its key towards the limit on work.
+    /// Counts a part's read of its key towards the limit on work. Keeps what a repeated read found, for
+    /// [`Self::update_collection`].
     pub(super) fn count_read(&mut self, key: &Bytes, versions: &Versions) {
         if !self.read_keys.insert(key.clone()) {
             self.reread_bytes += bytes_of(key, versions) as usize;
