@@ -258,7 +258,7 @@ pub fn hold_since(first: &str, list: &str, names: &Names) {
         .with_file_name("../tmp")
         .join(format!("{list}.txt"));
     fs::write(file, current.join("\n") + "\n").unwrap();
-    for release in RELEASES.iter().skip_while(|release| **release != first) {
+    for release in releases_since(first) {
         let released = fs::read_to_string(fixture(&format!("{release}/{list}.txt"))).unwrap();
         let gone: Vec<_> = released
             .lines()
@@ -270,7 +270,13 @@ pub fn hold_since(first: &str, list: &str, names: &Names) {
 
 /// The commits of the releases that have lists of names and data folders among the fixtures, oldest first. Release 4c88252 is left out,
 /// because its fixtures have only results and Rust paths.
-pub const RELEASES: [&str; 4] = ["56c0e26", "c332a785", "86f5875d", "d5fcf137"];
+pub const RELEASES: [&str; 5] = ["56c0e26", "c332a785", "86f5875d", "d5fcf137", "81925dc1"];
+
+/// The release `first` and all later ones, oldest first.
+pub fn releases_since(first: &str) -> &'static [&'static str] {
+    let position = RELEASES.iter().position(|release| *release == first);
+    &RELEASES[position.expect("a release in `RELEASES`")..]
+}
 
 /// The releases that have the strategy API, oldest first.
-pub const WITH_STRATEGIES: [&str; 2] = ["86f5875d", "d5fcf137"];
+pub const WITH_STRATEGIES: [&str; 3] = ["86f5875d", "d5fcf137", "81925dc1"];

@@ -28,6 +28,10 @@ mod of_d5fcf137 {
     include!("generated/d5fcf137.rs");
 }
 
+mod of_81925dc1 {
+    include!("generated/81925dc1.rs");
+}
+
 mod signatures {
     include!("generated/signatures.rs");
 }

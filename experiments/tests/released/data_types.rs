@@ -3,7 +3,7 @@
 //! In `types`, n1 and n2 first had the same states. Then each got updates while the other was down, so a read must merge them.
 //! In `types-log`, a single node has a replicated log. `papers/tests/released/` has the types from outside.
 
-use crate::TestFolder;
+use crate::{TestFolder, releases_since};
 use tidemark_proto::wire::kv_client::KvClient;
 use tidemark_proto::wire::update::Kind;
 use tidemark_proto::wire::{GetRequest, Held, PutRequest, Update, UpdateRequest};
@@ -14,39 +14,46 @@ use tonic::transport::Channel;
 /// If this fails, the state of a type has changed its encoding, or lacks what its merge needs.
 #[test]
 fn concurrent_states_of_every_type_are_merged_and_take_updates() {
-    let place = TestFolder::with("d5fcf137/types");
-    let [n1, _n2] = Node::pair(&place, "types", READ_BOTH);
-    let mut client = Client::of(&n1);
+    for release in releases_since("d5fcf137") {
+        let place = TestFolder::with(&format!("{release}/types"));
+        let [n1, _n2] = Node::pair(&place, "types", READ_BOTH);
+        let mut client = Client::of(&n1);
 
-    // Both had 5. Then n1 added 10, and n2 took away 2.
-    assert_eq!(client.read("counter"), ["counter: 13"]);
-    // n1 removed `removed` and `contested`. n2 added `contested` again, and `added`.
-    assert_eq!(client.read("set"), ["set: added contested kept"]);
-    // n1 removed a field, and n2 wrote `kept`. They added 10 and 100 to a number that was 1.
-    assert_eq!(client.read("map"), ["map: kept=new number=111"]);
-    // n1 popped `first`, and n2 pushed `third`.
-    assert_eq!(client.read("list"), ["list: second third"]);
-    // n1 wrote `earlier`, and then n2 wrote `later`.
-    assert_eq!(client.read("register"), ["register: later"]);
+        // Both had 5. Then n1 added 10, and n2 took away 2.
+        assert_eq!(client.read("counter"), ["counter: 13"]);
+        // n1 removed `removed` and `contested`. n2 added `contested` again, and `added`.
+        assert_eq!(client.read("set"), ["set: added contested kept"]);
+        // n1 removed a field, and n2 wrote `kept`. They added 10 and 100 to a number that was 1.
+        assert_eq!(client.read("map"), ["map: kept=new number=111"]);
+        // n1 popped `first`, and n2 pushed `third`.
+        assert_eq!(client.read("list"), ["list: second third"]);
+        // n1 wrote `earlier`, and then n2 wrote `later`.
+        assert_eq!(client.read("register"), ["register: later"]);
 
-    n1.ask("update", "incr counter");
-    assert_eq!(client.read("counter"), ["counter: 14"]);
-    n1.ask("update", "set-remove set contested");
-    assert_eq!(client.read("set"), ["set: added kept"]);
-    n1.ask("update", "map-incr map number");
-    assert_eq!(client.read("map"), ["map: kept=new number=112"]);
-    n1.ask("update", "list-push list fourth");
-    assert_eq!(client.read("list"), ["list: second third fourth"]);
+        n1.ask("update", "incr counter");
+        assert_eq!(client.read("counter"), ["counter: 14"]);
+        n1.ask("update", "set-remove set contested");
+        assert_eq!(client.read("set"), ["set: added kept"]);
+        n1.ask("update", "map-incr map number");
+        assert_eq!(client.read("map"), ["map: kept=new number=112"]);
+        n1.ask("update", "list-push list fourth");
+        assert_eq!(client.read("list"), ["list: second third fourth"]);
+    }
 }
 
 /// If this fails, a stored expiry is lost, or read in another unit.
 #[test]
 fn a_value_keeps_its_expiry() {
-    let place = TestFolder::with("d5fcf137/types");
-    let [n1, _n2] = Node::pair(&place, "types", READ_BOTH);
-    // The value was written at the end of 2026, to last for 100 years.
-    let expiry = &n1.ask("get", "lasting")["held"][0]["expires_unix_ms"];
-    assert_eq!(*expiry, 4_952_336_996_239_u64);
+    // Each value was written at the time of its release, to last for 100 years.
+    for (release, expires_unix_ms) in [
+        ("d5fcf137", 4_952_336_996_239_u64),
+        ("81925dc1", 4_952_471_510_383),
+    ] {
+        let place = TestFolder::with(&format!("{release}/types"));
+        let [n1, _n2] = Node::pair(&place, "types", READ_BOTH);
+        let expiry = &n1.ask("get", "lasting")["held"][0]["expires_unix_ms"];
+        assert_eq!(*expiry, expires_unix_ms);
+    }
 }
 
 /// Each key got a put that may be retried, and then an update that replaced it. Only the key's clock still knows of the put.
@@ -54,17 +61,19 @@ fn a_value_keeps_its_expiry() {
 /// If this fails, a retry after an upgrade brings back a value that was replaced.
 #[test]
 fn a_clock_still_recognizes_the_retry_of_a_put() {
-    let place = TestFolder::with("d5fcf137/types");
-    let [n1, _n2] = Node::pair(&place, "types", READ_BOTH);
-    let mut client = Client::of(&n1);
-    client.put("retried", "5", 1);
-    assert_eq!(client.read("retried"), ["counter: 6"]);
-    client.put("plain", "first", 2);
-    assert_eq!(n1.values("plain"), ["second"]);
+    for release in releases_since("d5fcf137") {
+        let place = TestFolder::with(&format!("{release}/types"));
+        let [n1, _n2] = Node::pair(&place, "types", READ_BOTH);
+        let mut client = Client::of(&n1);
+        client.put("retried", "5", 1);
+        assert_eq!(client.read("retried"), ["counter: 6"]);
+        client.put("plain", "first", 2);
+        assert_eq!(n1.values("plain"), ["second"]);
 
-    // The same put under a new id is no retry.
-    client.put("plain", "first", 3);
-    assert_eq!(n1.values("plain"), ["first", "second"]);
+        // The same put under a new id is no retry.
+        client.put("plain", "first", 3);
+        assert_eq!(n1.values("plain"), ["first", "second"]);
+    }
 }
 
 /// The operations 1 to 8 each added 1 to the counter. The entries of the first ones are compacted.
@@ -72,24 +81,26 @@ fn a_clock_still_recognizes_the_retry_of_a_put() {
 /// If this fails, a log has lost a state, or applies an update again that is retried after an upgrade.
 #[test]
 fn a_log_keeps_its_states_and_applies_no_update_twice() {
-    let place = TestFolder::with("d5fcf137/types-log");
-    let node = Node::alone(&place, "log");
-    let mut client = Client::of(&node);
-    assert_eq!(client.read("counter"), ["counter: 8"]);
-    assert_eq!(client.read("set"), ["set: kept"]);
-    assert_eq!(client.read("map"), ["map: kept=old"]);
-    assert_eq!(client.read("list"), ["list: first second"]);
-    assert_eq!(client.read("register"), ["register: old"]);
+    for release in releases_since("d5fcf137") {
+        let place = TestFolder::with(&format!("{release}/types-log"));
+        let node = Node::alone(&place, "log");
+        let mut client = Client::of(&node);
+        assert_eq!(client.read("counter"), ["counter: 8"]);
+        assert_eq!(client.read("set"), ["set: kept"]);
+        assert_eq!(client.read("map"), ["map: kept=old"]);
+        assert_eq!(client.read("list"), ["list: first second"]);
+        assert_eq!(client.read("register"), ["register: old"]);
 
-    for number in 1..=8 {
-        // The log refuses the retry of a compacted update, because it no longer has the result.
-        let total = client.increment("counter", number);
-        assert!(
-            total.is_none_or(|total| total == i64::from(number)),
-            "retry {number} gave {total:?}"
-        );
+        for number in 1..=8 {
+            // The log refuses the retry of a compacted update, because it no longer has the result.
+            let total = client.increment("counter", number);
+            assert!(
+                total.is_none_or(|total| total == i64::from(number)),
+                "retry {number} gave {total:?}"
+            );
+        }
+        assert_eq!(client.increment("counter", 9), Some(9));
     }
-    assert_eq!(client.increment("counter", 9), Some(9));
 }
 
 /// A gRPC client that names its operations, as the client c1 of a run does.

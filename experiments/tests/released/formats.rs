@@ -1,7 +1,7 @@
 //! The files that have a format of their own are read whole: the history in formats 2 and 4, `counterexample.json`, `timeline.json`,
 //! `life.toml` and `peers.json`.
 
-use crate::TestFolder;
+use crate::{TestFolder, releases_since};
 use serde_json::Value;
 use std::fs::{self, File};
 use tidemark_core::event::Event;
@@ -13,18 +13,23 @@ use tidemark_testing::released::{Node, free_addresses};
 /// If this fails, the rows of an operation on several keys are no longer tied together.
 #[test]
 fn operations_on_several_keys_stay_whole() {
-    let place = TestFolder::with("format-4/several-keys");
-    place.said("observe results/latest");
-    let figures = place.rows("results/latest/summary.csv");
-    let fractured = figures
-        .iter()
-        .find(|row| row["metric"] == "fractured_reads");
-    assert_eq!(fractured.unwrap()["value"], (2.0 / 23.0_f64).to_string());
-    assert!(
-        place
-            .said("why results/latest c10.7-9")
-            .contains("It is fractured")
-    );
+    for (fixture, reads, fractured_read) in [
+        ("format-4/several-keys", 23.0_f64, "c10.7-9"),
+        ("81925dc1/several-keys", 41.0, "c15.5-8"),
+    ] {
+        let place = TestFolder::with(fixture);
+        place.said("observe results/latest");
+        let figures = place.rows("results/latest/summary.csv");
+        let fractured = figures
+            .iter()
+            .find(|row| row["metric"] == "fractured_reads");
+        assert_eq!(fractured.unwrap()["value"], (2.0 / reads).to_string());
+        assert!(
+            place
+                .said(&format!("why results/latest {fractured_read}"))
+                .contains("It is fractured")
+        );
+    }
 }
 
 /// If this fails, the escapes and marks in the column `values` are read differently.
@@ -92,50 +97,54 @@ fn faults_keep_their_nodes_and_failures() {
 /// If this fails, `why` no longer explains a stored run whose protocol the program lacks, or leaves out a part of the explanation.
 #[test]
 fn a_counterexample_is_read_whole() {
-    let place = TestFolder::with("d5fcf137/counterexample");
-    let stored = json(&place, "stored/latest/counterexample.json");
-    let read: Counterexample = serde_json::from_value(stored.clone()).unwrap();
-    assert_has_all(&serde_json::to_value(read).unwrap(), &stored);
+    for release in releases_since("d5fcf137") {
+        let place = TestFolder::with(&format!("{release}/counterexample"));
+        let stored = json(&place, "stored/latest/counterexample.json");
+        let read: Counterexample = serde_json::from_value(stored.clone()).unwrap();
+        assert_has_all(&serde_json::to_value(read).unwrap(), &stored);
 
-    // Long lines are wrapped.
-    let story = Vec::from_iter(place.said("why stored/latest").split_whitespace()).join(" ");
-    let steps = stored["steps"].as_array().unwrap();
-    assert!(steps.len() > 3, "{steps:?}");
-    let sentences = steps.iter().map(|step| &step["words"]);
-    for sentence in sentences.chain([&stored["promise"], &stored["violation"]]) {
-        assert!(
-            story.contains(sentence.as_str().unwrap()),
-            "{sentence}:\n{story}"
-        );
+        // Long lines are wrapped.
+        let story = Vec::from_iter(place.said("why stored/latest").split_whitespace()).join(" ");
+        let steps = stored["steps"].as_array().unwrap();
+        assert!(steps.len() > 3, "{steps:?}");
+        let sentences = steps.iter().map(|step| &step["words"]);
+        for sentence in sentences.chain([&stored["promise"], &stored["violation"]]) {
+            assert!(
+                story.contains(sentence.as_str().unwrap()),
+                "{sentence}:\n{story}"
+            );
+        }
     }
 }
 
 /// If this fails, the sums or histograms of a stored run are dropped, or give other points than its release plotted.
 #[test]
 fn a_timeline_is_read_whole_and_gives_the_same_points() {
-    let place = TestFolder::with("d5fcf137/sim");
-    let stored = json(&place, "sim/latest/timeline.json");
-    let read: Timeline = serde_json::from_value(stored.clone()).unwrap();
-    assert_has_all(&serde_json::to_value(read).unwrap(), &stored);
+    for release in releases_since("d5fcf137") {
+        let place = TestFolder::with(&format!("{release}/sim"));
+        let stored = json(&place, "sim/latest/timeline.json");
+        let read: Timeline = serde_json::from_value(stored.clone()).unwrap();
+        assert_has_all(&serde_json::to_value(read).unwrap(), &stored);
 
-    // Without a history, the points can only come from the timeline.
-    for file in FILES {
-        fs::remove_file(place.path("sim/latest").join(file)).unwrap();
-    }
-    place.said(
-        "plot sim/latest --x time --y stale,availability,latency_get_ok_p50_ms,keys_diverged,messages_per_second --out plot.svg --data now.csv",
-    );
-    let columns = ["metric", "from_s", "until_s", "value", "count"];
-    let points = |file| -> Vec<_> {
-        let rows = place.rows(file).into_iter();
-        rows.map(|row| columns.map(|column| row[column].clone()))
-            .collect()
-    };
-    let released = points("over-time.csv");
-    assert!(released.len() > 10, "{released:?}");
-    let plotted = points("now.csv");
-    for point in &released {
-        assert!(plotted.contains(point), "{point:?} is not in {plotted:?}");
+        // Without a history, the points can only come from the timeline.
+        for file in FILES {
+            fs::remove_file(place.path("sim/latest").join(file)).unwrap();
+        }
+        place.said(
+            "plot sim/latest --x time --y stale,availability,latency_get_ok_p50_ms,keys_diverged,messages_per_second --out plot.svg --data now.csv",
+        );
+        let columns = ["metric", "from_s", "until_s", "value", "count"];
+        let points = |file| -> Vec<_> {
+            let rows = place.rows(file).into_iter();
+            rows.map(|row| columns.map(|column| row[column].clone()))
+                .collect()
+        };
+        let released = points("over-time.csv");
+        assert!(released.len() > 10, "{released:?}");
+        let plotted = points("now.csv");
+        for point in &released {
+            assert!(plotted.contains(point), "{point:?} is not in {plotted:?}");
+        }
     }
 }
 
@@ -161,34 +170,36 @@ fn a_node_begins_a_later_life_than_its_folder_records() {
 /// If this fails, nodes that joined by hand no longer find each other after an upgrade, or refuse the plan that they had.
 #[test]
 fn nodes_that_joined_find_their_cluster_in_their_folders() {
-    let place = TestFolder::with("d5fcf137/joined");
-    // The ports in the fixture may belong to other programs by now.
-    let [first, second] = free_addresses();
-    let mut stored = json(&place, "n7-data/peers.json");
-    stored["addresses"]["n1"]["address"] = first.to_string().into();
-    stored["addresses"]["n7"]["address"] = second.to_string().into();
-    for file in ["n1-data/peers.json", "n7-data/peers.json"] {
-        fs::write(place.path(file), stored.to_string()).unwrap();
+    for release in releases_since("d5fcf137") {
+        let place = TestFolder::with(&format!("{release}/joined"));
+        // The ports in the fixture may belong to other programs by now.
+        let [first, second] = free_addresses();
+        let mut stored = json(&place, "n7-data/peers.json");
+        stored["addresses"]["n1"]["address"] = first.to_string().into();
+        stored["addresses"]["n7"]["address"] = second.to_string().into();
+        for file in ["n1-data/peers.json", "n7-data/peers.json"] {
+            fs::write(place.path(file), stored.to_string()).unwrap();
+        }
+
+        // n1 is still down, so n7 can know the cluster only from its file.
+        let words = format!("--plan joined.toml --join {first}");
+        let n7 = Node::start(
+            &place,
+            &format!("{words} --id n7 --data n7-data --listen {second}"),
+        );
+        let written = json(&place, "n7-data/peers.json");
+        assert_has_all(&written["settings"], &stored["settings"]);
+        assert_has_all(&written["addresses"]["n1"], &stored["addresses"]["n1"]);
+
+        let mut n1 = Node::start(
+            &place,
+            &format!("{words} --id n1 --data n1-data --listen {first}"),
+        );
+        let announcement = n1.next_line();
+        assert!(announcement.contains("n1, n7"), "{announcement}");
+        assert_eq!(n1.values("cart --r 2"), ["apples"]);
+        assert_eq!(n7.values("cart --local"), ["apples"]);
     }
-
-    // n1 is still down, so n7 can know the cluster only from its file.
-    let words = format!("--plan joined.toml --join {first}");
-    let n7 = Node::start(
-        &place,
-        &format!("{words} --id n7 --data n7-data --listen {second}"),
-    );
-    let written = json(&place, "n7-data/peers.json");
-    assert_has_all(&written["settings"], &stored["settings"]);
-    assert_has_all(&written["addresses"]["n1"], &stored["addresses"]["n1"]);
-
-    let mut n1 = Node::start(
-        &place,
-        &format!("{words} --id n1 --data n1-data --listen {first}"),
-    );
-    let announcement = n1.next_line();
-    assert!(announcement.contains("n1, n7"), "{announcement}");
-    assert_eq!(n1.values("cart --r 2"), ["apples"]);
-    assert_eq!(n7.values("cart --local"), ["apples"]);
 }
 
 /// The events of the run in `results/latest`. Fails if a row cannot be read.

@@ -27,7 +27,7 @@ fn a_data_folder_keeps_its_keys_and_takes_new_writes() {
 /// If this fails, a folder with ranges of keys loses keys or their order.
 #[test]
 fn a_data_folder_keeps_its_ranges() {
-    for fixture in ["format-2/ranges", "d5fcf137/ranges"] {
+    for fixture in ["format-2/ranges", "d5fcf137/ranges", "81925dc1/ranges"] {
         let place = TestFolder::with(fixture);
         let node = Node::alone(&place, "ranges");
         node.ask("put", "shelf/45 new");
@@ -49,32 +49,36 @@ fn a_data_folder_keeps_its_ranges() {
 /// If this fails, a node loses writes of a stored log entry that has several.
 #[test]
 fn a_data_folder_keeps_its_atomic_writes() {
-    let place = TestFolder::with("format-3/atomic");
-    let node = Node::alone(&place, "atomic");
-    assert_eq!(node.values("right"), ["2"]);
-    // A subscription reads the log itself.
-    let first = node.ask("subscribe", "--from start --count 1");
-    let position = first["position"].as_str().unwrap();
-    let second = node.ask("subscribe", &format!("--from {position} --count 1"));
-    assert_eq!([&first["key"], &second["key"]], ["left", "right"]);
+    for fixture in ["format-3/atomic", "81925dc1/atomic"] {
+        let place = TestFolder::with(fixture);
+        let node = Node::alone(&place, "atomic");
+        assert_eq!(node.values("right"), ["2"]);
+        // A subscription reads the log itself.
+        let first = node.ask("subscribe", "--from start --count 1");
+        let position = first["position"].as_str().unwrap();
+        let second = node.ask("subscribe", &format!("--from {position} --count 1"));
+        assert_eq!([&first["key"], &second["key"]], ["left", "right"]);
+    }
 }
 
 /// If this fails, a node loses the stored records of a topic, uses their offsets again, or cannot read a stored histogram.
 #[test]
 fn a_data_folder_keeps_its_topics_and_histograms() {
-    let place = TestFolder::with("format-4/topics");
-    let node = Node::alone(&place, "topics");
-    // The retention has removed two of eight records, and the log still has only the last few.
-    let oldest = node.ask("get", "topic/events --offset first --limit 1");
-    assert_eq!(oldest["offset"], 2);
-    assert_eq!(oldest["text"], "record-2");
-    assert_eq!(node.ask("put", "topic/events new")["offset"], 8);
+    for fixture in ["format-4/topics", "81925dc1/topics"] {
+        let place = TestFolder::with(fixture);
+        let node = Node::alone(&place, "topics");
+        // The retention has removed two of eight records, and the log still has only the last few.
+        let oldest = node.ask("get", "topic/events --offset first --limit 1");
+        assert_eq!(oldest["offset"], 2);
+        assert_eq!(oldest["text"], "record-2");
+        assert_eq!(node.ask("put", "topic/events new")["offset"], 8);
 
-    let address = node.address();
-    let said = place.said(&format!(
-        "update --address {address} command histogram.percentiles latency 0 50 100"
-    ));
-    assert!(said.starts_with("latency: -1.5, 20, 3000.25\n"), "{said}");
+        let address = node.address();
+        let said = place.said(&format!(
+            "update --address {address} command histogram.percentiles latency 0 50 100"
+        ));
+        assert!(said.starts_with("latency: -1.5, 20, 3000.25\n"), "{said}");
+    }
 }
 
 /// If this fails, a program of an earlier release can no longer read the options of a preset that has gained a topic.
@@ -90,6 +94,8 @@ fn released_options_show_a_topic_as_plain_keys() {
 #[test]
 fn a_data_folder_refuses_partitions_of_the_other_kind() {
     for (release, store, other) in [
+        ("81925dc1", "ranges", "hash"),
+        ("81925dc1", "raft", "range"),
         ("d5fcf137", "ranges", "hash"),
         ("d5fcf137", "raft", "range"),
         ("86f5875d", "raft", "range"),

@@ -1,6 +1,6 @@
 //! Runs, sweeps, shards and searches of earlier releases.
 
-use crate::{RELEASES, TestFolder};
+use crate::{RELEASES, TestFolder, releases_since};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,6 +10,8 @@ use tidemark_testing::released::WITH_STRATEGIES;
 #[test]
 fn a_run_is_observed_again_with_the_same_figures() {
     for (fixture, plan, operations, stale) in [
+        ("81925dc1/sim", "sim/small", 96, (2, 57)),
+        ("81925dc1/real", "real/small", 96, (2, 58)),
         ("d5fcf137/sim", "sim/small", 96, (2, 57)),
         ("d5fcf137/real", "real/small", 96, (2, 57)),
         ("86f5875d/sim", "sim/small", 96, (2, 57)),
@@ -60,7 +62,7 @@ fn a_run_is_observed_again_with_the_same_figures() {
 /// If this fails, the keys of an old history are read with an escape that their release did not write.
 #[test]
 fn a_cluster_by_hand_keeps_its_keys_and_its_stale_read() {
-    for release in ["86f5875d", "d5fcf137"] {
+    for release in releases_since("86f5875d") {
         let place = TestFolder::with(&format!("{release}/by-hand"));
         let figures: Value = serde_json::from_str(&place.said("observe --json")).unwrap();
         assert_eq!(figures["run"]["operations"], 13, "{release}");
@@ -95,6 +97,8 @@ fn a_run_of_an_outside_protocol_is_observed_without_it() {
 #[test]
 fn a_verdict_keeps_its_fields_and_values() {
     for (fixture, out) in [
+        ("81925dc1/verdict", "results"),
+        ("81925dc1/sim", "sim"),
         ("d5fcf137/verdict", "results"),
         ("d5fcf137/sim", "sim"),
         ("86f5875d/verdict", "results"),
@@ -121,6 +125,7 @@ fn a_verdict_keeps_its_fields_and_values() {
 #[test]
 fn a_sweep_is_observed_plotted_and_compared_with_the_figures_that_it_has() {
     for (fixture, plan) in [
+        ("81925dc1/sweep", "sweep/varied"),
         ("d5fcf137/sweep", "sweep/varied"),
         ("86f5875d/sweep", "sweep/varied"),
         ("c332a785/sweep", "sweep/varied"),
@@ -249,6 +254,7 @@ fn a_corpus_and_the_shards_of_a_search_are_read_whole() {
         ("c332a785/fuzz", 4),
         ("86f5875d/fuzz", 4),
         ("d5fcf137/fuzz", 4),
+        ("81925dc1/fuzz", 4),
     ] {
         let place = TestFolder::with(fixture);
         let file = fs::read(place.path("fuzz/fuzz/random/corpus.json")).unwrap();
