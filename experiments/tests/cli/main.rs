@@ -1,7 +1,8 @@
-//! Tests of the command line, of plans as text, of the manual and of the source tree.
+//! Tests of the command line, of plans as text, of the manual, of the source tree and of its builds.
 
 mod addresses;
 mod as_typed;
+mod builds;
 mod check;
 mod docs;
 mod evidence;
