@@ -7,6 +7,7 @@
 extern crate self as tidemark_testing;
 
 pub mod figures;
+pub mod manual;
 pub mod missing;
 pub mod output;
 pub mod overlays;

@@ -10,7 +10,6 @@ use tidemark_testing::output::text_of;
 #[test]
 fn a_plan_and_a_prediction_say_what_they_read() {
     let folder = Folder::new();
-    let many = "1.234\n".repeat(200_000);
     for (text, told) in [
         (
             "latencyUs\n1200\n1400\n900\n",
@@ -21,7 +20,6 @@ fn a_plan_and_a_prediction_say_what_they_read() {
             "percentiles of rtt_s, p50 1 ms, p99 20 ms (read in seconds)",
         ),
         ("0.0012\n0.0014\n", "probably in seconds"),
-        (&many, "200,000 values"),
     ] {
         folder.write("trips.csv", text);
         folder.write("plan.toml", "extends = 'quickstart'\n[[network]]\nlinks = 'peers'\nround-trip = { samples = { file = 'trips.csv' } }");

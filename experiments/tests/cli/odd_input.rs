@@ -6,7 +6,6 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
 use tidemark_plan::load;
-use tidemark_support::diagnostic::error::PlanErrors;
 use tidemark_testing::tidemark;
 
 #[test]
@@ -23,26 +22,6 @@ fn a_word_that_is_not_utf_8_is_refused() {
         let (error, ended) = said(&output.unwrap());
         assert_eq!(ended, Some(code), "{command}: {error}");
         assert!(!error.contains("panicked"), "{command}: {error}");
-    }
-}
-
-/// If this fails, `plan check` takes minutes for a long plan, because each error searches all of it.
-#[test]
-fn a_plan_with_ten_thousand_mistakes_is_refused_with_all_of_them() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("long.toml");
-    let keys: String = (0..10_000).map(|key| format!("key{key} = 1\n")).collect();
-    let base = "extends = 'quickstart'\n";
-    for text in [
-        format!("{base}{keys}"),
-        format!("{base}[client]\n{keys}"),
-        format!("{base}[on.sim]\n{keys}"),
-    ] {
-        fs::write(&path, text).unwrap();
-        let error = load(path.to_str().unwrap(), "sim", &[]).unwrap_err();
-        let errors = error.downcast_ref::<PlanErrors>().unwrap();
-        assert_eq!(errors.0.len(), 10_000);
-        assert!(error.to_string().ends_with("\nand 9900 more"), "{error}");
     }
 }
 

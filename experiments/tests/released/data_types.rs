@@ -1,7 +1,7 @@
 //! The states of the built-in data types that earlier releases stored, and their records of operations that clients may retry.
 //!
 //! In `types`, n1 and n2 first had the same states. Then each got updates while the other was down, so a read must merge them.
-//! In `types-log`, a single node has a replicated log. `papers/tests/released/` has the types from outside.
+//! In `types-log`, a single node has a replicated log. `papers/tests/plugins/released/` has the types from outside.
 
 use crate::{TestFolder, releases_since};
 use tidemark_proto::wire::kv_client::KvClient;

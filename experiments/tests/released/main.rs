@@ -3,7 +3,7 @@
 //! The archives in `fixtures/` were written by the release that their folder is named after. Never change them.
 //! Those in `format-2/` are from between 86f5875d and d5fcf137; that `faults.csv` still lacks `nodes` and `failed`.
 //! Those in `format-3/` and `format-4/` are from between d5fcf137 and 81925dc1.
-//! Pictures in PNG are left out, and since 86f5875d all plots and reports. `papers/tests/released/` runs the strategies in Rust.
+//! Pictures in PNG are left out, and since 86f5875d all plots and reports. `papers/tests/plugins/released/` runs the strategies in Rust.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 

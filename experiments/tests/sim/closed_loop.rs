@@ -2,14 +2,11 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
+use crate::simulation::{load_operations, plan};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
-use tidemark_core::event::{Event, Operation, Outcome, Purpose};
+use tidemark_core::event::Outcome;
 use tidemark_core::id::NodeId;
-use tidemark_harness::backend::RunContext;
-use tidemark_plan::{Plan, load};
-use tidemark_sim::{EventCount, simulate};
 use tidemark_testing::output::{spaced, tidemark};
 use tidemark_testing::released::TestFolder;
 
@@ -165,28 +162,4 @@ fn stages_may_start_at_zero_and_last_minutes_and_seconds() {
         &[stages, "duration=1m31s100ms", "workload.reads=1"],
     );
     assert_eq!(operations.len(), 90);
-}
-
-/// Simulates a built-in plan with these settings, and returns the operations after the initial writes.
-pub(super) fn load_operations(name: &str, settings: &[&str]) -> Vec<Operation> {
-    let run = RunContext {
-        plan: plan(name, settings).unwrap().scaled(),
-        progress: Arc::default(),
-    };
-    let mut operations = Vec::new();
-    let mut keep = |event| {
-        if let Event::Returned(operation) = event
-            && operation.purpose != Purpose::Preload
-        {
-            operations.push(*operation);
-        }
-    };
-    simulate(&run, &mut EventCount::default(), &mut keep).unwrap();
-    operations
-}
-
-pub(super) fn plan(name: &str, settings: &[&str]) -> anyhow::Result<Plan> {
-    let settings: Vec<_> = settings.iter().map(ToString::to_string).collect();
-    let (_, plan) = load(name, "sim", &settings)?;
-    Ok(plan)
 }

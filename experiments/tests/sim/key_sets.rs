@@ -1,6 +1,6 @@
 //! How clients issue reads and writes of several keys, and how the history records them.
 
-use crate::closed_loop::{load_operations, plan};
+use crate::simulation::{load_operations, plan};
 use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::event::{MultiKeyId, Operation, OperationKind, Outcome, Purpose};
 use tidemark_testing::output::{spaced, text_of};

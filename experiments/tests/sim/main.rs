@@ -1,46 +1,31 @@
-//! Tests that run plans in the simulator.
+//! Tests that run small plans in the simulator. Those that take longer are in `long/`.
 
 mod answers;
 mod bulk_load;
-mod causes;
 mod closed_loop;
-mod connections;
 mod counts;
-mod dead_members;
 mod determinism;
-mod elastic;
-mod endings;
 mod failures;
-mod fractured_reads;
-mod fuzz;
-mod goals;
-mod healing;
+mod found;
 mod key_sets;
-mod lean;
 mod levels;
-mod logs;
 mod machines;
-mod maintenance;
 mod moving;
 mod negative;
 mod newest_result;
-mod over_time;
 mod overload;
 mod plots;
 mod plotted_numbers;
-mod predictions;
 mod promise_histories;
-mod questions;
-mod replays;
 mod role_faults;
 mod scripts;
 mod service_times;
+mod simulation;
 mod site_faults;
-mod site_figures;
-mod stored_plans;
-mod sweep_figures;
-mod sweeps;
 mod traces;
 mod updates;
 mod workbench;
 mod ycsb;
+
+// Linking it registers the built-in plans.
+use tidemark as _;

@@ -1,6 +1,6 @@
 //! Service times that differ by the type of a message.
 
-use crate::closed_loop::{load_operations, plan};
+use crate::simulation::{load_operations, plan};
 use std::collections::BTreeSet;
 use tidemark_core::event::OperationKind;
 use tidemark_testing::output::spaced;

@@ -1,7 +1,6 @@
 //! Tests of a node's core, without sockets.
 
 mod anti_entropy;
-mod conversation;
 mod elastic;
 mod feed;
 mod full_disk;
@@ -10,7 +9,6 @@ mod histogram;
 mod laws;
 mod log;
 mod membership;
-mod nonsense;
 mod paper;
 mod repair;
 mod scenarios;

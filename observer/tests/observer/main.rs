@@ -6,7 +6,6 @@ mod fractured_stories;
 mod histories;
 mod laws;
 mod losses;
-mod online;
 mod predictions;
 mod runs;
 mod script;

@@ -3,6 +3,7 @@
 mod data_types;
 mod papers;
 mod program;
+mod released;
 mod starters;
 mod weak_sessions;
 mod wrong_stores;

@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
-use crate::ADDITIONS;
+use super::ADDITIONS;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use tidemark_testing::released::{Node, TestFolder};

@@ -147,7 +147,7 @@ impl Run {
     fn of(plan: &str, sets: &[&str]) -> Self {
         let out = TempDir::new().unwrap();
         let mut run = tidemark();
-        run.args(["run", &format!("tests/sim/questions/{plan}.toml"), "--out"]);
+        run.args(["run", &format!("tests/long/questions/{plan}.toml"), "--out"]);
         run.arg(out.path())
             .args(sets.iter().flat_map(|set| ["--set", set]));
         let output = run.output().unwrap();

@@ -160,55 +160,6 @@ fn a_search_keeps_to_what_was_asked_for() {
     }
 }
 
-/// If this fails, a bug is back that a plan once showed. The first line of the plan describes it.
-#[test]
-fn plans_that_once_failed_keep_their_promises() {
-    for plan in fs::read_dir("tests/found").expect("the folder exists") {
-        let (plan, out) = (plan.expect("the folder can be read").path(), folder());
-        let (code, text) = tidemark(&["run", &plan.to_string_lossy(), "--out"], out.path());
-        // A plan that was shrunk for one promise often gives others no chance to break.
-        assert!(matches!(code, Some(0 | 10)), "{text}");
-        let verdict = fs::read_to_string(out.path().join("latest/verdict.json"));
-        let verdict = verdict.expect("it has a verdict");
-        assert!(verdict.contains("every operation returns once"), "{text}");
-        let figures = fs::read_to_string(out.path().join("latest/metrics.json"));
-        assert!(
-            !figures.expect("it has figures").contains("too late"),
-            "{}",
-            plan.display()
-        );
-    }
-}
-
-/// If this fails, the replay of a plan on real processes blames a sound store, or misses a write that is gone.
-#[test]
-fn promises_are_checked_against_the_history_of_a_real_run() {
-    let out = folder();
-    let plan = out.path().join("one.toml");
-    fs::write(&plan, ONE_WRITE).expect("the folder takes files");
-    let (code, text) = tidemark(&["run", &plan.to_string_lossy(), "--out"], out.path());
-    assert!(
-        code == Some(0) && text.contains("✓ acknowledged writes survive"),
-        "{text}"
-    );
-
-    let run = out.path().join("latest");
-    let events = fs::read_to_string(run.join("events.csv")).expect("it has a history");
-    let rest = events
-        .split_inclusive('\n')
-        .filter(|row| !row.contains(",stored,"));
-    fs::write(run.join("events.csv"), rest.collect::<String>()).expect("the folder takes files");
-    let (code, text) = tidemark(&["observe"], &run);
-    assert!(
-        code == Some(9) && text.contains("✗ acknowledged writes survive"),
-        "{text}"
-    );
-    let report = fs::read_to_string(run.join("report.html")).expect("it has a report");
-    for part in [": broken.</strong>", "c1.1 write k1", "c1.1 acknowledged"] {
-        assert!(report.contains(part), "the report lacks {part:?}");
-    }
-}
-
 /// Runs the program with a path as its last argument. Returns its exit code and everything that it printed.
 fn tidemark(words: &[&str], path: &Path) -> (Option<i32>, String) {
     let output = tidemark_testing::tidemark().args(words).arg(path).output();
@@ -246,16 +197,4 @@ duration = "2s"
 fault    = []
 client.rate    = 10
 sim.happenings = 300
-"#;
-
-const ONE_WRITE: &str = r#"
-question = "Is a write kept?"
-check_promises = true
-seed = 1
-duration = "2s"
-settle = "3s"
-cluster.nodes = 2
-client = { count = 1, timeout = "3s" }
-replication = { kind = "strict", n = 2, r = 1, w = 2, timeout = "3s" }
-workload = { kind = "script", keys = 1, value_bytes = 1, step = [{ at = "1s", client = "c1", do = "put" }] }
 "#;

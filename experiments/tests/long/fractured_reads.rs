@@ -4,7 +4,7 @@
 
 mod recount;
 
-use crate::closed_loop::{load_operations, plan};
+use crate::simulation::{load_operations, plan};
 use crate::workbench::{Workbench, number};
 use recount::{Store, recount};
 use std::sync::Arc;

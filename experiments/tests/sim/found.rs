@@ -1,0 +1,33 @@
+//! The plans in `tests/found/`, each of which once exposed a bug.
+
+use std::fs;
+use tidemark_testing::output::text_of;
+
+/// If this fails, a bug is back that a plan once showed. The first line of the plan describes it.
+#[test]
+fn plans_that_once_failed_keep_their_promises() {
+    for plan in fs::read_dir("tests/found").expect("the folder exists") {
+        let plan = plan.expect("the folder can be read").path();
+        let out = tempfile::tempdir().expect("there is room for a folder");
+        let mut run = tidemark_testing::tidemark();
+        let output = run
+            .arg("run")
+            .arg(&plan)
+            .arg("--out")
+            .arg(out.path())
+            .output();
+        let output = output.expect("the program runs");
+        let (code, text) = (output.status.code(), text_of(&output));
+        // A plan that was shrunk for one promise often gives others no chance to break.
+        assert!(matches!(code, Some(0 | 10)), "{text}");
+        let verdict = fs::read_to_string(out.path().join("latest/verdict.json"));
+        let verdict = verdict.expect("it has a verdict");
+        assert!(verdict.contains("every operation returns once"), "{text}");
+        let figures = fs::read_to_string(out.path().join("latest/metrics.json"));
+        assert!(
+            !figures.expect("it has figures").contains("too late"),
+            "{}",
+            plan.display()
+        );
+    }
+}

@@ -1,0 +1,3 @@
+//! Tests of the crates below `observer/` that take too long for the first tier.
+
+mod online;
