@@ -255,12 +255,12 @@ fn every_class_of_error_has_a_code_of_its_own() {
 fn two_signals_at_once_are_one_request_to_stop() {
     let folder = tempfile::tempdir().unwrap();
     let mut command = tidemark_testing::tidemark();
-    command.args(["run", "quickstart", "--backend", "sim", "--seeds", "1000"]);
+    command.args(["run", "quickstart", "--backend", "sim", "--seeds", "900"]);
     command.current_dir(folder.path()).stdout(Stdio::null());
     let mut run = command.stderr(Stdio::piped()).spawn().unwrap();
     // It listens for signals before it says how many runs there are.
     let mut said = BufReader::new(run.stderr.take().unwrap()).lines();
-    assert!(said.any(|line| line.unwrap().contains("1000 runs")));
+    assert!(said.any(|line| line.unwrap().contains("sim: 900 runs")));
     for signal in [Signal::TERM, Signal::INT] {
         kill_process(Pid::from_child(&run), signal).unwrap();
     }

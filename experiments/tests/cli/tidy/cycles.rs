@@ -17,17 +17,21 @@ pub(crate) fn cycles(root: &str, sources: &[Source]) -> BTreeSet<String> {
             Some((module.collect(), lines.join(" ")))
         })
         .collect();
+    let paths_in: BTreeMap<_, _> = code
+        .iter()
+        .map(|(module, text)| (&module[..], paths(text)))
+        .collect();
     let mut imports = BTreeSet::new();
-    for (module, text) in &code {
-        for path in paths(text) {
+    for (module, named) in &paths_in {
+        for path in named {
             let Some(mut path) = absolute(module, path) else {
                 continue;
             };
             // A parent may re-export the name from one of its parts.
             if let Some((name, parent)) = path.split_last().filter(|_| !code.contains_key(&path))
-                && let Some(text) = code.get(parent)
-                && let Some(part) = paths(text)
-                    .into_iter()
+                && let Some(of_parent) = paths_in.get(parent)
+                && let Some(part) = of_parent
+                    .iter()
                     .find(|it| it.len() > 1 && it.ends_with(&[name]))
             {
                 path = [parent, &part[..]].concat();
@@ -73,7 +77,7 @@ fn reach<'a, 'b>(
 }
 
 /// A path from the root of the crate; `None` if it does not begin with `crate` or `super`.
-fn absolute<'a>(module: &Path<'a>, path: Path<'a>) -> Option<Path<'a>> {
+fn absolute<'a>(module: &[&'a str], path: &[&'a str]) -> Option<Path<'a>> {
     let supers = path.iter().take_while(|part| **part == "super").count();
     match path.first() {
         Some(&"crate") => Some(path[1..].to_vec()),

@@ -25,12 +25,13 @@ fn the_first_failing_probe_comes_when_theory_says() {
             // Four periods are a whole round of each member.
             group.quiet(4 * SECOND);
             group.crash(NodeId::node(5));
-            group.quiet(20 * SECOND);
-            let failed = group
-                .notes
-                .iter()
-                .find(|note| note.kind == MaintenanceKind::ProbeFailed);
-            let after = failed.expect("it was probed").at - 4 * SECOND;
+            let failed_at = (0..20).find_map(|_| {
+                group.quiet(SECOND);
+                let mut notes = group.notes.iter();
+                let failed = notes.find(|note| note.kind == MaintenanceKind::ProbeFailed);
+                failed.map(|note| note.at)
+            });
+            let after = failed_at.expect("it was probed") - 4 * SECOND;
             // A probe has failed when its period is over.
             sum += after.as_secs_f64().floor();
         }

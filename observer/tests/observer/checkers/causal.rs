@@ -213,18 +213,15 @@ fn operation(
         Call::Write(value) if other.key == key => Some((other.start, value.clone())),
         _ => None,
     };
-    let values: Vec<_> = others.iter().filter_map(written).collect();
-    let earlier = values.partition_point(|(start, _)| *start < number as u64);
-    let values = if which < 3 {
-        &values[..]
-    } else {
-        &values[..earlier]
-    };
     let read = match which {
         0 => Value::Integer(-1),
         3..8 => initial.clone(),
-        _ if values.is_empty() => initial.clone(),
-        which => values[usize::from(which) % values.len()].1.clone(),
+        which => {
+            let mut values: Vec<_> = others.iter().filter_map(written).collect();
+            values.retain(|(start, _)| which < 3 || *start < number as u64);
+            let chosen = usize::from(which).checked_rem(values.len());
+            chosen.map_or(initial, |index| &values[index].1).clone()
+        }
     };
     RecordedOperation {
         line: number as u64 + 1,
