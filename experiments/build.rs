@@ -1,4 +1,4 @@
-//! Tells the program which commit it was built from.
+//! Tells the program which commit it was built from, and whether it is a release build.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,6 +9,9 @@ fn main() {
         .or_else(checked_out_commit)
         .unwrap_or_default();
     println!("cargo:rustc-env=TIDEMARK_COMMIT={commit}");
+    // Cargo says `release` for every profile that inherits from that one, such as `dist`, and `debug` for all others.
+    let profile = std::env::var("PROFILE").expect("cargo sets it for build scripts");
+    println!("cargo:rustc-env=TIDEMARK_PROFILE={profile}");
 }
 
 /// The commit that `cargo package` noted.

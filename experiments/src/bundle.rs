@@ -1,5 +1,5 @@
-//! Registers what only this crate knows, for the other crates to look up: the commit, the built-in plans, and the adapters of other stores
-//! and of Python.
+//! Registers what only this crate knows, for the other crates to look up: the commit, the kind of build, the built-in plans, and the
+//! adapters of other stores and of Python.
 
 use tidemark_adapters::{DIALECTS, ENTRIES, PYTHON};
 use tidemark_replica::replication::LinkedEntry;
@@ -12,6 +12,7 @@ inventory::submit!(LinkedEntry(PYTHON));
 inventory::submit!(DialectRegistry(DIALECTS));
 inventory::submit!(BuiltInAssets {
     commit: env!("TIDEMARK_COMMIT"),
+    is_dev_build: !matches!(env!("TIDEMARK_PROFILE").as_bytes(), b"release"),
     plans: PLANS,
 });
 

@@ -39,6 +39,9 @@ pub struct RunManifest {
     /// If the run is lean: the figures that it must compute, besides those of `oracles`. `None` if it computes all figures.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub asked_figures: Option<Vec<String>>,
+    /// True if the program that carried out the run was not a release build.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_dev_build: bool,
     /// The run's origin, as the report shows it.
     #[serde(flatten)]
     pub manifest: Manifest,

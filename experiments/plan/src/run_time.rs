@@ -9,6 +9,7 @@ use crate::{Plan, sources, workload};
 use tidemark_core::event::DetailLevel;
 use tidemark_stats::words::count;
 use tidemark_store::system::OWN;
+use tidemark_support::bundle::is_dev_build;
 
 /// Says how long these plans run with `seeds` seeds each, `jobs` runs at a time, and how much disk space and memory they take.
 #[must_use]
@@ -51,11 +52,20 @@ pub fn duration(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> f6
             SECONDS_TO_START_PROCESSES
                 + (plan.duration.0 + plan.settle.0).as_secs_f64() * plan.time_scale
         } else {
-            simulation_seconds(plan)
+            simulation_seconds(plan) * build_slowdown()
         }
     };
     let total_seconds = plans.iter().map(time_of).sum::<f64>() * seeds as f64;
-    SECONDS_PER_REPORT + total_seconds / jobs.clamp(1, runs.max(1)) as f64
+    SECONDS_PER_REPORT * build_slowdown() + total_seconds / jobs.clamp(1, runs.max(1)) as f64
+}
+
+/// How many times as long as a release build this program takes to compute something.
+fn build_slowdown() -> f64 {
+    if is_dev_build() {
+        DEV_BUILD_SLOWDOWN
+    } else {
+        1.0
+    }
 }
 
 /// Why the time of a run cannot be estimated within a factor of three; `None` if it can.
@@ -131,6 +141,8 @@ fn seconds_per_event(plan: &Plan) -> f64 {
     SECONDS_TO_SIMULATE_EVENT + for_figures + for_promises
 }
 
+/// How many times as long as a release build the program of `cargo run` takes to simulate.
+const DEV_BUILD_SLOWDOWN: f64 = 1.8;
 /// Seconds to simulate an event, with only the basic figures.
 const SECONDS_TO_SIMULATE_EVENT: f64 = 1.3e-6;
 /// Seconds that each byte of a value adds to a request.

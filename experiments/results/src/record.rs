@@ -93,6 +93,7 @@ impl RunFolder {
             history: HistoryRetention::Kept,
             oracles,
             asked_figures: None,
+            is_dev_build: bundle::is_dev_build(),
             manifest,
         };
         Ok((Self::begin(path, &record)?, record))

@@ -28,7 +28,7 @@ released_struct! {
         oracles: Vec<Oracle>,
         manifest: Manifest,
     }
-    drops { asked_figures: None, }
+    drops { asked_figures: None, is_dev_build: false, }
 }
 
 released_traits!(RunRecord: Serialize, Deserialize);

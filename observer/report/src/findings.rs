@@ -204,3 +204,6 @@ pub(crate) fn duplicates(figures: &Figures) -> Option<String> {
 
 /// The note on a run or a sweep that computed only the figures that its plan asks for.
 pub const LEAN_NOTE: &str = "Some figures were not computed, because the plan has figures = \"reported\". To get them, add --set figures=all.";
+
+/// The warning on times that a program measured on a real clock, if it was not a release build.
+pub const DEV_BUILD_WARNING: &str = "This was not measured with a release build of Tidemark, so the program's own slowness adds to the times. To get a release build, add --release to the cargo command.";

@@ -4,8 +4,9 @@ use super::setup::setup_of_cell;
 use super::{RunFolder, SweepFolder, SweepManifest, notes};
 use std::collections::BTreeSet;
 use tidemark_metrics::hlog;
+use tidemark_plan::backends::is_real;
 use tidemark_plan::precision;
-use tidemark_report::findings::LEAN_NOTE;
+use tidemark_report::findings::{DEV_BUILD_WARNING, LEAN_NOTE};
 use tidemark_report::preface::PlanSummary;
 use tidemark_report::{claims, failures, losses};
 use tidemark_sweep::{RunSummary, RunsByCell, SweepFacts, SweepFigures};
@@ -33,6 +34,9 @@ impl SweepFolder {
         let plans: Vec<_> = plans.into_iter().flatten().collect();
         let precision = precision::stored(&record.manifest.plan_toml, &record.sweep);
         let mut notes = Vec::new();
+        if self.has_real_run_of_dev_build(&record.sweep)? {
+            notes.push(DEV_BUILD_WARNING.to_owned());
+        }
         if let Some(precision) = &precision {
             notes.extend(precision.outcome(&record.sweep, samples));
         }
@@ -50,6 +54,25 @@ impl SweepFolder {
             verdict,
             is_adaptive: precision.is_some(),
         })
+    }
+
+    /// True if a program that was not a release build carried out any run on real processes. The runs of a sweep that was resumed, or
+    /// merged from shards, may come from different builds.
+    fn has_real_run_of_dev_build(&self, sweep: &SweepFacts) -> anyhow::Result<bool> {
+        for cell in &sweep.cells {
+            let runs = sweep.seeds.iter().map(|seed| self.run(&cell.slug, *seed));
+            for path in runs.filter(|path| path.join(hlog::FILE).exists()) {
+                let (_, run) = RunFolder::open(&path)?;
+                // All runs of a cell have the same back-end.
+                if !is_real(&run.backend) {
+                    break;
+                }
+                if run.is_dev_build {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
     }
 
     /// Describes the lost writes of one run of `cell`: the first complete run that lost any. Empty if no run did.

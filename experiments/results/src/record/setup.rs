@@ -2,7 +2,9 @@
 
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_metrics::figures::Figures;
+use tidemark_plan::backends::is_real;
 use tidemark_plan::{Plan, advice, describe};
+use tidemark_report::findings::DEV_BUILD_WARNING;
 use tidemark_report::setup::Setup;
 
 /// The set-up of a single run. Its times are those of the run, and so stretched by the plan's `time_scale`.
@@ -10,6 +12,10 @@ use tidemark_report::setup::Setup;
 pub fn setup_of_run(record: &RunManifest, figures: &Figures) -> Setup {
     let mut setup = described(&record.plan.clone().scaled());
     setup.warnings = advice::load_warnings(&record.plan);
+    // The simulator's times are virtual, so the build does not change them.
+    if record.is_dev_build && is_real(&record.backend) {
+        setup.warnings.push(DEV_BUILD_WARNING.to_owned());
+    }
 
     // The plan does not know the operations and the faults that a user adds to a cluster by hand.
     if figures.run.by_hand {

@@ -19,6 +19,7 @@ use tidemark_plan::sources::ProtocolSources;
 use tidemark_plan::{Cell, Plan, Sweep};
 use tidemark_report::pages::{sweep_markdown, sweep_page};
 use tidemark_report::preface::PlanSummary;
+use tidemark_support::bundle;
 use tidemark_sweep::overlay::{OverlaySeries, PREDICT, PredictionOverlay};
 use tidemark_sweep::{RunSummary, RunsByCell, SweepFacts, SweepFigures, overlay, rows};
 
@@ -220,6 +221,7 @@ impl SweepFolder {
             // The reports of single runs are opened for their examples of stale reads, which need every event.
             asked_figures: lean::asked_figures(&record.sweep, &plan, &cell.backend)
                 .filter(|_| !record.has_run_reports),
+            is_dev_build: bundle::is_dev_build(),
             manifest: manifest(
                 &path,
                 utc_now(),

@@ -23,11 +23,13 @@ use tidemark_plan as plan;
 use tidemark_plan::Sweep;
 use tidemark_plan::cost::time;
 use tidemark_plan::run_time::duration;
+use tidemark_report::findings::DEV_BUILD_WARNING;
 use tidemark_report::showdown::{Cell, CountedEstimate, FIGURES, FaultColumn, Showdown, SystemRow};
 use tidemark_report::summary;
 use tidemark_results::record::{ShowdownFolder, SweepFolder, point_latest};
 use tidemark_results::ring::uneven_ring;
 use tidemark_stats::words::counted;
+use tidemark_support::bundle::is_dev_build;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_support::program::{program, quoted};
 use tidemark_support::terminal::print;
@@ -102,6 +104,8 @@ pub fn run(request: &ShowdownOptions, progress: &Arc<Progress>) -> anyhow::Resul
     let rows = request.systems.iter();
     let rows = rows.filter_map(|system| Some(request.row(system, named(&done, system.name)?)));
     let overloaded = done.iter().filter_map(CompletedSweep::overload_warning);
+    let has_real_runs = done.iter().any(|completed| completed.sweep.backend != SIM);
+    let dev_build = (has_real_runs && is_dev_build()).then(|| DEV_BUILD_WARNING.to_owned());
     let uneven = request.systems.iter().filter_map(|system| {
         let sweep = &named(&done, system.name)?.sweep;
         let warning = uneven_ring([&sweep.plan], &sweep.seeds)?;
@@ -114,6 +118,7 @@ pub fn run(request: &ShowdownOptions, progress: &Arc<Progress>) -> anyhow::Resul
         systems: rows.collect(),
         notes: left_out
             .into_iter()
+            .chain(dev_build)
             .chain(overloaded)
             .chain(uneven)
             .collect(),

@@ -46,6 +46,7 @@ fn every_command_in_a_sentence_parses() {
 /// The calls of the program in a command line, each as its words.
 fn calls(line: &str) -> Vec<Vec<String>> {
     let line = line.replace("cargo run --release -- ", "tidemark ");
+    let line = line.replace("cargo run -- run ", "tidemark run ");
     let line = line.replace("watch -n1 ", "");
     let line = line.strip_prefix("target/release/").unwrap_or(&line);
     let sourced = line.strip_prefix("source <(");

@@ -5,8 +5,10 @@ use anyhow::anyhow;
 use std::sync::Arc;
 use std::time::Duration;
 use tidemark_real::client::MeasurementClient;
+use tidemark_report::findings::DEV_BUILD_WARNING;
 use tidemark_report::replicas::MeasuredServers;
 use tidemark_store::{MeasurementName, MonitoredCluster, WritePermissions};
+use tidemark_support::bundle::is_dev_build;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};
 use tokio::runtime::Runtime;
 
@@ -102,6 +104,7 @@ impl RepeatedMeasurement<'_> {
                 .flat_map(|survey| survey.notes.clone())
                 .chain(alone)
                 .chain(sharded)
+                .chain(is_dev_build().then(|| DEV_BUILD_WARNING.to_owned()))
                 .collect(),
             ..MeasuredServers::default()
         }
