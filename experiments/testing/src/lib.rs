@@ -11,6 +11,7 @@ pub mod manual;
 pub mod missing;
 pub mod output;
 pub mod overlays;
+pub mod ports;
 pub mod projects;
 pub mod released;
 pub mod sweeps;

@@ -1,10 +1,10 @@
 //! A folder in which the program runs, and the files and names of earlier releases.
 
+use crate::ports::ReservedAddress;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Lines};
-use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Output, Stdio};
 use tempfile::TempDir;
@@ -95,7 +95,7 @@ impl<'a> Node<'a> {
 
     /// Starts n1 and n2 of the fixture `store`, each on its own data folder. `words` are further arguments for both.
     pub fn pair(folder: &'a TestFolder, store: &str, words: &str) -> [Self; 2] {
-        let [first, second] = free_addresses();
+        let [first, second] = ReservedAddress::pair();
         [
             format!("--id n1 --data n1-data --listen {first} --peer n2={second}"),
             format!("--id n2 --data n2-data --listen {second} --peer n1={first}"),
@@ -230,12 +230,6 @@ pub fn check_hasty(folder: &TestFolder) {
     // Outside the assumption, the promise is not judged.
     let with_crash = "run hasty.toml --set fault=[{at='300ms',crash='n2'},{at='600ms',for='600ms',partition={isolate='n3'}}]";
     assert_eq!(exit_code(with_crash), Some(10));
-}
-
-/// Two different addresses on loopback at which nothing listens.
-pub fn free_addresses() -> [SocketAddr; 2] {
-    let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    listeners.map(|listener| listener.local_addr().unwrap())
 }
 
 /// The path of a file among the fixtures of earlier releases.

@@ -8,7 +8,8 @@ use tidemark_core::event::Event;
 use tidemark_history::{EventReader, FILES};
 use tidemark_metrics::timeline::Timeline;
 use tidemark_report::pages::counterexample::Counterexample;
-use tidemark_testing::released::{Node, free_addresses};
+use tidemark_testing::ports::ReservedAddress;
+use tidemark_testing::released::Node;
 
 /// If this fails, the rows of an operation on several keys are no longer tied together.
 #[test]
@@ -173,7 +174,7 @@ fn nodes_that_joined_find_their_cluster_in_their_folders() {
     for release in releases_since("d5fcf137") {
         let place = TestFolder::with(&format!("{release}/joined"));
         // The ports in the fixture may belong to other programs by now.
-        let [first, second] = free_addresses();
+        let [first, second] = ReservedAddress::pair();
         let mut stored = json(&place, "n7-data/peers.json");
         stored["addresses"]["n1"]["address"] = first.to_string().into();
         stored["addresses"]["n7"]["address"] = second.to_string().into();

@@ -1,7 +1,8 @@
 //! Data folders, contexts, session tokens and the example node of earlier releases.
 
 use crate::{RELEASES, TestFolder};
-use tidemark_testing::released::{Node, free_addresses};
+use tidemark_testing::ports::ReservedAddress;
+use tidemark_testing::released::Node;
 
 /// If this fails, a node loses old data, or drops new writes because it repeats the life that wrote the folder.
 #[test]
@@ -150,7 +151,7 @@ fn a_stream_sends_what_was_left_and_goes_on() {
         with_sessions([("causal", "--session session.token"), ("bounded", "")])
     {
         let place = TestFolder::with(&format!("{release}/{store}"));
-        let [first, second] = free_addresses();
+        let [first, second] = ReservedAddress::pair();
         let start = |id: &str, words: String| {
             Node::start(
                 &place,

@@ -1,0 +1,29 @@
+//! Ports for servers whose address must be known before they start.
+
+use socket2::{Domain, Socket, Type};
+use std::fmt;
+use std::net::{Ipv4Addr, SocketAddr};
+
+/// An address on loopback that the kernel gives to no other process while this value lives. A node that is told the address can still
+/// listen on it. It is displayed like `127.0.0.1:40123`.
+pub struct ReservedAddress(Socket);
+
+impl ReservedAddress {
+    pub fn pair() -> [Self; 2] {
+        [(); 2].map(|()| {
+            let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+            // This lets the node bind the same port, because this socket never listens.
+            socket.set_reuse_address(true).unwrap();
+            socket
+                .bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into())
+                .unwrap();
+            Self(socket)
+        })
+    }
+}
+
+impl fmt::Display for ReservedAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.local_addr().unwrap().as_socket().unwrap().fmt(f)
+    }
+}
