@@ -56,10 +56,10 @@ pub fn duration(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> f6
         }
     };
     let total_seconds = plans.iter().map(time_of).sum::<f64>() * seeds as f64;
-    SECONDS_PER_REPORT * build_slowdown() + total_seconds / jobs.clamp(1, runs.max(1)) as f64
+    SECONDS_PER_REPORT + total_seconds / jobs.clamp(1, runs.max(1)) as f64
 }
 
-/// How many times as long as a release build this program takes to compute something.
+/// How many times as long as a release build this program takes to simulate.
 fn build_slowdown() -> f64 {
     if is_dev_build() {
         DEV_BUILD_SLOWDOWN

@@ -6,6 +6,7 @@ mod by_hand;
 mod clients;
 mod dead_member;
 mod pasted;
+mod slow_build;
 mod ways_to_write;
 
 use tidemark_testing::released::TestFolder;

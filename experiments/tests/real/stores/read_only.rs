@@ -6,6 +6,7 @@ use super::{Server, free_port, slow_link, until};
 use rustix::process::{Pid, Signal, kill_process};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use tidemark_testing::output::{SLOW_BUILD, is_slow_build, spaced};
 
 /// If this fails, a standby's or a subscriber's position is misread, or more rights are needed than those to monitor.
 #[test]
@@ -104,6 +105,23 @@ fn mysql_and_mariadb_are_followed_with_and_without_gtids() {
         let write = || drop(primary.sql("INSERT INTO shop.orders VALUES ()"));
         let ended = beside(write, watch(&urls, "")).says(0, &["had applied 99%"]);
         assert!(ended.medians_ms()[0] > 1_000.0, "{}", ended.said);
+    }
+}
+
+/// If this fails, the lag and the latencies that an unoptimized program has measured pass for those of the store.
+#[test]
+fn both_kinds_of_measurement_name_a_slow_build() {
+    let Some(primary) = RedisServer::start("") else {
+        return;
+    };
+    let replica = primary.replica("");
+    for options in ["", "--read-only"] {
+        let ended = of(&[primary.url(), replica.url()], options).end();
+        let report = std::fs::read_to_string(ended.home.path().join("results/latest/report.html"));
+        for text in [spaced(&ended.said), report.unwrap()] {
+            let warnings = text.matches(SLOW_BUILD).count();
+            assert_eq!(warnings, usize::from(is_slow_build()), "{}", ended.said);
+        }
     }
 }
 

@@ -1,0 +1,46 @@
+//! Times that a program measured on a real clock come with a warning, unless it was a release build.
+
+use crate::SMALL;
+use serde_json::Value;
+use std::fs;
+use tidemark_testing::output::{SLOW_BUILD, is_slow_build, spaced};
+use tidemark_testing::released::TestFolder;
+
+/// If this fails, the latencies of an unoptimized program pass for those of the store, or a simulation has a needless warning.
+#[test]
+fn runs_and_sweeps_on_real_processes_name_a_slow_build() {
+    for (options, is_real) in [
+        ("--backend real", true),
+        ("--backend sim,real", true),
+        ("--backend sim", false),
+        ("--backend sim --seeds 2", false),
+    ] {
+        let folder = TestFolder::empty();
+        let summary = folder.said(&format!("run {SMALL} {SHORT} {options}"));
+        let report = fs::read_to_string(folder.path("results/latest/report.html")).unwrap();
+        for text in [spaced(&summary), report] {
+            let has_warning = text.contains(SLOW_BUILD);
+            assert_eq!(
+                has_warning,
+                is_real && is_slow_build(),
+                "{options}:\n{summary}"
+            );
+        }
+    }
+}
+
+/// If this fails, the warning describes the program that shows a stored run, and not the one that measured it.
+#[test]
+fn a_stored_run_keeps_the_build_that_measured_it() {
+    let folder = TestFolder::with("81925dc1/real");
+    let has_warning = || spaced(&folder.said("observe real/latest")).contains(SLOW_BUILD);
+    assert!(!has_warning());
+
+    let path = folder.path("real/latest/manifest.json");
+    let mut manifest: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+    manifest["is_dev_build"] = true.into();
+    fs::write(&path, manifest.to_string()).unwrap();
+    assert!(has_warning());
+}
+
+const SHORT: &str = "--set duration=500ms --set warmup=0s --set settle=200ms --set client.rate=50 --set workload.keys=4 --set fault=[]";
