@@ -20,12 +20,20 @@ fn every_cluster_shows_what_its_welcome_says() {
     assert!(plans.contains(&"systems/riak"), "{plans:?}");
     let others =
         OTHERS.map(|it| format!("quickstart --set 'repair=[]' --set 'replication={{ {it} }}'"));
-    for plan in plans.into_iter().map(str::to_owned).chain(others) {
-        let cluster = TestCluster::up(&format!(
-            "{plan} --set replication.timeout=5s --set time_scale=1"
-        ));
-        cluster.expect("it starts").check_walkthrough();
-    }
+    let plans = Vec::from_iter(plans.into_iter().map(str::to_owned).chain(others));
+    // A walkthrough waits for nine tenths of its time, so several run side by side.
+    std::thread::scope(|scope| {
+        for share in plans.chunks(plans.len().div_ceil(CLUSTERS_AT_ONCE)) {
+            scope.spawn(move || {
+                for plan in share {
+                    let cluster = TestCluster::up(&format!(
+                        "{plan} --set replication.timeout=5s --set time_scale=1"
+                    ));
+                    cluster.expect("it starts").check_walkthrough();
+                }
+            });
+        }
+    });
 }
 
 #[test]
@@ -62,6 +70,7 @@ fn the_commands_for_a_new_node_a_new_protocol_and_a_finding_work() {
     assert!(again.contains("ZeroDivisionError"), "{again}");
 }
 
+const CLUSTERS_AT_ONCE: usize = 3;
 /// Kinds of replication that built-in plans have only in the cells of a sweep, or not at all.
 const OTHERS: [&str; 6] = [
     r#"kind = "causal""#,

@@ -1,7 +1,5 @@
 //! Clients that wait for each answer, and stages as k6 writes them.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use crate::simulation::{load_operations, plan};
 use std::collections::BTreeMap;
 use std::time::Duration;
