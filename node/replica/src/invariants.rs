@@ -1,5 +1,5 @@
-//! Checks of what quorums, clocks, hints, Merkle trees and logs rely on. Tests and `tidemark fuzz` run them, and other runs do not: some
-//! take time, and a node must go on whatever a peer has sent it.
+//! Checks of what quorums, clocks, hints, Merkle trees and logs rely on. Development builds and `tidemark fuzz` run them, and release
+//! builds do not: some take time, and a node must go on whatever a peer has sent it.
 
 use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -26,7 +26,7 @@ pub fn panic_message(panic: &(dyn Any + Send)) -> &str {
     text.unwrap_or("a panic without a message")
 }
 
-/// True if invariants are checked: in a debug build, or after [`check`]. They are not checked while a deliberately planted bug is
+/// True if invariants are checked: in a development build, or after [`check`]. They are not checked while a deliberately planted bug is
 /// switched on, because that bug must be found by the check of a promise, and not by an invariant.
 #[inline]
 pub(crate) fn are_checked() -> bool {
