@@ -58,3 +58,13 @@ pub fn slow_down_until<T>(mut attempt: impl FnMut(u32) -> Result<T, String>) -> 
     let result = attempt(1).or_else(|_| attempt(3)).or_else(|_| attempt(9));
     result.unwrap_or_else(|reason| panic!("even nine times as slowly: {reason}"))
 }
+
+/// Calls `check` for every case, three at a time. This shortens a test whose cases mostly wait for other processes.
+pub fn side_by_side<T: Sync>(cases: &[T], check: impl Fn(&T) + Sync) {
+    assert!(!cases.is_empty(), "there is nothing to check");
+    std::thread::scope(|scope| {
+        for share in cases.chunks(cases.len().div_ceil(3)) {
+            scope.spawn(|| share.iter().for_each(&check));
+        }
+    });
+}

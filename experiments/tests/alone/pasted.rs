@@ -4,6 +4,7 @@ use std::fs;
 use tidemark_plan::load;
 use tidemark_store::system::OWN;
 use tidemark_testing::released::TestFolder;
+use tidemark_testing::side_by_side;
 use tidemark_testing::terminal::{TestCluster, paste, suggested};
 
 /// If this fails, the first thing that people paste does not work, or does not show what it says.
@@ -21,18 +22,11 @@ fn every_cluster_shows_what_its_welcome_says() {
     let others =
         OTHERS.map(|it| format!("quickstart --set 'repair=[]' --set 'replication={{ {it} }}'"));
     let plans = Vec::from_iter(plans.into_iter().map(str::to_owned).chain(others));
-    // A walkthrough waits for nine tenths of its time, so several run side by side.
-    std::thread::scope(|scope| {
-        for share in plans.chunks(plans.len().div_ceil(CLUSTERS_AT_ONCE)) {
-            scope.spawn(move || {
-                for plan in share {
-                    let cluster = TestCluster::up(&format!(
-                        "{plan} --set replication.timeout=5s --set time_scale=1"
-                    ));
-                    cluster.expect("it starts").check_walkthrough();
-                }
-            });
-        }
+    side_by_side(&plans, |plan| {
+        let cluster = TestCluster::up(&format!(
+            "{plan} --set replication.timeout=5s --set time_scale=1"
+        ));
+        cluster.expect("it starts").check_walkthrough();
     });
 }
 
@@ -70,7 +64,6 @@ fn the_commands_for_a_new_node_a_new_protocol_and_a_finding_work() {
     assert!(again.contains("ZeroDivisionError"), "{again}");
 }
 
-const CLUSTERS_AT_ONCE: usize = 3;
 /// Kinds of replication that built-in plans have only in the cells of a sweep, or not at all.
 const OTHERS: [&str; 6] = [
     r#"kind = "causal""#,

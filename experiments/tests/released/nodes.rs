@@ -3,6 +3,7 @@
 use crate::{RELEASES, TestFolder};
 use tidemark_testing::ports::ReservedAddress;
 use tidemark_testing::released::Node;
+use tidemark_testing::side_by_side;
 
 /// If this fails, a node loses old data, or drops new writes because it repeats the life that wrote the folder.
 #[test]
@@ -128,7 +129,8 @@ fn a_context_supersedes_the_siblings_that_it_had_read() {
 /// If this fails, a session that began before an upgrade is refused after it, or has lost its guarantees.
 #[test]
 fn a_session_token_is_served_only_by_a_node_that_has_its_write() {
-    for (release, store) in with_sessions(["quorum", "last-write", "raft"]) {
+    let cases = with_sessions(["quorum", "last-write", "raft"]);
+    side_by_side(&cases, |&(release, store)| {
         let place = TestFolder::with(&format!("{release}/{store}"));
         let empty = Node::start(&place, &format!("--id n1 --plan {store}.toml --data empty"));
         assert_eq!(empty.ask("get", "mine")["found"], false, "{store}");
@@ -139,7 +141,7 @@ fn a_session_token_is_served_only_by_a_node_that_has_its_write() {
             ["kept"],
             "{store}"
         );
-    }
+    });
 }
 
 /// In both fixtures, n2 was down when n1 acknowledged the key `unsent`, and n1 was killed after that.
@@ -147,9 +149,8 @@ fn a_session_token_is_served_only_by_a_node_that_has_its_write() {
 /// If this fails, a stream loses the writes that it still had to send, or does not go on where it had stopped.
 #[test]
 fn a_stream_sends_what_was_left_and_goes_on() {
-    for (release, (store, session)) in
-        with_sessions([("causal", "--session session.token"), ("bounded", "")])
-    {
+    let cases = with_sessions([("causal", "--session session.token"), ("bounded", "")]);
+    side_by_side(&cases, |&(release, (store, session))| {
         let place = TestFolder::with(&format!("{release}/{store}"));
         let [first, second] = ReservedAddress::pair();
         let start = |id: &str, words: String| {
@@ -170,7 +171,7 @@ fn a_stream_sends_what_was_left_and_goes_on() {
         // A bounded read may miss a write for a while.
         let mut reads = (0..1_000).map(|_| n2.values(&format!("later {session}")));
         assert!(reads.any(|values| values == ["four"]), "{store}");
-    }
+    });
 }
 
 /// Each case for every release that has sessions and streams.

@@ -2,17 +2,19 @@
 
 use std::fs;
 use tidemark_testing::output::text_of;
+use tidemark_testing::side_by_side;
 
 /// If this fails, a bug is back that a plan once showed. The first line of the plan describes it.
 #[test]
 fn plans_that_once_failed_keep_their_promises() {
-    for plan in fs::read_dir("tests/found").expect("the folder exists") {
-        let plan = plan.expect("the folder can be read").path();
+    let entries = fs::read_dir("tests/found").expect("the folder exists");
+    let plans = Vec::from_iter(entries.map(|entry| entry.expect("the folder can be read").path()));
+    side_by_side(&plans, |plan| {
         let out = tempfile::tempdir().expect("there is room for a folder");
         let mut run = tidemark_testing::tidemark();
         let output = run
             .arg("run")
-            .arg(&plan)
+            .arg(plan)
             .arg("--out")
             .arg(out.path())
             .output();
@@ -29,5 +31,5 @@ fn plans_that_once_failed_keep_their_promises() {
             "{}",
             plan.display()
         );
-    }
+    });
 }
