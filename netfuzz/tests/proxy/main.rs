@@ -293,8 +293,13 @@ async fn order_of_arrival(datagram: bool, hold: &str) -> Vec<Bytes> {
     for _ in 0..6 {
         order.push(seen.recv().await.unwrap());
     }
-    let numbers: Vec<_> = proxy.message_records(6).await.iter().map(|p| p.k).collect();
+    let records = proxy.message_records(6).await;
+    let numbers: Vec<_> = records.iter().map(|record| record.k).collect();
     assert_eq!(numbers, [101, 102, 103, 104, 105, 106]);
+    // A busy machine can make a message late, but never early.
+    for record in records {
+        assert!(record.achieved >= Some(record.intended), "{record:?}");
+    }
     order
 }
 

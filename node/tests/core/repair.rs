@@ -40,6 +40,28 @@ fn a_hint_is_kept_apart_answered_delivered_and_forgotten() {
     assert_eq!(answer_of(&mut cluster, KEEPER, &key), vec![]);
 }
 
+/// If this fails, the acknowledgement of an older version makes a node forget a write that it has not handed over.
+#[test]
+fn a_hint_that_changes_during_its_delivery_is_delivered_again() {
+    let mut cluster = cluster(SHAPE, &[("hint", json!({}))]);
+    let older = written(&mut cluster, "x");
+    hint(&mut cluster, "x", &older);
+    let is_under_way = (0..1_000).any(|_| {
+        cluster.wait(Duration::from_millis(10));
+        !cluster.bag.is_empty()
+    });
+    assert!(is_under_way, "the hint is never sent");
+
+    // The network holds the delivery back until the keeper has a second write.
+    let held_back = std::mem::take(&mut cluster.bag);
+    let newer = written(&mut cluster, "x");
+    assert_ne!(newer, older);
+    hint(&mut cluster, "x", &newer);
+    cluster.bag = held_back;
+    run(&mut cluster, 5 * SECOND);
+    assert_eq!(cluster.held(TARGET, "x"), newer);
+}
+
 /// Without a strategy that delivers hints, a fallback stores a hint as its own version: Dynamo without §4.6.
 #[test]
 fn who_delivers_no_hints_holds_them_as_its_own() {
