@@ -60,7 +60,8 @@ pub fn duration(plans: &[&Plan], backend: &str, seeds: usize, jobs: usize) -> f6
 }
 
 /// How many times as long as a release build this program takes to simulate.
-fn build_slowdown() -> f64 {
+#[must_use]
+pub fn build_slowdown() -> f64 {
     if is_dev_build() {
         DEV_BUILD_SLOWDOWN
     } else {

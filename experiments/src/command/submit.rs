@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use tidemark_harness::run_dir::HistoryRetention;
 use tidemark_plan::is_built_in;
-use tidemark_plan::run_time::duration;
+use tidemark_plan::run_time::{build_slowdown, duration};
 use tidemark_results::record::{ShardedWork, ShardsFolder};
 use tidemark_runner::run::{OutputFormat, stopped_by_ctrlc};
 use tidemark_runner::submit::{Job, JobScheduler, Kubernetes, PLAN, Slurm, shards_for};
@@ -214,7 +214,7 @@ fn search(arguments: &super::fuzz::Arguments) -> anyhow::Result<ShardedJob> {
     Ok(ShardedJob {
         shards,
         words,
-        seconds: request.seeds as f64 * SECONDS_PER_SEED,
+        seconds: request.seeds as f64 * SECONDS_PER_SEED * build_slowdown(),
         out: request.out,
         format: OutputFormat::Text,
     })
@@ -222,5 +222,5 @@ fn search(arguments: &super::fuzz::Arguments) -> anyhow::Result<ShardedJob> {
 
 const SHARD_OPTION_ERROR: &str =
     "submit runs all shards; remove --shard, and choose their number with --shards";
-/// Roughly how long one core needs to run one random plan.
+/// Roughly how long one core needs to run one random plan, in a release build.
 const SECONDS_PER_SEED: f64 = 0.03;

@@ -30,9 +30,9 @@ pub fn printed(folder: &Path, arguments: &[&str]) -> (Option<i32>, String) {
 }
 
 /// True if the program that the tests start is from the profile `dev`. That is so unless they run with `--release`.
-pub fn is_slow_build() -> bool {
+pub fn is_dev_build() -> bool {
     Path::new(crate::program()).ends_with("debug/tidemark")
 }
 
 /// A part of the warning on the times that such a program has measured.
-pub const SLOW_BUILD: &str = "not measured with a release build";
+pub const DEV_BUILD_WARNING: &str = "not measured with a release build";

@@ -6,7 +6,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Output, Stdio};
-use tidemark_testing::output::is_slow_build;
+use tidemark_testing::output::is_dev_build;
 
 #[test]
 fn the_help_lists_the_commands_and_the_exit_codes() {
@@ -283,12 +283,12 @@ fn a_plan_is_told_what_it_takes_on_real_processes_and_simulated() {
     }
 }
 
-/// If this fails, the estimate for a simulation ignores that the default build is slower.
+/// If this fails, the estimate for a simulation ignores that a development build is slower.
 #[test]
 fn the_time_of_a_simulation_allows_for_the_build() {
     let output = tidemark(&["plan", "check", "quickstart", "--backend=sim"]);
     let said = String::from_utf8(output.stdout).unwrap();
-    let time = if is_slow_build() { "1.4 s" } else { "0.8 s" };
+    let time = if is_dev_build() { "1.4 s" } else { "0.8 s" };
     assert!(said.contains(&format!("takes about {time}")), "{said}");
 }
 

@@ -5,8 +5,8 @@
 mod by_hand;
 mod clients;
 mod dead_member;
+mod dev_build;
 mod pasted;
-mod slow_build;
 mod ways_to_write;
 
 use tidemark_testing::released::TestFolder;

@@ -206,4 +206,4 @@ pub(crate) fn duplicates(figures: &Figures) -> Option<String> {
 pub const LEAN_NOTE: &str = "Some figures were not computed, because the plan has figures = \"reported\". To get them, add --set figures=all.";
 
 /// The warning on times that a program measured on a real clock, if it was not a release build.
-pub const DEV_BUILD_WARNING: &str = "This was not measured with a release build of Tidemark, so the program's own slowness adds to the times. To get a release build, add --release to the cargo command.";
+pub const DEV_BUILD_WARNING: &str = "These times were not measured with a release build, so Tidemark's own slowness adds to them. To measure, run `cargo build --release`, and use target/release/tidemark.";

@@ -11,6 +11,8 @@ pub struct PlanSummary {
     /// The set-up of each cell, in the order of the cells. That of a cell without a measured run is empty, and so is the list if no
     /// plans are known.
     pub setups: Vec<Setup>,
+    /// Reasons to doubt the figures. They are shown among the problems.
+    pub warnings: Vec<String>,
     /// Sentences about what the figures depend on, or lack.
     pub notes: Vec<String>,
     /// True if the number of seeds differs by cell, according to the precision that the plan asks for.

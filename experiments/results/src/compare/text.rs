@@ -4,6 +4,7 @@ use super::labels::without_strategy_options;
 use super::{JudgedComparison, StoredResult, title};
 use crate::record::{RunFolder, SweepFolder, setup_of_cell, setup_of_run};
 use tidemark_metrics::oracle::RUNNING;
+use tidemark_plan::backends::is_real;
 use tidemark_report::setup::Setup;
 use tidemark_report::style::ColourMode;
 use tidemark_report::summary::{self, ComparedResult, ComparisonOverview};
@@ -21,6 +22,7 @@ impl JudgedComparison {
             runs: format!("{}, {}", seeds(&stored.seeds()), stored.backend_words()),
             folder: stored.folder.display().to_string(),
             setup: stored.setup(first_cell).unwrap_or_default(),
+            has_dev_build_times: stored.has_dev_build_times(),
         });
         let differences = without_strategy_options(&comparison.plans);
         let overview = ComparisonOverview {
@@ -58,6 +60,15 @@ impl StoredResult {
         }
         // A comparison shows its figures without `time_scale`, as a sweep does.
         Some(setup_of_cell(&record.plan))
+    }
+
+    /// True if a development build measured times of this result on a real clock.
+    fn has_dev_build_times(&self) -> bool {
+        if let Some((sweep, record)) = SweepFolder::open(&self.folder) {
+            return matches!(sweep.has_real_run_of_dev_build(&record.sweep), Ok(true));
+        }
+        let has_real_clock = is_real(&self.backend) || self.backend == RUNNING;
+        has_real_clock && RunFolder::open(&self.folder).is_ok_and(|(_, run)| run.is_dev_build)
     }
 
     fn backend_words(&self) -> String {

@@ -33,10 +33,11 @@ impl SweepFolder {
             .collect();
         let plans: Vec<_> = plans.into_iter().flatten().collect();
         let precision = precision::stored(&record.manifest.plan_toml, &record.sweep);
-        let mut notes = Vec::new();
+        let mut warnings = Vec::new();
         if self.has_real_run_of_dev_build(&record.sweep)? {
-            notes.push(DEV_BUILD_WARNING.to_owned());
+            warnings.push(DEV_BUILD_WARNING.to_owned());
         }
+        let mut notes = Vec::new();
         if let Some(precision) = &precision {
             notes.extend(precision.outcome(&record.sweep, samples));
         }
@@ -50,6 +51,7 @@ impl SweepFolder {
         notes.extend(notes::of_sweep(&plans, figures));
         Ok(PlanSummary {
             setups,
+            warnings,
             notes,
             verdict,
             is_adaptive: precision.is_some(),
@@ -58,7 +60,7 @@ impl SweepFolder {
 
     /// True if a program that was not a release build carried out any run on real processes. The runs of a sweep that was resumed, or
     /// merged from shards, may come from different builds.
-    fn has_real_run_of_dev_build(&self, sweep: &SweepFacts) -> anyhow::Result<bool> {
+    pub(crate) fn has_real_run_of_dev_build(&self, sweep: &SweepFacts) -> anyhow::Result<bool> {
         for cell in &sweep.cells {
             let runs = sweep.seeds.iter().map(|seed| self.run(&cell.slug, *seed));
             for path in runs.filter(|path| path.join(hlog::FILE).exists()) {

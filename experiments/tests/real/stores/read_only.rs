@@ -6,7 +6,7 @@ use super::{Server, free_port, slow_link, until};
 use rustix::process::{Pid, Signal, kill_process};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use tidemark_testing::output::{SLOW_BUILD, is_slow_build, spaced};
+use tidemark_testing::output::{DEV_BUILD_WARNING, is_dev_build, spaced};
 
 /// If this fails, a standby's or a subscriber's position is misread, or more rights are needed than those to monitor.
 #[test]
@@ -110,7 +110,7 @@ fn mysql_and_mariadb_are_followed_with_and_without_gtids() {
 
 /// If this fails, the lag and the latencies that an unoptimized program has measured pass for those of the store.
 #[test]
-fn both_kinds_of_measurement_name_a_slow_build() {
+fn both_kinds_of_measurement_name_a_dev_build() {
     let Some(primary) = RedisServer::start("") else {
         return;
     };
@@ -119,8 +119,8 @@ fn both_kinds_of_measurement_name_a_slow_build() {
         let ended = of(&[primary.url(), replica.url()], options).end();
         let report = std::fs::read_to_string(ended.home.path().join("results/latest/report.html"));
         for text in [spaced(&ended.said), report.unwrap()] {
-            let warnings = text.matches(SLOW_BUILD).count();
-            assert_eq!(warnings, usize::from(is_slow_build()), "{}", ended.said);
+            let warnings = text.matches(DEV_BUILD_WARNING).count();
+            assert_eq!(warnings, usize::from(is_dev_build()), "{}", ended.said);
         }
     }
 }

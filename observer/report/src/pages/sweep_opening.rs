@@ -100,7 +100,8 @@ fn problems(figures: &SweepFigures, preface: &PlanSummary) -> Vec<String> {
         .collect();
     open.sort_by_key(|claim| claim.outcome() != Outcome::Broken);
 
-    let mut problems = warnings(figures);
+    let mut problems = preface.warnings.clone();
+    problems.extend(warnings(figures));
     for claim in open.iter().take(MAX_CLAIMS) {
         let line = format!("{}. {}", claim.heading(), claim.detail().replace('\n', " "));
         problems.push(line.trim_end().to_owned());

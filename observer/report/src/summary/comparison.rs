@@ -3,6 +3,7 @@
 mod changes;
 
 use super::{block, heading, held_claims, incidents, joined, open_claims, warnings};
+use crate::findings::DEV_BUILD_WARNING;
 use crate::setup::{Setup, SetupRow};
 use crate::style::ColourMode;
 use changes::ComparedCell;
@@ -43,6 +44,8 @@ pub struct ComparedResult {
     pub folder: String,
     /// The set-up of the first cell that all results have.
     pub setup: Setup,
+    /// True if a development build measured its times on a real clock.
+    pub has_dev_build_times: bool,
 }
 
 /// Returns the summary of a comparison, with a line break after each line.
@@ -65,6 +68,12 @@ pub fn compared(overview: ComparisonOverview<'_>, style: ColourMode) -> String {
         .map(|(name, figures)| ComparedCell { name, figures })
         .collect();
     let mut problems = incidents(overview.verdict, style);
+    for result in overview.results {
+        if result.has_dev_build_times {
+            let warning = format!("“{}”: {DEV_BUILD_WARNING}", result.label);
+            problems.extend(warnings(&[warning], style));
+        }
+    }
     let mut sameness = Vec::new();
     if overview.is_identical {
         sameness.push("  All figures are exactly the same.".to_owned());

@@ -160,6 +160,7 @@ impl<'a> Summary<'a> {
             ..
         } = *self;
         let mut problems = incidents(&preface.verdict, style);
+        problems.extend(warnings(&preface.warnings, style));
         problems.extend(warnings(&opening::warnings(figures), style));
         problems.extend(warnings(&overlay_assumptions(figures), style));
         let conclusions = opening::conclusions(figures, preface);
