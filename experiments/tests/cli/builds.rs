@@ -4,9 +4,10 @@
 
 use serde::Deserialize;
 use std::collections::BTreeSet;
+use std::fs;
 use std::process::Command;
 
-/// If this fails, `cargo test --workspace` compiles the program a second time. Most likely a library of the tests switches on a further
+/// If this fails, `cargo test --workspace` compiles the program a second time. Most likely a dev-dependency switches on a further
 /// feature of a library of the program. Switch that feature on in `experiments/Cargo.toml` too.
 #[test]
 fn the_tests_use_all_that_cargo_run_has_compiled() {
@@ -39,7 +40,7 @@ fn the_workspace_is_compiled_incrementally() {
 
 /// If this fails, a setting of the profile `dev` has reached a release build, or `dist` has inherited an exception of `release`.
 #[test]
-fn release_builds_have_none_of_the_settings_for_quick_builds() {
+fn release_builds_have_none_of_the_settings_for_development() {
     for (profile, levels) in [
         ("release", &["z", "2", "3"][..]),
         ("dist", &["3"]),
@@ -62,7 +63,10 @@ fn release_builds_have_none_of_the_settings_for_quick_builds() {
 
 /// If this fails, unit tests take twice as long to compile, or the program or a benchmark is no longer optimized.
 #[test]
-fn only_unit_tests_of_the_default_build_lose_their_optimization() {
+fn only_tests_of_a_development_build_lose_their_optimization() {
+    let config = fs::read_to_string(format!("{WORKSPACE}/.cargo/config.toml")).unwrap();
+    let config: toml::Table = config.parse().unwrap();
+    let script = config["build"]["rustc-workspace-wrapper"].as_str().unwrap();
     for (arguments, level) in [
         (
             "-C opt-level=2 --test --out-dir target/debug/deps -L x",
@@ -78,7 +82,7 @@ fn only_unit_tests_of_the_default_build_lose_their_optimization() {
         ),
     ] {
         // In the compiler's place, `echo` shows the arguments. The compiler would take the last level.
-        let mut wrapper = Command::new(format!("{WORKSPACE}/.cargo/unoptimized-tests"));
+        let mut wrapper = Command::new(format!("{WORKSPACE}/{script}"));
         let output = wrapper
             .arg("echo")
             .args(arguments.split(' '))

@@ -1,4 +1,4 @@
-//! Input whose size is the point.
+//! Very long plans and files are read whole.
 
 use std::fs;
 use tidemark_plan::load;

@@ -26,5 +26,5 @@ mod sweeps;
 #[path = "../sim/workbench.rs"]
 mod workbench;
 
-// Linking it registers the built-in plans.
+// Linking the crate `tidemark` registers the built-in plans.
 use tidemark as _;

@@ -27,5 +27,5 @@ mod updates;
 mod workbench;
 mod ycsb;
 
-// Linking it registers the built-in plans.
+// Linking the crate `tidemark` registers the built-in plans.
 use tidemark as _;
