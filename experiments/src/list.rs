@@ -5,7 +5,8 @@ use tidemark_adapters::SYSTEMS;
 use tidemark_checker::model;
 use tidemark_checker::recording::format;
 use tidemark_core::registry::{Entry, Options, Promise, PromiseConditions};
-use tidemark_metrics::figure::{FigureDefinition, extended};
+use tidemark_metrics::catalog;
+use tidemark_metrics::figure::FigureDefinition;
 use tidemark_network::rule;
 use tidemark_plan::machine::FaultKind;
 use tidemark_plan::members::MemberChange;
@@ -103,7 +104,7 @@ pub fn text() -> String {
         writeln!(text, "  {name:<34}{about}").expect("memory takes every write");
     }
     text += "\nfurther metric of a run\n";
-    for metric in extended::singles() {
+    for metric in catalog::singles() {
         writeln!(
             text,
             "  {:<34}{}",
@@ -113,8 +114,8 @@ pub fn text() -> String {
         .expect("memory takes every write");
     }
     text += "\ndistribution of a run; for *, write mean, p50, p90, p99, p999 or max\n";
-    for family in extended::families() {
-        writeln!(text, "  {:<34}{}", family.name("*") + " ", family.label)
+    for family in catalog::distributions() {
+        writeln!(text, "  {:<34}{}", family.name("*") + " ", family.label())
             .expect("memory takes every write");
     }
     text

@@ -9,7 +9,7 @@ use crate::sweep_schema::{goals, oracles as schema};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use tidemark_metrics::figure::{DURING, FAULTS, FigureDefinition, IN, THE_FAULT, Unit};
+use tidemark_metrics::figure::{FAULTS, FigureDefinition, FigureName, THE_FAULT, Unit};
 use tidemark_metrics::figures::WHOLE;
 use tidemark_metrics::oracle::Oracle;
 use tidemark_support::diagnostic::error::{PlanError, meant};
@@ -167,8 +167,9 @@ pub(super) fn checked<T: DeserializeOwned + Default>(
 
 /// The error for a `name` that no metric has, with a suggestion.
 fn no_metric(path: Path, name: &str) -> PlanError {
-    if name.contains(IN)
-        && !name.contains(DURING)
+    let parts = FigureName::parse(name);
+    if parts.site.is_some()
+        && parts.phase.is_none()
         && let Err(why) = name.parse::<short_forms::MetricName>()
     {
         return PlanError::new(path.clone(), format!("{path} is {name:?}, but {why}"));
@@ -181,7 +182,7 @@ fn no_metric(path: Path, name: &str) -> PlanError {
 
 /// Returns an error if `metric` is about a phase that no run with these `faults` can have.
 pub(super) fn phase(path: Path, metric: &str, faults: &BTreeSet<String>) -> Option<PlanError> {
-    let (_, phase) = metric.split_once(DURING)?;
+    let phase = FigureName::parse(metric).phase?;
     if phase == WHOLE && faults.contains(phase) {
         let reason = format!(
             "{path} is about {phase:?}, which also means the whole run; give the fault another name"

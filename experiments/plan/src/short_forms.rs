@@ -2,8 +2,9 @@
 
 use std::str::FromStr;
 use tidemark_core::span::Span;
+use tidemark_metrics::catalog::OF_SITES;
 use tidemark_metrics::figure;
-use tidemark_metrics::figure::{DURING, FRESH_AFTER, IN, OF_SITES, Unit, Visibility};
+use tidemark_metrics::figure::{DURING, FRESH_AFTER, IN, Unit, Visibility};
 use tidemark_stats::inequality::{Inequality, share};
 use tidemark_support::diagnostic::error;
 use tidemark_support::program::program;

@@ -3,7 +3,7 @@
 //! In memory, a write that never became visible has the time `NEVER`. Other tools would take that for a real time, so the log
 //! counts such writes in a comment instead. Logs that hold `NEVER` itself are read in the same way.
 
-use crate::figure::T_STAR;
+use crate::catalog::T_STAR;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hdrhistogram::Histogram;

@@ -4,6 +4,7 @@
 //!
 //! Begin with [`observe::observe`], then [`judge`]. A new metric is a file in `metric/`.
 
+pub mod catalog;
 pub mod cause;
 pub mod chains;
 #[doc(hidden)]
@@ -11,7 +12,6 @@ pub mod compat;
 pub mod coverage;
 pub mod estimate;
 pub mod figure;
-pub mod figure_needs;
 pub mod figures;
 pub mod hlog;
 pub mod judge;
@@ -22,7 +22,6 @@ pub mod observe;
 pub mod oracle;
 mod phases;
 mod replica_contents;
-mod requirements;
 pub mod ring;
 pub mod rows;
 pub mod selection;

@@ -10,7 +10,7 @@ mod reads;
 pub use faults::during_faults;
 
 use crate::cause::{FailureCause, FailureReason};
-use crate::figure::{DURING, FRESH_AFTER, FRESH_AT};
+use crate::figure::{FRESH_AFTER, FRESH_AT, FigureDefinition, FigureName, STATISTICS};
 use crate::figures::{
     Figures, IntervalKind, MaybeMeasured, NamedValue, NodeRequests, PhaseFigures,
     ReplicaComparison, SummaryRow, Value, WHOLE,
@@ -77,6 +77,18 @@ pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
 /// The rate of an event that never happened: 0, or `None` if no time was measured.
 fn rate_of_nothing(figures: &Figures) -> Option<f64> {
     (figures.whole.until_s > figures.whole.from_s).then_some(0.0)
+}
+
+/// The value of each of the [`STATISTICS`].
+fn statistics_of(spread: &DistributionSummary) -> [f64; STATISTICS.len()] {
+    [
+        spread.mean,
+        spread.p50,
+        spread.p90,
+        spread.p99,
+        spread.p999,
+        spread.max,
+    ]
 }
 
 /// Builds the rows of `summary.csv`. Each method appends the rows of one group of figures.
@@ -386,14 +398,17 @@ impl Rows {
 
     /// Appends the rows of a named value. A distribution is stored under the name of its mean, and gets a row for each statistic.
     fn named(&mut self, NamedValue { name, value }: &NamedValue) {
-        let (name, phase) = name.split_once(DURING).unwrap_or((name, WHOLE));
-        phase.clone_into(&mut self.phase);
+        let parts = FigureName::parse(name);
+        parts.phase.unwrap_or(WHOLE).clone_into(&mut self.phase);
+        let name = &parts.without_phase().to_string();
         let first = self.rows.len();
         match value.known() {
             Some(Value::Share { rate, .. }) => self.rate(name, rate),
-            Some(Value::Spread(Some(spread))) => {
-                let (metric, unit) = name.rsplit_once("_mean").unwrap_or((name, ""));
-                self.spread(metric, unit, Some(spread));
+            Some(Value::Spread(Some(spread))) if let Some(mean) = FigureDefinition::named(name) => {
+                for (statistic, value) in STATISTICS.into_iter().zip(statistics_of(spread)) {
+                    let metric = mean.with_statistic(statistic);
+                    self.value(metric.as_ref().unwrap_or(name), Some(value), spread.count);
+                }
             }
             Some(value) => self.value(name, value.number(), value.count()),
             None => self.value(name, None, 0),
@@ -430,16 +445,9 @@ impl Rows {
         let Some(spread) = spread else {
             return;
         };
-        let values = [
-            ("mean", spread.mean),
-            ("p50", spread.p50),
-            ("p90", spread.p90),
-            ("p99", spread.p99),
-            ("p999", spread.p999),
-            ("max", spread.max),
-        ];
-        for (name, value) in values {
-            self.value(&format!("{metric}_{name}{unit}"), Some(value), spread.count);
+        for (statistic, value) in STATISTICS.into_iter().zip(statistics_of(spread)) {
+            let name = format!("{metric}_{}{unit}", statistic.name);
+            self.value(&name, Some(value), spread.count);
         }
     }
 

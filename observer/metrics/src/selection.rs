@@ -5,11 +5,15 @@
 //!
 //! Every figure that a selection [includes](FigureSelection::includes) has exactly the value that it has in a full run. Some other figures
 //! could be estimated from fewer events, but would then differ, so they get no value.
-//! `requirements.rs` decides what goes into a selection.
+//! The [definition](FigureDefinition) of each figure says which events and which metric it needs.
 
+use crate::figure::FigureDefinition;
+use crate::metric::Definition;
+use crate::oracle::Oracle;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use tidemark_core::event::DetailLevel;
+use tidemark_verdict::Chance;
 
 /// The figures that a lean run computes. It is stored in `metrics.json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +41,53 @@ pub(crate) enum OptionalMetric {
 }
 
 impl FigureSelection {
+    /// Selects the figures with these `names`, those of the `oracles` and goals, and whatever the judgement of a goal depends on.
+    ///
+    /// The run observes events of at least the detail `least`. `recorded` is the plan's own level, which a lean run never exceeds.
+    #[must_use]
+    pub fn new(
+        names: &[String],
+        oracles: &[Oracle],
+        least: DetailLevel,
+        recorded: DetailLevel,
+    ) -> Self {
+        let mut detail = least.max(BASIC_DETAIL);
+        let mut metrics = BTreeSet::new();
+        for name in names
+            .iter()
+            .chain(oracles.iter().map(|oracle| &oracle.metric))
+        {
+            let required = Requirements::of(name);
+            detail = detail.max(required.detail);
+            metrics.extend(required.metric);
+        }
+        if oracles.iter().any(counts_events_as_chances) {
+            detail = detail.max(DetailLevel::Arrivals);
+        }
+
+        // If the run needs all events that the plan records anyway, it leaves no figure out for their sake. A figure that needs
+        // more is then missing because of the plan's key `events`, as in a full run.
+        if detail >= recorded {
+            detail = DetailLevel::All;
+        }
+
+        // The summary warns of anomalies that no correct store shows, whether or not the plan asks about them.
+        for figure in FigureDefinition::all().filter(|figure| figure.is_wrong) {
+            let required = Requirements::of(figure.name);
+            if required.detail <= detail {
+                metrics.extend(required.metric);
+            }
+        }
+        Self { detail, metrics }
+    }
+
+    /// True if the run computes the figure with this name.
+    #[must_use]
+    pub fn includes(&self, name: &str) -> bool {
+        let required = Requirements::of(name);
+        required.detail <= self.detail && required.metric.is_none_or(|metric| self.runs(&metric))
+    }
+
     /// The most detailed events that the selected figures need.
     #[must_use]
     pub fn detail(&self) -> DetailLevel {
@@ -49,5 +100,85 @@ impl FigureSelection {
     }
 }
 
+/// What a run must do to give a figure the value that it has in a full run.
+struct Requirements {
+    detail: DetailLevel,
+    metric: Option<OptionalMetric>,
+}
+
+impl Requirements {
+    /// The requirements of the figure with this name, in any phase and at any site.
+    fn of(name: &str) -> Self {
+        let Some(figure) = FigureDefinition::named(name) else {
+            return Self {
+                detail: DetailLevel::All,
+                metric: None,
+            };
+        };
+        let events = &figure.basis.events;
+        match Definition::of(&figure) {
+            Some(plain) => Self {
+                detail: events.exact.max(plain.wanted_detail()),
+                metric: Some(plain.as_optional()),
+            },
+            None => Self {
+                detail: events.exact,
+                metric: events.metric.clone(),
+            },
+        }
+    }
+}
+
+/// True for a goal whose verdict says how many events tested it, rather than how many reads or writes. That number includes what the
+/// replicas store.
+fn counts_events_as_chances(oracle: &Oracle) -> bool {
+    let figure = FigureDefinition::named(&oracle.metric);
+    oracle.goal
+        && figure.is_none_or(|figure| figure.chance() == Chance::Event || figure.phase().is_some())
+}
+
+/// Every lean run records at least this detail, because its verdict needs to know whether each fault hit anything.
+const BASIC_DETAIL: DetailLevel = DetailLevel::Faults;
 /// Why a figure has no value in a lean run.
 pub const LEFT_OUT: &str = "the plan has figures = \"reported\", and does not ask for it";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn selecting(names: &[&str]) -> FigureSelection {
+        let names: Vec<_> = names.iter().map(ToString::to_string).collect();
+        FigureSelection::new(&names, &[], DetailLevel::None, DetailLevel::All)
+    }
+
+    /// If this fails, a lean run pays for events or metrics that its plan did not ask for.
+    #[test]
+    fn only_what_is_asked_for_raises_the_cost() {
+        let basic = selecting(&["stale during cut", "latency_get_ok_p99_ms in eu"]);
+        assert_eq!(basic, selecting(&[]));
+        assert_eq!(basic.detail(), DetailLevel::Faults);
+        assert!(basic.includes("availability") && basic.includes("thin_air"));
+        for name in [
+            "lost_writes",
+            "gamma_p99_ms",
+            "outage_max_ms",
+            "siblings_at_end_mean",
+            "unheard_of",
+        ] {
+            assert!(!basic.includes(name), "{name}");
+            assert!(selecting(&[name]).includes(name), "{name}");
+        }
+        assert_eq!(selecting(&["lost_writes"]).detail(), DetailLevel::Arrivals);
+    }
+
+    /// If this fails, the results of earlier lean runs do not open, or show figures that those runs left out.
+    #[test]
+    fn a_stored_selection_opens() {
+        let stored = r#"{"detail":"arrivals","metrics":["sessions",{"plain":"thin_air"}]}"#;
+        let selection: FigureSelection = serde_json::from_str(stored).unwrap();
+        for name in ["lost_writes", "monotonic_reads_broken", "thin_air"] {
+            assert!(selection.includes(name), "{name}");
+        }
+        assert!(!selection.includes("keys_linearizable") && !selection.includes("messages"));
+    }
+}

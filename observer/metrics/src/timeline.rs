@@ -1,7 +1,7 @@
 //! A run's figures over time, as `timeline.json` has them: counts and histograms in bins, so that seeds can be pooled.
 
-use crate::figure::multi_key::{FRACTURED, NON_SNAPSHOT};
-use crate::figure::{Aggregation, FigureDefinition, Unit, own};
+use crate::catalog::multi_key::{FRACTURED, NON_SNAPSHOT};
+use crate::figure::{FigureDefinition, Subject, Unit};
 use crate::figures::Figures;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -69,7 +69,8 @@ impl Timeline {
     #[must_use]
     pub fn span(&self, figure: &FigureDefinition<'_>, bin: usize) -> Option<(f64, f64)> {
         let origin = if self.format == 0 { self.from_s } else { 0.0 };
-        let outlasts_load = OF_CLUSTER.contains(&figure.name) || own::is_own(figure.name);
+        let outlasts_load =
+            OF_CLUSTER.contains(&figure.name) || figure.subject() == Subject::Strategy;
         let [from, until] = [bin, bin + 1].map(|edge| origin + edge as f64 * self.step_s);
         let measured_until = if outlasts_load {
             self.ended_s
@@ -85,7 +86,12 @@ impl Timeline {
     #[must_use]
     pub fn value(&self, figure: &FigureDefinition<'_>, bin: usize) -> Option<(f64, u64)> {
         let (from, until) = self.span(figure, bin)?;
-        let name = figure.name.trim_end_matches(own::PER_SECOND);
+        // The rate of a counter is computed from the same sums as its total.
+        let name = if figure.is_counter() {
+            figure.stem()
+        } else {
+            figure.name
+        };
         let [sum, of] = self.sums.get(name)?.get(bin).copied().unwrap_or_default();
         Some((quotient(figure, [sum, of], until - from)?, of))
     }
@@ -110,7 +116,7 @@ pub(crate) fn quotient(
         Unit::PerSecond => length_s,
         // The sum is in nanoseconds.
         Unit::Milliseconds => of as f64 * 1e6,
-        Unit::Count if own::is_own(figure.name) => 1.0,
+        Unit::Count if figure.is_counter() => 1.0,
         // Any other count is a level, which was summed over microseconds.
         Unit::Count => length_s * 1e6,
         _ => of as f64,
@@ -121,16 +127,9 @@ pub(crate) fn quotient(
 /// Whether a figure can be drawn over time.
 #[must_use]
 pub fn has(figure: &FigureDefinition<'_>) -> bool {
-    let stem = match figure.over_seeds {
-        Aggregation::Quantile(tag, _) => tag,
-        _ => figure.name.trim_end_matches("_mean_ms"),
-    };
     let is_whole = figure.phase().is_none() && figure.site().is_none();
-    is_whole
-        && (own::is_own(stem)
-            || [&OF_LOAD[..], &OF_CLUSTER, &TIMES, &OF_MULTI_KEY_READS]
-                .concat()
-                .contains(&stem))
+    let built_in = [&OF_LOAD[..], &OF_CLUSTER, &TIMES, &OF_MULTI_KEY_READS].concat();
+    is_whole && (figure.subject() == Subject::Strategy || built_in.contains(&figure.stem()))
 }
 
 /// The bucket of a time in nanoseconds. Each power of two has 64, so the middle of a bucket is less than 1% off.

@@ -2,7 +2,7 @@
 
 use tidemark_core::event::EventGap;
 use tidemark_history::ClockFigures;
-use tidemark_metrics::figure::multi_key::UNJUDGED;
+use tidemark_metrics::catalog::multi_key::UNJUDGED;
 use tidemark_metrics::figures::{Figures, GapFigures, UnjudgedReads};
 use tidemark_stats::words::{count, counted, milliseconds, seconds};
 

@@ -5,7 +5,7 @@ use crate::replicas::{FEWEST_WRITES, MeasuredServers, ProblemKind};
 use crate::{coverage, losses};
 use std::collections::BTreeMap;
 use tidemark_core::event::FaultType;
-use tidemark_metrics::figure::{DURING, FigureDefinition};
+use tidemark_metrics::figure::{FigureDefinition, Subject};
 use tidemark_metrics::figures::Figures;
 use tidemark_metrics::observe::oracles::is_incomplete;
 use tidemark_metrics::oracle::{self, Oracle, OracleResult, PromiseCheck};
@@ -219,15 +219,10 @@ pub fn promise(check: &PromiseCheck) -> Claim {
 /// is safety, a bound on availability is liveness, and anything else is a plain bound.
 #[must_use]
 pub fn property(metric: &str, is_never: bool) -> ClaimKind {
-    let name = metric.split_once(DURING).map_or(metric, |(name, _)| name);
-    let is_anomaly = FigureDefinition::named(name).is_some_and(|figure| figure.is_wrong)
-        || ANOMALIES.iter().any(|word| name.contains(word));
-    if is_never && is_anomaly {
-        ClaimKind::Safety
-    } else if name.contains("availab") {
-        ClaimKind::Liveness
-    } else {
-        ClaimKind::Bound
+    match FigureDefinition::named(metric) {
+        Some(figure) if is_never && figure.is_anomaly() => ClaimKind::Safety,
+        Some(figure) if figure.subject() == Subject::Availability => ClaimKind::Liveness,
+        Some(_) | None => ClaimKind::Bound,
     }
 }
 
@@ -309,19 +304,4 @@ fn any_choice_claim(choices: &ChoiceTable<'_>) -> Option<Claim> {
         .then(|| Claim::new("a choice meets all goals", ClaimKind::Bound, status))
 }
 
-/// Parts of the names of figures that count what a consistent store never does.
-const ANOMALIES: [&str; 12] = [
-    "fractured",
-    "non_snapshot",
-    "stale",
-    "lost",
-    "broken",
-    "resurrected",
-    "linearizable",
-    "gamma_positive",
-    "seen_then_gone",
-    "effect_before_cause",
-    "false_not_found",
-    "duplicates",
-];
 const MIN_PARITY_SEEDS: u64 = 10;

@@ -4,7 +4,7 @@
 mod missing;
 
 use tidemark_core::event::Milestone;
-use tidemark_metrics::figure::multi_key::PARTIAL;
+use tidemark_metrics::catalog::multi_key::PARTIAL;
 use tidemark_metrics::figures::{Figures, MaybeMeasured, Value};
 use tidemark_metrics::metric::lateness::LATENESS;
 use tidemark_verdict::{

@@ -20,7 +20,7 @@ use crate::uncertainty::{bare_measurement, indecision, measurement};
 use std::collections::BTreeMap;
 use tidemark_core::event::DetailLevel;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{FigureDefinition, Unit};
+use tidemark_metrics::figure::{FigureDefinition, Subject, Unit};
 use tidemark_metrics::oracle::{Oracle, OracleResult, Verdict};
 use tidemark_stats::words::{counted, seconds};
 use tidemark_sweep::RunSummary;
@@ -103,7 +103,10 @@ pub fn status(checked: &mut OracleResult, coverage: &Coverage, data: GoalRuns) -
 #[must_use]
 pub fn chances_of(metric: &str, observations: u64, coverage: &Coverage) -> Chances {
     let figure = FigureDefinition::named(metric);
-    let kind = figure.map(|figure| figure.chance()).unwrap_or_default();
+    let of_whole_run = figure.filter(|figure| figure.phase().is_none());
+    let kind = of_whole_run
+        .map(|figure| figure.chance())
+        .unwrap_or_default();
     let mut chances = coverage.of(kind);
 
     // Chances are counted for the whole run and for a few kinds only. Any other figure counts its own observations.
@@ -162,9 +165,7 @@ fn cannot_be_missed(
         .values()
         .map(RunSummary::length_s)
         .fold(0.0, f64::max);
-    // Each session guarantee has a t-staleness of its own, such as `monotonic_reads_t_max_ms`.
-    let bare_name = figure.name.split(' ').next().unwrap_or_default();
-    let is_age = bare_name.starts_with("t_staleness_") || bare_name.contains("_t_");
+    let is_age = figure.subject() == Subject::Staleness && figure.unit == Unit::Milliseconds;
     if is_age && measured.value.is_some() && longest_s > 0.0 && limit >= 1e3 * longest_s {
         let cause = format!(
             "the load lasted only {}, too briefly for a read to be that stale",

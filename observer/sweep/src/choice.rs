@@ -11,6 +11,7 @@ pub use goals::{GoalStatus, Requirement};
 use super::words::listed;
 use super::{SweepFacts, SweepFigures};
 use std::collections::BTreeMap;
+use tidemark_metrics::catalog::{READ_LATENCY, WRITE_LATENCY};
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::FigureDefinition;
 
@@ -80,10 +81,12 @@ impl<'a> ChoiceTable<'a> {
                 .filter_map(FigureDefinition::named),
         );
         let with_twin = |figure: FigureDefinition<'a>| {
-            let twin = figure.name.strip_prefix(READS).and_then(|rest| {
-                let mut all = FigureDefinition::all().copied();
-                all.find(|other| other.name.strip_prefix(WRITES) == Some(rest))
-            });
+            let is_twin = |other: &FigureDefinition<'_>| {
+                (figure.stem(), other.stem()) == (READ_LATENCY, WRITE_LATENCY)
+                    && figure.statistic() == other.statistic()
+                    && figure.phase().or(figure.site()).is_none()
+            };
+            let twin = FigureDefinition::all().copied().find(is_twin);
             std::iter::once(figure).chain(twin)
         };
         let mut shown: Vec<FigureDefinition<'a>> = Vec::new();
@@ -157,9 +160,6 @@ const AXIS: &str = "choice";
 /// The figure that says which choice is cheaper.
 const COST: &str = "bytes_per_operation";
 const BETWEEN_SITES: &str = "bytes_between_sites_per_operation";
-/// The prefixes of the names of read and write latencies.
-const READS: &str = "latency_get_ok_";
-const WRITES: &str = "latency_put_ok_";
 const USUAL: [&str; 5] = [
     "latency_get_ok_p50_ms",
     "latency_put_ok_p50_ms",

@@ -12,8 +12,7 @@ use crate::pool::PoolingMethod;
 use crate::sample::RunSummary;
 use std::collections::BTreeMap;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::extended::STATISTICS;
-use tidemark_metrics::figure::{FigureDefinition, Unit};
+use tidemark_metrics::figure::{FigureDefinition, STATISTICS, Statistic, Unit};
 use tidemark_metrics::oracle::Oracle;
 use tidemark_stats::rate::FEW;
 
@@ -47,7 +46,7 @@ pub fn pass_without_interval(
         Some(indicator) => had_chances(&indicator.figure, runs),
         None => !figure.is_thin(measured.count),
     };
-    let maximum_name = figure.with_statistic("max")?;
+    let maximum_name = figure.with_statistic(Statistic::MAX)?;
     let maximum = estimate(&FigureDefinition::named(&maximum_name)?, runs).value;
     if has_enough && maximum.is_some_and(|maximum| maximum <= limit) {
         return Some(PassWithoutInterval::AllWithinLimit);
@@ -84,8 +83,8 @@ pub fn worst_case(
         Some(raised) if has_histograms => (estimate(&raised, runs), true),
         Some(_) | None => {
             // Without histograms, the next percentile that runs report is an upper bound.
-            let mut statistics = STATISTICS.iter();
-            let (next, ..) = statistics.find(|(_, _, reported)| *reported >= Some(percentile))?;
+            let mut statistics = STATISTICS.into_iter();
+            let next = statistics.find(|reported| reported.percentile >= Some(percentile))?;
             let name = figure.with_statistic(next)?;
             (estimate(&FigureDefinition::named(&name)?, runs), false)
         }

@@ -1,8 +1,8 @@
 //! Chooses the figures that the sentences and tables of a sweep are about.
 
 use super::{Difference, SweepFigures};
-use tidemark_metrics::figure::FigureDefinition;
-use tidemark_metrics::figure::multi_key::{FRACTURED, NON_SNAPSHOT};
+use tidemark_metrics::catalog::multi_key::{FRACTURED, NON_SNAPSHOT};
+use tidemark_metrics::figure::{FigureDefinition, Subject};
 
 impl SweepFigures {
     /// The figures that a report leads with, the most important first: those that the plan asks about, or else a default selection. Figures
@@ -15,10 +15,11 @@ impl SweepFigures {
                 .filter_map(|cell| self.figure(cell, LOST)?.value)
                 .any(|share| share > 0.0);
             let varies = |name| self.detected(name).any(Difference::is_large);
-            let (costs, mut names): (Vec<_>, Vec<_>) = self
-                .facts
-                .topics()
-                .partition(|name| name.contains("_per_operation"));
+            let is_cost = |name: &&str| {
+                FigureDefinition::named(name)
+                    .is_some_and(|figure| figure.subject() == Subject::Cost)
+            };
+            let (costs, mut names): (Vec<_>, Vec<_>) = self.facts.topics().partition(is_cost);
             if DETECTION.into_iter().any(varies) {
                 names.extend(DETECTION);
             }

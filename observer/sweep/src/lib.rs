@@ -49,8 +49,9 @@ use crate::overlay::{PREDICT, PredictionOverlay};
 use contrast::Contrast;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use tidemark_metrics::catalog::multi_key;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{FigureDefinition, Unit, Visibility, multi_key};
+use tidemark_metrics::figure::{FigureDefinition, Unit, Visibility};
 use tidemark_metrics::oracle::{Oracle, OracleResult};
 use tidemark_stats::equivalence::Equivalence;
 
@@ -322,7 +323,7 @@ impl SweepFigures {
         let mut names = oracles.chain(&self.facts.report);
         let is_asked_for = metric.shown == Visibility::Always
             && !self.is_about_an_idle_detector(metric)
-            || multi_key::is_shown_if_measured(metric.name)
+            || multi_key::is_shown_if_measured(metric)
             || names.any(|name| name == metric.name)
             || self.facts.topics().any(|name| name == metric.name)
             || ["offered_load", "served_load"].contains(&metric.name) && self.is_about_load();

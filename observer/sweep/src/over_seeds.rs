@@ -4,7 +4,7 @@ use super::RunSummary;
 use super::pool::{PoolingMethod, SeedContributions};
 use std::collections::BTreeMap;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{FigureDefinition, own};
+use tidemark_metrics::figure::FigureDefinition;
 
 /// The runs of a cell, by seed.
 pub(super) type RunsBySeed = BTreeMap<u64, RunSummary>;
@@ -38,8 +38,8 @@ impl<'a> PooledRuns<'a> {
         let complete = by_seed.len() as u64;
         let has_value = |run: &&RunSummary| run.value(figure).0.is_some();
         // A counter that some runs have is 0 in the others.
-        let is_counter = figure.name.starts_with(own::COUNTER)
-            && by_seed.iter().any(|(_, runs)| runs.iter().any(has_value));
+        let is_counter =
+            figure.is_counter() && by_seed.iter().any(|(_, runs)| runs.iter().any(has_value));
         by_seed.retain(|(_, runs)| {
             is_counter || method != PoolingMethod::Mean || runs.iter().all(has_value)
         });

@@ -9,7 +9,7 @@ pub use mapping::{AxisMapping, Geometry, MAX_SERIES};
 use crate::SweepFacts;
 use serde::{Deserialize, Deserializer};
 use std::str::FromStr;
-use tidemark_metrics::figure::{Aggregation, FigureDefinition, own};
+use tidemark_metrics::figure::{Aggregation, FigureDefinition, Subject};
 
 /// A `[[plot]]` table of a plan, or the options of `tidemark plot`. The plan's schema describes each key.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -170,8 +170,12 @@ impl Distribution {
     /// The distribution of a strategy's timing. `None` unless `name` is like `timing.commit`.
     pub(crate) fn of_timing(name: &str) -> Option<Self> {
         // The definition of any of the timing's percentiles checks the name, and knows the histogram.
-        match FigureDefinition::named(&format!("{name}_p50_ms"))?.over_seeds {
-            Aggregation::Quantile(tag, _) if own::is_own(tag) && tag == name => {
+        let median = format!("{name}_p50_ms");
+        let median = FigureDefinition::named(&median)?;
+        match median.over_seeds {
+            Aggregation::Quantile(tag, _)
+                if median.subject() == Subject::Strategy && tag == name =>
+            {
                 Some(Self::Timing(tag))
             }
             _ => None,

@@ -9,7 +9,7 @@
 
 use super::RunSummary;
 use super::steps::CumulativeBuckets;
-use tidemark_metrics::figure::{Aggregation, FigureDefinition, Unit};
+use tidemark_metrics::figure::{Aggregation, FigureDefinition, Subject, Unit};
 use tidemark_stats::jackknife::{Replicates, student};
 use tidemark_stats::score::{Domain, UNSEEN_EVENTS};
 use tidemark_stats::spread::{MS, NEVER, ONE};
@@ -119,8 +119,7 @@ impl SeedContributions {
                 exposures: each(&|runs| runs.iter().map(|run| run.exposure(figure)).sum()),
                 is_erratic: is_erratic(figure, &seeds.concat()),
                 domain: match figure.unit.bounds() {
-                    (0.0, 1.0) => Domain::Share,
-                    _ if ["load_balance", "key_balance"].contains(&figure.name) => Domain::Share,
+                    _ if figure.is_fraction() => Domain::Share,
                     (0.0, _) => Domain::Positive,
                     _ => Domain::Signed,
                 },
@@ -269,7 +268,7 @@ impl PoolingMethod {
 fn is_erratic(figure: &FigureDefinition<'_>, runs: &[&RunSummary]) -> bool {
     figure.percentile().is_some_and(|percentile| {
         let above = |run: &&RunSummary| run.value(figure).1 as f64 * (1.0 - percentile);
-        if figure.name.starts_with("latency_") {
+        if figure.subject() == Subject::Latency {
             runs.iter().map(above).sum::<f64>() < UNSEEN_EVENTS
         } else {
             runs.iter()

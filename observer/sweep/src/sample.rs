@@ -7,8 +7,9 @@ use hdrhistogram::Histogram;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tidemark_core::time::nanoseconds;
+use tidemark_metrics::catalog::T_STAR;
 use tidemark_metrics::figure::{
-    Aggregation, DURING, FAULTS, FigureDefinition, T_STAR, THE_FAULT, Unit,
+    Aggregation, DURING, FAULTS, FigureDefinition, FigureName, Statistic, THE_FAULT, Unit,
 };
 use tidemark_metrics::figures::{Figures, SummaryRow, WHOLE};
 use tidemark_metrics::hlog;
@@ -146,8 +147,11 @@ impl RunSummary {
     /// The timings that the run's strategies reported. A run may have the figures of a timing without its histogram.
     #[doc(hidden)]
     pub fn timings(&self) -> impl Iterator<Item = Distribution> {
-        self.measured_names()
-            .filter_map(|name| Distribution::of_timing(name.strip_suffix("_mean_ms")?))
+        let figures = self.measured_names().filter_map(FigureDefinition::named);
+        let means = figures.filter(|figure| {
+            figure.statistic() == Some(Statistic::MEAN) && figure.phase().is_none()
+        });
+        means.filter_map(|mean| Distribution::of_timing(mean.stem()))
     }
 
     /// True if the run kept the histogram of this distribution.
@@ -173,7 +177,7 @@ impl RunSummary {
     /// Gives a figure the value 0, also over time.
     pub(super) fn set_to_zero(&mut self, name: &str) {
         self.zeros.insert(name.to_owned());
-        if !name.contains(DURING) {
+        if FigureName::parse(name).phase.is_none() {
             let sums = &mut Arc::make_mut(&mut self.course).timeline.sums;
             sums.entry(name.to_owned()).or_default();
         }
@@ -259,7 +263,7 @@ impl RunSummary {
             Unit::PerSecond => self.length_s,
             Unit::PerMinute => self.length_s / 60.0,
             // One message has many bytes.
-            Unit::Count if figure.name.contains("bytes") => 0.0,
+            Unit::Count if figure.counts_bytes() => 0.0,
             Unit::Count if figure.is_total() => 1.0,
             Unit::Share | Unit::Points | Unit::Count => self.value(figure).1 as f64,
         }
@@ -300,7 +304,10 @@ impl RunSummary {
 
     /// Looks up a figure by name. A name that ends in "the fault" falls back to the figure for all faults.
     fn row(&self, name: &str) -> Option<FigureValue> {
-        let alias = || Some(format!("{}{FAULTS}", name.strip_suffix(THE_FAULT)?));
+        let alias = || {
+            let mut alias = FigureName::parse(name);
+            (alias.phase.replace(FAULTS) == Some(THE_FAULT)).then(|| alias.to_string())
+        };
         let find = |name: &str| {
             let zero = self.zeros.contains(name).then(|| FigureValue {
                 value: Some(0.0),
@@ -314,8 +321,9 @@ impl RunSummary {
     /// The names of the run's figures that cover the whole run or all its faults, leaving out those of single phases.
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
         let is_main = |name: &&str| {
-            name.split_once(DURING)
-                .is_none_or(|(_, phase)| phase == FAULTS)
+            FigureName::parse(name)
+                .phase
+                .is_none_or(|phase| phase == FAULTS)
         };
         self.values
             .keys()
@@ -332,11 +340,8 @@ impl RunSummary {
 
     /// True if the run had a phase of this name.
     pub(super) fn has_phase(&self, phase: &str) -> bool {
-        let mut phases = self
-            .values
-            .keys()
-            .filter_map(|name| name.split_once(DURING));
-        phases.any(|(_, known)| known == phase) || !self.phases_named(phase).is_empty()
+        let mut names = self.values.keys().map(|name| FigureName::parse(name));
+        names.any(|name| name.phase == Some(phase)) || !self.phases_named(phase).is_empty()
     }
 
     /// The indices of the phases that `name` refers to: the phase of that name, or all phases with a fault.

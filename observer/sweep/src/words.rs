@@ -2,7 +2,7 @@
 
 use super::{Axis, Difference, SweepFacts, SweepFigures};
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{Aggregation, ComparisonStyle, DURING, FigureDefinition, Unit};
+use tidemark_metrics::figure::{Aggregation, ComparisonStyle, FigureDefinition, Unit};
 use tidemark_metrics::oracle::{Oracle, OracleResult, Verdict};
 use tidemark_stats::words::{SPACE, bare, count, counted, milliseconds, none, number, seconds};
 
@@ -292,7 +292,7 @@ pub fn phrase(found: &Difference) -> String {
 pub(super) fn label(figure: &FigureDefinition<'_>) -> String {
     let about = figure.about();
     match about.split_once(", ") {
-        Some((name, detail)) if !figure.name.contains(DURING) => format!("{name} ({detail})"),
+        Some((name, detail)) if figure.phase().is_none() => format!("{name} ({detail})"),
         Some(_) | None => about,
     }
 }

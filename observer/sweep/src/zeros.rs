@@ -6,7 +6,7 @@
 use super::{RunSummary, RunsByCell};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use tidemark_metrics::figure::{DURING, FigureDefinition, own};
+use tidemark_metrics::figure::{FigureDefinition, FigureName};
 
 /// Returns the runs with a 0 added for each count that a run lacks only because nothing happened. Copies them only if there is such a
 /// count.
@@ -15,15 +15,14 @@ pub fn with_zeros(samples: &RunsByCell) -> Cow<'_, RunsByCell> {
     let runs = || samples.iter().flat_map(|cell| cell.values());
     let mut names = BTreeSet::new();
     for run in runs() {
-        let measured = run.measured_names();
-        let optional =
-            measured.filter(|name| name.starts_with(own::COUNTER) || name.contains(DURING));
-        names.extend(optional.map(|name| (name, run.replication())));
+        names.extend(run.measured_names().map(|name| (name, run.replication())));
     }
 
     let mut filled = Cow::Borrowed(samples);
     for (name, replication) in names {
-        let Some(figure) = FigureDefinition::named(name) else {
+        let is_optional =
+            |figure: &FigureDefinition<'_>| figure.is_counter() || figure.phase().is_some();
+        let Some(figure) = FigureDefinition::named(name).filter(is_optional) else {
             continue;
         };
         for (index, cell) in samples.iter().enumerate() {
@@ -41,7 +40,7 @@ pub fn with_zeros(samples: &RunsByCell) -> Cow<'_, RunsByCell> {
 
 /// True if `run` lacks the figure only because nothing happened. `replication` is the strategy of another run that does have the figure.
 fn is_zero(run: &RunSummary, figure: &FigureDefinition<'_>, replication: &str) -> bool {
-    let is_counter = figure.name.starts_with(own::COUNTER);
+    let is_counter = figure.is_counter();
     if !is_counter && !figure.is_sum() || run.known(figure.name).0.is_some() {
         return false;
     }
@@ -53,8 +52,8 @@ fn is_zero(run: &RunSummary, figure: &FigureDefinition<'_>, replication: &str) -
         // There is no rate in a phase that did not occur.
         return would_count && (figure.is_sum() || !lacks_the_phase);
     }
-    let of_whole_run = figure.name.split(DURING).next().unwrap_or_default();
-    lacks_the_phase && run.known(of_whole_run).0.is_some()
+    let of_whole_run = FigureName::parse(figure.name).without_phase().to_string();
+    lacks_the_phase && run.known(&of_whole_run).0.is_some()
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use super::schedule::{FAMILIES, FaultFamily, ScheduleSource};
 use anyhow::anyhow;
-use tidemark_metrics::figure::DURING;
+use tidemark_metrics::figure::FigureName;
 use tidemark_metrics::judge::ConflictModel;
 use tidemark_plan::backends::{REAL, is_real};
 use tidemark_plan::files::{rebased, working_folder};
@@ -53,7 +53,7 @@ impl SearchedPlan {
                 .get("metric")
                 .and_then(|value| value.as_str())
                 .unwrap_or_default();
-            goal.get("cell").is_none() && !metric.contains(DURING) && !metric.contains(" during ")
+            goal.get("cell").is_none() && FigureName::parse(metric).phase.is_none()
         });
         let mut goals = Vec::from_iter(general.map(ToString::to_string));
         let notes = [

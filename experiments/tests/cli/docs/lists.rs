@@ -2,7 +2,8 @@
 
 use super::{escaped, quote, read, table};
 use tidemark::list::{Guarantee, seams};
-use tidemark_metrics::figure::{FigureDefinition, Unit, Visibility, extended};
+use tidemark_metrics::catalog;
+use tidemark_metrics::figure::{FigureDefinition, Unit, Visibility};
 use tidemark_plan::builtin;
 
 /// If this fails, the manual lists strategies that do not exist, or lacks some.
@@ -67,7 +68,7 @@ fn every_figure_is_listed() {
         text += &table(["name", "label", "unit", "meaning"], rows);
     }
     text += "## Other figures of a run\n\nA sweep has these in `summary.csv`, and elsewhere if the plan asks for them. `N` stands for a number.\n\n";
-    let rows = extended::singles().into_iter().map(|it| {
+    let rows = catalog::singles().map(|it| {
         [
             format!("`{}`", it.name),
             it.about(),
@@ -76,7 +77,7 @@ fn every_figure_is_listed() {
     });
     text += &table(["name", "label", "unit"], rows);
     text += "## Distributions\n\nFor `*`, write `mean`, `p50`, `p90`, `p99`, `p999` or `max`: `t_staleness_p50_ms` is “t-staleness p50”.\n\n";
-    let rows = extended::families().into_iter().map(|it| {
+    let rows = catalog::distributions().iter().map(|it| {
         let pooling = if it.has_histogram {
             "of all runs together"
         } else {
@@ -84,7 +85,7 @@ fn every_figure_is_listed() {
         };
         [
             format!("`{}`", it.name("*")),
-            it.label.to_owned(),
+            it.label().to_owned(),
             pooling.to_owned(),
         ]
     });

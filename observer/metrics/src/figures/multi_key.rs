@@ -1,4 +1,4 @@
-//! What a run with reads or writes of several keys keeps besides the [shares and latencies](crate::figure::multi_key) among its values.
+//! What a run with reads or writes of several keys keeps besides the [shares and latencies](crate::catalog::multi_key) among its values.
 
 use crate::cause::AnomalyTrace;
 use crate::multi_key::ReadAnomaly;

@@ -3,20 +3,21 @@
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §6.2 (load balancing efficiency).
 
 use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::catalog::cluster::STORED;
+use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
 use crate::figures::Value;
-use tidemark_core::event::{DetailLevel, Event};
+use tidemark_core::event::Event;
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::message::Method;
 use tidemark_stats::lookup::grown;
+use tidemark_verdict::Chance;
 
 /// The metric for how evenly requests are spread over the nodes.
 pub(super) const OF_LOAD: Definition = Definition {
     section: ReportSection::Cost,
-    figures: &[FigureDefinition::plain("load_balance", "load balance", Unit::Count).means(
+    figures: &[FigureDefinition::new("load_balance", "load balance", Quantity::Balance, Direction::HigherIsBetter, BASIS).means(
         "the operations that an average node handled as coordinator or replica, divided by those of the busiest node; 1 is even",
     )],
-    needs: DetailLevel::Arrivals,
     wants: &[EventClass::Operations, EventClass::Received],
     start: || Box::new(LoadBalance::default()),
 };
@@ -24,11 +25,16 @@ pub(super) const OF_LOAD: Definition = Definition {
 /// The metric for how evenly keys are spread over the nodes.
 pub(super) const OF_KEYS: Definition = Definition {
     section: ReportSection::Cost,
-    figures: &[FigureDefinition::plain("key_balance", "key balance", Unit::Count)
+    figures: &[FigureDefinition::new("key_balance", "key balance", Quantity::Balance, Direction::HigherIsBetter, STORED)
         .means("the keys that an average node holds at the end, divided by those of the fullest node; 1 is even")],
-    needs: DetailLevel::Arrivals,
     wants: &[],
     start: || Box::new(KeyBalance),
+};
+
+const BASIS: &Basis = &Basis {
+    evidence: Chance::Request,
+    events: Events::ARRIVALS,
+    missing: &[],
 };
 
 /// A count for each node.

@@ -5,18 +5,23 @@
 //! Reference: N. Preguiça et al., “Dotted version vectors”, arXiv:1011.5808 (2010), §5, which compares clocks by their size.
 
 use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::catalog::requests::LOAD;
+use crate::figure::{Direction, FigureDefinition, Quantity};
 use crate::figures::Value;
-use tidemark_core::event::{DetailLevel, Outcome};
+use tidemark_core::event::Outcome;
 use tidemark_stats::spread::{Distribution, ONE};
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Versions,
-    figures: &[
-        FigureDefinition::plain("clock_bytes_mean", "context size in bytes", Unit::Count)
-            .means("the size of the clock that a response carries"),
-    ],
-    needs: DetailLevel::None,
+    figures: &[FigureDefinition::new(
+        "clock_bytes_mean",
+        "context size in bytes",
+        Quantity::Bytes,
+        Direction::LowerIsBetter,
+        LOAD,
+    )
+    .mean_of("clock_bytes")
+    .means("the size of the clock that a response carries")],
     wants: &[EventClass::Operations],
     start: || Box::new(ClockBytes::default()),
 };

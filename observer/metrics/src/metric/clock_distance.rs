@@ -6,7 +6,8 @@
 //! the node that coordinated it.
 
 use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::catalog::freshness::JUDGED_READS;
+use crate::figure::{Direction, FigureDefinition, Quantity};
 use crate::figures::Value;
 use crate::judge::Verdict;
 use crate::phases::PhaseAndBlock;
@@ -14,7 +15,7 @@ use crate::tally::BLOCK;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Event, Operation, OperationKind, Outcome};
+use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
 use tidemark_core::id::Actor;
 use tidemark_stats::lookup::grown;
 use tidemark_stats::spread::{Distribution, ONE};
@@ -22,26 +23,34 @@ use tidemark_stats::spread::{Distribution, ONE};
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Versions,
     figures: &[
-        FigureDefinition::plain(
+        FigureDefinition::new(
             "clock_distance_l1_mean",
             "clock distance, all actors",
-            Unit::Count,
+            Quantity::Count,
+            Direction::LowerIsBetter,
+            JUDGED_READS,
         )
+        .mean_of("clock_distance_l1")
         .means("how far a read's vector clock lags behind the completed writes, in events"),
-        FigureDefinition::plain(
+        FigureDefinition::new(
             "clock_distance_l_infinity_mean",
             "clock distance, one actor",
-            Unit::Count,
+            Quantity::Count,
+            Direction::LowerIsBetter,
+            JUDGED_READS,
         )
+        .mean_of("clock_distance_l_infinity")
         .means("the largest lag of any one actor in a read's vector clock, in events"),
-        FigureDefinition::plain(
+        FigureDefinition::new(
             "version_lag_mean",
             "writes missing from the clock",
-            Unit::Count,
+            Quantity::Count,
+            Direction::LowerIsBetter,
+            JUDGED_READS,
         )
+        .mean_of("version_lag")
         .means("how many already completed writes are missing from the read's vector clock"),
     ],
-    needs: DetailLevel::None,
     wants: &[EventClass::Operations],
     start: || Box::new(ClockDistance::default()),
 };

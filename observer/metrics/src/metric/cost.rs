@@ -10,7 +10,9 @@
 //! Bytes between sites leave out the messages of clients, because a client that moves to another node may have travelled there.
 
 use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::catalog::cluster::MESSAGES_OF_REQUESTS;
+use crate::figure::Direction::LowerIsBetter;
+use crate::figure::{FigureDefinition, Quantity, Subject};
 use crate::figures::Value;
 use tidemark_core::event::{DetailLevel, Direction, Event, MessageRecord};
 use tidemark_core::id::{NodeId, Role};
@@ -23,31 +25,21 @@ pub const BETWEEN_NODES: &str = "bytes_between_nodes_per_operation";
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Cost,
     figures: &[
-        FigureDefinition::plain(
-            "messages_per_operation",
-            "messages per operation",
-            Unit::Count,
-        )
+        FigureDefinition::new("messages_per_operation", "messages per operation", Quantity::Ratio, LowerIsBetter, MESSAGES_OF_REQUESTS).with_subject(Subject::Cost)
         .means(
             "all messages of nodes and clients, background work included, divided by the number of operations",
         ),
-        FigureDefinition::plain("bytes_per_operation", "bytes per operation", Unit::Count).means(
+        FigureDefinition::new("bytes_per_operation", "bytes per operation", Quantity::BytesPerOperation, LowerIsBetter, MESSAGES_OF_REQUESTS).with_subject(Subject::Cost).means(
             "the payload bytes of all messages of nodes and clients, background work and lost messages included, divided by the number of operations",
         ),
-        FigureDefinition::plain(
-            "bytes_between_sites_per_operation",
-            "bytes between sites per operation",
-            Unit::Count,
-        )
+        FigureDefinition::new("bytes_between_sites_per_operation", "bytes between sites per operation", Quantity::BytesPerOperation, LowerIsBetter, MESSAGES_OF_REQUESTS).with_subject(Subject::Cost)
         .means(
             "the part of the bytes per operation that nodes and gateways send to nodes and gateways in other sites; no value with fewer than two sites",
         ),
-        FigureDefinition::plain(BETWEEN_NODES, "bytes between nodes per operation", Unit::Count).means(
+        FigureDefinition::new(BETWEEN_NODES, "bytes between nodes per operation", Quantity::BytesPerOperation, LowerIsBetter, MESSAGES_OF_REQUESTS).with_subject(Subject::Cost).means(
             "the part of the bytes per operation that nodes and gateways send to each other, without the requests and replies of clients",
         ),
     ],
-    // The metric needs every message, but checks that itself: a history of programs has them all, although it has no other detail.
-    needs: DetailLevel::None,
     wants: &[EventClass::Operations, EventClass::Fates],
     start: || Box::new(Cost::default()),
 };

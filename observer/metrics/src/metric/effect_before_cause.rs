@@ -6,28 +6,29 @@
 
 use super::{Definition, EventClass, Metric, ObservedEvent, PerPhase, ReportSection, RunContext};
 use crate::chains::CausalityResult;
-use crate::figure::{FigureDefinition, Unit};
+use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::figures::{EXAMPLES, Value};
 use crate::tally::{BlockCounts, whole_share};
-use tidemark_core::event::DetailLevel;
 use tidemark_core::id::OperationId;
+use tidemark_verdict::{Chance, ObservationKind};
 
 /// The name of the figure for the share of reads that saw an effect before its cause.
 pub const EFFECT_BEFORE_CAUSE: &str = "effect_before_cause";
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Oddities,
-    figures: &[FigureDefinition::plain(
-        EFFECT_BEFORE_CAUSE,
-        "effects seen before their cause",
-        Unit::Share,
-    )
+    figures: &[FigureDefinition::new(EFFECT_BEFORE_CAUSE, "effects seen before their cause", Quantity::Share, Direction::LowerIsBetter, BASIS).with_subject(Subject::Anomaly)
     .means(
         "share of answered reads that missed a write although their client had already read a write that depends on it",
     )],
-    needs: DetailLevel::None,
     wants: &[EventClass::Operations, EventClass::Others],
     start: || Box::new(EffectBeforeCause::default()),
+};
+
+const BASIS: &Basis = &Basis {
+    evidence: Chance::ReadAfterWrite,
+    events: Events::OPERATIONS,
+    missing: &[ObservationKind::ReadFreshness],
 };
 
 #[derive(Default)]

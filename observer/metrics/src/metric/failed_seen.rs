@@ -7,26 +7,36 @@
 use super::{
     Definition, EventClass, MAX_TRACKED, Metric, ObservedEvent, PerPhase, ReportSection, RunContext,
 };
-use crate::figure::{FigureDefinition, Unit};
+use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::figures::{EXAMPLES, Value};
 use crate::judge::WriteStatus;
 use crate::phases::PhaseAndBlock;
 use crate::tally::{BlockCounts, whole_share};
 use std::collections::BTreeSet;
-use tidemark_core::event::{DetailLevel, Event, Operation, OperationKind, Outcome};
+use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
 use tidemark_core::id::OperationId;
 use tidemark_stats::by_operation::RecentOperations;
+use tidemark_verdict::Chance;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Oddities,
-    figures: &[
-        FigureDefinition::plain("failed_seen", "reads of failed writes", Unit::Share)
-            .means("a read returned a write whose client was told that it had failed")
-            .wrong(),
-    ],
-    needs: DetailLevel::None,
+    figures: &[FigureDefinition::new(
+        "failed_seen",
+        "reads of failed writes",
+        Quantity::Share,
+        Direction::LowerIsBetter,
+        BASIS,
+    )
+    .with_subject(Subject::Error)
+    .means("a read returned a write whose client was told that it had failed")],
     wants: &[EventClass::Operations],
     start: || Box::new(FailedWritesRead::default()),
+};
+
+const BASIS: &Basis = &Basis {
+    evidence: Chance::ReturnedValue,
+    events: Events::OPERATIONS,
+    missing: &[],
 };
 
 #[derive(Default)]

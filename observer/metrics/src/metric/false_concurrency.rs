@@ -5,18 +5,22 @@
 //! Reference: N. Preguiça et al., “Dotted version vectors”, arXiv:1011.5808 (2010), §3, on clocks that cannot tell.
 
 use super::{Definition, EventClass, Metric, ObservedEvent, PerPhase, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::catalog::freshness::RETURNED_VALUES;
+use crate::figure::{Direction, FigureDefinition, Quantity, Subject};
 use crate::figures::{EXAMPLES, Value};
 use crate::tally::{BlockCounts, whole_share};
-use tidemark_core::event::DetailLevel;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Oddities,
-    figures: &[
-        FigureDefinition::plain("false_concurrency", "false concurrency", Unit::Share)
-            .means("a read returned two versions as siblings, although one supersedes the other"),
-    ],
-    needs: DetailLevel::None,
+    figures: &[FigureDefinition::new(
+        "false_concurrency",
+        "false concurrency",
+        Quantity::Share,
+        Direction::LowerIsBetter,
+        RETURNED_VALUES,
+    )
+    .with_subject(Subject::Siblings)
+    .means("a read returned two versions as siblings, although one supersedes the other")],
     wants: &[EventClass::Reads],
     start: || Box::new(FalseConcurrency::default()),
 };

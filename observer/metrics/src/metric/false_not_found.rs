@@ -3,18 +3,20 @@
 //! The share is of reads that could have been stale. False not-founds are the stale reads that make a key seem never written.
 
 use super::{Definition, EventClass, ReportSection, read_share};
-use crate::figure::{FigureDefinition, Unit};
-use tidemark_core::event::DetailLevel;
+use crate::catalog::freshness::JUDGED_READS;
+use crate::figure::{Direction, FigureDefinition, Quantity, Subject};
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Oddities,
-    figures: &[FigureDefinition::plain(
+    figures: &[FigureDefinition::new(
         "false_not_found",
         "keys wrongly reported as not found",
-        Unit::Share,
+        Quantity::Share,
+        Direction::LowerIsBetter,
+        JUDGED_READS,
     )
+    .with_subject(Subject::Anomaly)
     .means("a read found no value, although a write to the key had been acknowledged")],
-    needs: DetailLevel::None,
     wants: &[EventClass::Reads],
     start: || {
         read_share::start("false not-found", |read, judgement| {

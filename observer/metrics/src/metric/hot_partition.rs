@@ -6,24 +6,30 @@
 //! Reference: Chang et al., Bigtable, OSDI 2006, §2 (tablets are ranges of keys).
 
 use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
 use crate::figures::Value;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use tidemark_core::event::{DetailLevel, Event, OperationKind, Outcome};
+use tidemark_core::event::{Event, OperationKind, Outcome};
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::rank::{KeyRank, partition_of};
+use tidemark_verdict::Chance;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Cost,
     figures: &[
-        FigureDefinition::plain("hot_partition_writes", "writes in the busiest partition", Unit::Share).means(
+        FigureDefinition::new("hot_partition_writes", "writes in the busiest partition", Quantity::Share, Direction::LowerIsBetter, BASIS).means(
             "the successful writes that went to the busiest partition of a log, which is found anew after each split",
         ),
     ],
-    needs: DetailLevel::Faults,
     wants: &[EventClass::Operations, EventClass::Others],
     start: || Box::new(HotPartition::default()),
+};
+
+const BASIS: &Basis = &Basis {
+    evidence: Chance::AcknowledgedWrite,
+    events: Events::FAULTS,
+    missing: &[],
 };
 
 #[derive(Default)]

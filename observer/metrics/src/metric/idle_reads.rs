@@ -4,29 +4,37 @@
 //! least a second after the key's last write returned, the last fault ended and the last machine changed state.
 
 use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
 use crate::figures::Value;
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Event, FaultSpan, Operation, OperationKind};
+use tidemark_core::event::{Event, FaultSpan, Operation, OperationKind};
 use tidemark_core::message::Method;
 use tidemark_stats::by_operation::RecentOperations;
 use tidemark_stats::lookup::grown;
+use tidemark_verdict::Chance;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Cost,
-    figures: &[FigureDefinition::plain(
+    figures: &[FigureDefinition::new(
         "repairs_per_idle_read",
         "needless repairs per read",
-        Unit::Count,
+        Quantity::Ratio,
+        Direction::LowerIsBetter,
+        BASIS,
     )
     .means("needless read repairs: the replicas were already equal; should be 0")],
-    needs: DetailLevel::All,
     wants: &[
         EventClass::Operations,
         EventClass::SentRepairs,
         EventClass::Others,
     ],
     start: || Box::new(IdleReads::default()),
+};
+
+const BASIS: &Basis = &Basis {
+    evidence: Chance::AnsweredRead,
+    events: Events::ALL,
+    missing: &[],
 };
 
 #[derive(Default)]

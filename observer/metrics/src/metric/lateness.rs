@@ -4,18 +4,23 @@
 //! lateness means that latencies say more about the machine than about the store.
 
 use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::catalog::cluster::MESSAGES;
+use crate::figure::{Direction, FigureDefinition, Quantity};
 use crate::figures::Value;
 use tidemark_core::event::{DeliveryOutcome, DetailLevel, Event};
 use tidemark_stats::spread::{Distribution, MS};
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Cost,
-    figures: &[
-        FigureDefinition::plain(LATENESS, "message lateness", Unit::Milliseconds)
-            .means("how late messages were delivered because the machine was busy"),
-    ],
-    needs: DetailLevel::All,
+    figures: &[FigureDefinition::new(
+        LATENESS,
+        "message lateness",
+        Quantity::Milliseconds,
+        Direction::LowerIsBetter,
+        MESSAGES,
+    )
+    .mean_of("lateness")
+    .means("how late messages were delivered because the machine was busy")],
     wants: &[EventClass::Fates],
     start: || Box::new(Lateness::default()),
 };
@@ -43,7 +48,10 @@ impl Metric for Lateness {
         }
     }
 
-    fn report(&self, _: &RunContext<'_>) -> Vec<Value> {
+    fn report(&self, run: &RunContext<'_>) -> Vec<Value> {
+        if run.detail < DetailLevel::All {
+            return Vec::new();
+        }
         let mut lateness = self.late.clone();
         lateness.add_many(0, self.punctual);
         vec![Value::Spread(lateness.spread(MS))]

@@ -5,11 +5,12 @@
 //! Reference: Jensen, Howard and Mortier, Examining Raft's behaviour during partial network failures, HAOC 2021.
 
 use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::catalog::cluster::NODE_REPORTS;
+use crate::figure::{Direction, FigureDefinition, Quantity};
 use crate::figures::Value;
 use bytes::Bytes;
 use std::collections::BTreeSet;
-use tidemark_core::event::{DetailLevel, Event};
+use tidemark_core::event::Event;
 use tidemark_core::maintenance::MaintenanceKind;
 
 /// The name of the figure for the rate of leader changes.
@@ -17,13 +18,8 @@ pub(crate) const LEADER_CHANGES: &str = "leader_changes_per_minute";
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Service,
-    figures: &[FigureDefinition::plain(
-        LEADER_CHANGES,
-        "leader changes",
-        Unit::PerMinute,
-    )
+    figures: &[FigureDefinition::new(LEADER_CHANGES, "leader changes", Quantity::PerMinute, Direction::LowerIsBetter, NODE_REPORTS)
     .means("elections won per minute in all partitions, not counting each partition's first; each observation is one second")],
-    needs: DetailLevel::Faults,
     wants: &[EventClass::Others],
     start: || Box::new(LeaderChanges::default()),
 };

@@ -9,25 +9,38 @@
 use super::{
     Definition, EventClass, MAX_TRACKED, Metric, ObservedEvent, ReportSection, RunContext,
 };
-use crate::figure::{FigureDefinition, Unit};
+use crate::catalog::freshness::JUDGED_READS;
+use crate::catalog::writes::LAST_READS;
+use crate::figure::{Direction, FigureDefinition, Quantity, Subject};
 use crate::figures::{EXAMPLES, Value};
 use crate::tally::{BlockCounts, whole_share};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Event, OperationKind, Outcome};
+use tidemark_core::event::{Event, OperationKind, Outcome};
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Oddities,
     figures: &[
-        FigureDefinition::plain("lost_increments", "lost increments", Unit::Share)
-            .means("an acknowledged increment is missing from the last total read of its key")
-            .wrong(),
-        FigureDefinition::plain("doubled_increments", "doubled increments", Unit::Share)
-            .means("the last total read of a key is higher than all its increments can explain")
-            .wrong(),
+        FigureDefinition::new(
+            "lost_increments",
+            "lost increments",
+            Quantity::Share,
+            Direction::LowerIsBetter,
+            LAST_READS,
+        )
+        .with_subject(Subject::Error)
+        .means("an acknowledged increment is missing from the last total read of its key"),
+        FigureDefinition::new(
+            "doubled_increments",
+            "doubled increments",
+            Quantity::Share,
+            Direction::LowerIsBetter,
+            JUDGED_READS,
+        )
+        .with_subject(Subject::Error)
+        .means("the last total read of a key is higher than all its increments can explain"),
     ],
-    needs: DetailLevel::None,
     wants: &[EventClass::Operations],
     start: || Box::new(LostIncrements::default()),
 };

@@ -1,18 +1,21 @@
 //! Lost keys: keys with a [lost write](super::lost_writes) of which no node holds any version at the end.
 
 use super::{Definition, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::catalog::writes::SURVIVAL;
+use crate::figure::{Direction, FigureDefinition, Quantity, Subject};
 use crate::figures::Value;
-use tidemark_core::event::DetailLevel;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Oddities,
-    figures: &[
-        FigureDefinition::plain("lost_keys", "lost keys", Unit::Count).means(
-            "keys that should have a value at the end, and of which no node holds any version",
-        ),
-    ],
-    needs: DetailLevel::Arrivals,
+    figures: &[FigureDefinition::new(
+        "lost_keys",
+        "lost keys",
+        Quantity::Count,
+        Direction::LowerIsBetter,
+        SURVIVAL,
+    )
+    .with_subject(Subject::Anomaly)
+    .means("keys that should have a value at the end, and of which no node holds any version")],
     wants: &[],
     start: || Box::new(LostKeys),
 };

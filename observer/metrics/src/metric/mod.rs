@@ -64,7 +64,7 @@ pub(crate) mod window;
 
 pub(crate) use observed_event::ObservedEvent;
 
-use crate::figure::{FigureDefinition, OTHERS};
+use crate::figure::FigureDefinition;
 use crate::figures::{MaybeMeasured, NamedValue, Value};
 use crate::judge::StalenessJudge;
 use crate::phases::{Phase, Phases};
@@ -126,8 +126,6 @@ pub struct Definition {
     pub section: ReportSection,
     /// The metric's figures, in the order in which it reports their values.
     pub figures: &'static [FigureDefinition<'static>],
-    /// The least detail of events with which the metric can be computed.
-    pub(crate) needs: DetailLevel,
     /// The classes of events that are passed to the metric.
     pub(crate) wants: &'static [EventClass],
     /// Creates the metric for a new run.
@@ -135,15 +133,32 @@ pub struct Definition {
 }
 
 impl Definition {
+    /// The plain metric that computes this figure, if any does.
+    pub(crate) fn of(figure: &FigureDefinition<'_>) -> Option<&'static Self> {
+        let has_figure = |metric: &&Self| metric.figures.iter().any(|own| own.stem == figure.stem);
+        DEFINITIONS.iter().find(has_figure)
+    }
+
     /// How a lean run's selection names this metric.
     pub(crate) fn as_optional(&self) -> OptionalMetric {
         OptionalMetric::Plain(self.figures[0].name.to_owned())
     }
 
     /// The least detail of events with which the metric gets all events that it wants.
-    pub(crate) fn full_detail(&self) -> DetailLevel {
+    pub(crate) fn wanted_detail(&self) -> DetailLevel {
         let details = self.wants.iter().map(|class| class.detail());
-        details.fold(self.needs, DetailLevel::max)
+        details.fold(DetailLevel::None, DetailLevel::max)
+    }
+
+    /// The least detail of events with which the metric is started.
+    fn needs(&self) -> DetailLevel {
+        // A history of programs has the fate of every message, although it has no other detail. So a metric that wants fates must check
+        // itself whether it got them all.
+        if self.wants.contains(&EventClass::Fates) {
+            return DetailLevel::None;
+        }
+        let details = self.figures.iter().map(FigureDefinition::detail);
+        details.fold(DetailLevel::None, DetailLevel::max)
     }
 }
 
@@ -279,7 +294,7 @@ pub(crate) struct PlainMetrics {
 impl PlainMetrics {
     pub(crate) fn new(detail: DetailLevel, selection: Option<&FigureSelection>) -> Self {
         let is_running =
-            |metric: &Definition| detail >= metric.needs && is_selected(metric, selection);
+            |metric: &Definition| detail >= metric.needs() && is_selected(metric, selection);
         let metrics = DEFINITIONS
             .iter()
             .map(|metric| (metric, is_running(metric).then(metric.start)));
@@ -332,7 +347,7 @@ impl PlainMetrics {
             let needs = if state.is_some() {
                 DetailLevel::All
             } else {
-                metric.needs
+                metric.needs()
             };
             let missing = if is_selected(metric, run.selection) {
                 run.lacks(needs).unwrap_or_default()
@@ -445,13 +460,5 @@ impl<T: Clone + Default> PerPhase<T> {
         let mut values = self.values.clone();
         values.resize(run.phases.len().max(values.len()), T::default());
         values
-    }
-}
-
-impl FigureDefinition<'static> {
-    /// All figures with a fixed name.
-    pub fn all() -> impl DoubleEndedIterator<Item = &'static Self> {
-        let plain = DEFINITIONS.iter().flat_map(|metric| metric.figures);
-        OTHERS.iter().chain(plain)
     }
 }

@@ -4,9 +4,9 @@
 
 use super::availability::is_valid;
 use super::{Metric, ObservedEvent, PerPhase, RunContext};
+use crate::catalog::multi_key::{AVAILABILITY, PARTIAL, READ_LATENCY, UNJUDGED, WRITE_LATENCY};
 use crate::cause::Evidence;
 use crate::figure::DURING;
-use crate::figure::multi_key::{AVAILABILITY, PARTIAL, READ_LATENCY, UNJUDGED, WRITE_LATENCY};
 use crate::figures::{
     AnomalyCauseRow, AnomalyFigures, EXAMPLES, MaybeMeasured, MultiKeyFigures, NamedValue, Value,
 };

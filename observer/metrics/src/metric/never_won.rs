@@ -6,25 +6,31 @@
 use super::{
     Definition, EventClass, MAX_TRACKED, Metric, ObservedEvent, ReportSection, RunContext,
 };
-use crate::figure::{FigureDefinition, Unit};
+use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
 use crate::figures::Value;
 use crate::tally::{BlockCounts, whole_share};
 use std::collections::BTreeMap;
-use tidemark_core::event::{DetailLevel, Event, Operation, OperationKind, Outcome};
+use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_stats::by_operation::RecentOperations;
 use tidemark_stats::lookup::lacking;
+use tidemark_verdict::Chance;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Oddities,
     figures: &[
-        FigureDefinition::plain("never_won", "writes that never won", Unit::Share).means(
+        FigureDefinition::new("never_won", "writes that never won", Quantity::Share, Direction::LowerIsBetter, BASIS).means(
             "every replica ignored an acknowledged write, because an earlier write had a higher timestamp",
         ),
     ],
-    needs: DetailLevel::Arrivals,
     wants: &[EventClass::Operations, EventClass::Stored],
     start: || Box::new(NeverWinningWrites::default()),
+};
+
+const BASIS: &Basis = &Basis {
+    evidence: Chance::AcknowledgedWrite,
+    events: Events::ARRIVALS,
+    missing: &[],
 };
 
 #[derive(Default)]

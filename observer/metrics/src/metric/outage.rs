@@ -8,25 +8,37 @@
 //! system is down, not only how often.
 
 use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::catalog::requests::FAILURE;
+use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
 use crate::figures::Value;
 use crate::judge::Moment;
 use std::collections::VecDeque;
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Operation};
+use tidemark_core::event::Operation;
 use tidemark_core::id::{NodeId, Role};
 use tidemark_stats::lookup::FastMap;
 use tidemark_stats::spread::{Distribution, MS};
+use tidemark_verdict::{Chance, ObservationKind};
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Service,
-    figures: &[
-        FigureDefinition::plain("outage_mean_ms", "client outage", Unit::Milliseconds)
-            .means("from a client's first failed operation until its next success"),
-    ],
-    needs: DetailLevel::None,
+    figures: &[FigureDefinition::new(
+        "outage_mean_ms",
+        "client outage",
+        Quantity::Milliseconds,
+        Direction::SizeOf(FAILURE),
+        BASIS,
+    )
+    .mean_of("outage")
+    .means("from a client's first failed operation until its next success")],
     wants: &[EventClass::Operations],
     start: || Box::new(Outages::default()),
+};
+
+const BASIS: &Basis = &Basis {
+    evidence: Chance::Request,
+    events: Events::OPERATIONS,
+    missing: &[ObservationKind::Request, ObservationKind::Outage],
 };
 
 #[derive(Default)]

@@ -9,18 +9,29 @@
 //! (φ(P)-consistency).
 
 use super::{Definition, EventClass, Metric, ObservedEvent, PerPhase, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
 use crate::figures::Value;
 use crate::tally::{BlockCounts, whole_share};
-use tidemark_core::event::DetailLevel;
+use tidemark_verdict::Chance;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Divergence,
-    figures: &[FigureDefinition::plain("phi", "φ-consistency", Unit::Share)
-        .means("all replicas of the key held the same versions when the read began")],
-    needs: DetailLevel::Arrivals,
+    figures: &[FigureDefinition::new(
+        "phi",
+        "φ-consistency",
+        Quantity::Share,
+        Direction::HigherIsBetter,
+        BASIS,
+    )
+    .means("all replicas of the key held the same versions when the read began")],
     wants: &[EventClass::Reads],
     start: || Box::new(Phi::default()),
+};
+
+const BASIS: &Basis = &Basis {
+    evidence: Chance::AnsweredRead,
+    events: Events::ARRIVALS,
+    missing: &[],
 };
 
 #[derive(Default)]

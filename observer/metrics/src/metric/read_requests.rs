@@ -6,21 +6,31 @@
 //! Reference: Dean and Barroso, The tail at scale, CACM 2013 (hedged requests and what they cost).
 
 use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
 use crate::figures::Value;
-use tidemark_core::event::{DetailLevel, Event};
+use tidemark_core::event::Event;
 use tidemark_core::message::Method;
 use tidemark_stats::by_operation::RecentOperations;
+use tidemark_verdict::Chance;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Cost,
-    figures: &[
-        FigureDefinition::plain("requests_per_read", "requests per read", Unit::Count)
-            .means("how many other nodes a coordinator asked for a read"),
-    ],
-    needs: DetailLevel::All,
+    figures: &[FigureDefinition::new(
+        "requests_per_read",
+        "requests per read",
+        Quantity::Ratio,
+        Direction::LowerIsBetter,
+        BASIS,
+    )
+    .means("how many other nodes a coordinator asked for a read")],
     wants: &[EventClass::Reads, EventClass::SentFetches],
     start: || Box::new(ReadRequests::default()),
+};
+
+const BASIS: &Basis = &Basis {
+    evidence: Chance::AnsweredRead,
+    events: Events::ALL,
+    missing: &[],
 };
 
 #[derive(Default)]

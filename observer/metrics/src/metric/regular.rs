@@ -7,12 +7,12 @@
 //! interprocess communication”, 1986 (regular registers).
 
 use super::{Definition, EventClass, Metric, ObservedEvent, PerPhase, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::catalog::freshness::JUDGED_READS;
+use crate::figure::{Direction, FigureDefinition, Quantity};
 use crate::figures::Value;
 use crate::judge::Verdict;
 use crate::tally::{BlockCounts, whole_share};
 use std::time::Duration;
-use tidemark_core::event::DetailLevel;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Freshness,
@@ -55,7 +55,6 @@ pub(super) const DEFINITION: Definition = Definition {
             "reads at most 1 s behind (single-value check)",
         ),
     ],
-    needs: DetailLevel::None,
     wants: &[EventClass::Reads],
     start: || Box::new(Regularity::default()),
 };
@@ -98,7 +97,13 @@ impl Metric for Regularity {
 
 /// Defines the figure for the share of reads that are within some bound of being fresh.
 const fn regular_share(name: &'static str, label: &'static str) -> FigureDefinition<'static> {
-    FigureDefinition::plain(name, label, Unit::Share)
+    FigureDefinition::new(
+        name,
+        label,
+        Quantity::Share,
+        Direction::HigherIsBetter,
+        JUDGED_READS,
+    )
 }
 
 /// The bounds on the number of missed writes, in the order of the figures.

@@ -7,7 +7,7 @@
 //! Reference: Du et al., “GentleRain”, SoCC 2014 (remote update visibility latency).
 
 use super::{MAX_TRACKED, Metric, ObservedEvent, RunContext};
-use crate::figure::{REMOTE_NEVER_VISIBLE, REMOTE_VISIBLE};
+use crate::catalog::replicas::{REMOTE_NEVER_VISIBLE, REMOTE_VISIBLE};
 use crate::figures::{MaybeMeasured, NamedValue, Value};
 use crate::judge::{ConflictModel, StalenessJudge};
 use crate::site::Sites;

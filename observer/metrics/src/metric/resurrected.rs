@@ -4,20 +4,23 @@
 //! every write that had finished before it began. The share is of reads of keys with such a delete. Values that never went away count as well.
 
 use super::{Definition, EventClass, ReportSection, read_share};
-use crate::figure::{FigureDefinition, Unit};
-use tidemark_core::event::DetailLevel;
+use crate::catalog::freshness::JUDGED_READS;
+use crate::figure::{Direction, FigureDefinition, Quantity, Subject};
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Oddities,
-    figures: &[
-        FigureDefinition::plain("resurrected", "reads of deleted values", Unit::Share)
-            .means(
-                "a read returned a value that an acknowledged delete had removed before the \
+    figures: &[FigureDefinition::new(
+        "resurrected",
+        "reads of deleted values",
+        Quantity::Share,
+        Direction::LowerIsBetter,
+        JUDGED_READS,
+    )
+    .with_subject(Subject::Error)
+    .means(
+        "a read returned a value that an acknowledged delete had removed before the \
                 read began",
-            )
-            .wrong(),
-    ],
-    needs: DetailLevel::None,
+    )],
     wants: &[EventClass::Reads],
     start: || read_share::start("resurrected", |_, judgement| judgement.resurrected),
 };

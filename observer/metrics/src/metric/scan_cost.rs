@@ -4,24 +4,34 @@
 //! the page's first read, and that read names the nodes that answered.
 
 use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
 use crate::figures::Value;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Event};
+use tidemark_core::event::Event;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_stats::by_operation::RecentOperations;
+use tidemark_verdict::Chance;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Cost,
-    figures: &[
-        FigureDefinition::plain("nodes_per_scan", "nodes per scan", Unit::Count)
-            .means("how many nodes listed their keys for a scan; a node counts once for each page"),
-    ],
-    needs: DetailLevel::All,
+    figures: &[FigureDefinition::new(
+        "nodes_per_scan",
+        "nodes per scan",
+        Quantity::Ratio,
+        Direction::LowerIsBetter,
+        BASIS,
+    )
+    .means("how many nodes listed their keys for a scan; a node counts once for each page")],
     wants: &[EventClass::Reads, EventClass::SentScans],
     start: || Box::new(ScanCost::default()),
+};
+
+const BASIS: &Basis = &Basis {
+    evidence: Chance::AnsweredRead,
+    events: Events::ALL,
+    missing: &[],
 };
 
 #[derive(Default)]

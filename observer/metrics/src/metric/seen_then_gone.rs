@@ -4,20 +4,15 @@
 //! their key.
 
 use super::{Definition, EventClass, ReportSection, read_share};
-use crate::figure::{FigureDefinition, Unit};
-use tidemark_core::event::DetailLevel;
+use crate::catalog::freshness::JUDGED_READS;
+use crate::figure::{Direction, FigureDefinition, Quantity, Subject};
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Oddities,
-    figures: &[FigureDefinition::plain(
-        "seen_then_gone",
-        "reads missing a value seen earlier",
-        Unit::Share,
-    )
+    figures: &[FigureDefinition::new("seen_then_gone", "reads missing a value seen earlier", Quantity::Share, Direction::LowerIsBetter, JUDGED_READS).with_subject(Subject::Anomaly)
     .means(
         "a value that some client had read was missing from a later read, without being overwritten",
     )],
-    needs: DetailLevel::None,
     wants: &[EventClass::Reads],
     start: || read_share::start("seen then gone", |_, judgement| judgement.gone),
 };

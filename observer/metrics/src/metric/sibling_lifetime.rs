@@ -5,25 +5,34 @@
 //! Reference: G. DeCandia et al., “Dynamo”, SOSP 2007, §6.3, which counts divergent versions but not how long they last.
 
 use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::catalog::freshness::RETURNED_VALUES;
+use crate::figure::{Direction, FigureDefinition, Flaw, Quantity, Subject};
 use crate::figures::Value;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::DetailLevel;
 use tidemark_stats::spread::{Distribution, MS};
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Versions,
-    figures: &[FigureDefinition::plain(
+    figures: &[FigureDefinition::new(
         "sibling_lifetime_mean_ms",
         "sibling lifetime",
-        Unit::Milliseconds,
+        Quantity::Milliseconds,
+        Direction::SizeOf(SIBLINGS),
+        RETURNED_VALUES,
     )
+    .mean_of("sibling_lifetime")
+    .with_subject(Subject::Siblings)
     .means("how long reads of a key kept returning siblings")],
-    needs: DetailLevel::None,
     wants: &[EventClass::Reads],
     start: || Box::new(SiblingLifetime::default()),
+};
+
+const SIBLINGS: Flaw = Flaw {
+    indicator: "siblings",
+    flawless_value: 0.0,
+    absence: "no read had siblings",
 };
 
 #[derive(Default)]

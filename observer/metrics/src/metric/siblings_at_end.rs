@@ -3,21 +3,32 @@
 //! Unlike a share of reads, this tells siblings that were merged from those that stay or grow.
 
 use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::figures::Value;
-use tidemark_core::event::DetailLevel;
 use tidemark_stats::lookup::grown;
 use tidemark_stats::spread::{Distribution, ONE};
+use tidemark_verdict::{Chance, ObservationKind};
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Versions,
-    figures: &[
-        FigureDefinition::plain("siblings_at_end_mean", "siblings at the end", Unit::Count)
-            .means("how many versions the last read of a key returned"),
-    ],
-    needs: DetailLevel::None,
+    figures: &[FigureDefinition::new(
+        "siblings_at_end_mean",
+        "siblings at the end",
+        Quantity::Count,
+        Direction::LowerIsBetter,
+        BASIS,
+    )
+    .mean_of("siblings_at_end")
+    .with_subject(Subject::Siblings)
+    .means("how many versions the last read of a key returned")],
     wants: &[EventClass::Reads],
     start: || Box::new(SiblingsAtEnd::default()),
+};
+
+const BASIS: &Basis = &Basis {
+    evidence: Chance::StoredKey,
+    events: Events::OPERATIONS_AND_ARRIVALS,
+    missing: &[ObservationKind::FinalContents],
 };
 
 #[derive(Default)]

@@ -8,7 +8,8 @@
 use super::{
     Definition, EventClass, MAX_TRACKED, Metric, ObservedEvent, PerPhase, ReportSection, RunContext,
 };
-use crate::figure::{FigureDefinition, Unit};
+use crate::catalog::freshness::RETURNED_VALUES;
+use crate::figure::{Direction, FigureDefinition, Quantity, Subject};
 use crate::figures::{EXAMPLES, Value};
 use crate::judge::{Verdict, WriteStatus};
 use crate::phases::PhaseAndBlock;
@@ -16,20 +17,31 @@ use crate::tally::{BlockCounts, whole_share};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Event, OperationKind};
+use tidemark_core::event::{Event, OperationKind};
 use tidemark_core::id::OperationId;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Oddities,
     figures: &[
-        FigureDefinition::plain("thin_air", "reads of values never written", Unit::Share)
-            .means("a read returned a value that no client ever wrote to the key")
-            .wrong(),
-        FigureDefinition::plain("from_the_future", "reads from the future", Unit::Share)
-            .means("a read returned a value whose write began after the read had ended")
-            .wrong(),
+        FigureDefinition::new(
+            "thin_air",
+            "reads of values never written",
+            Quantity::Share,
+            Direction::LowerIsBetter,
+            RETURNED_VALUES,
+        )
+        .with_subject(Subject::Error)
+        .means("a read returned a value that no client ever wrote to the key"),
+        FigureDefinition::new(
+            "from_the_future",
+            "reads from the future",
+            Quantity::Share,
+            Direction::LowerIsBetter,
+            RETURNED_VALUES,
+        )
+        .with_subject(Subject::Error)
+        .means("a read returned a value whose write began after the read had ended"),
     ],
-    needs: DetailLevel::None,
     wants: &[EventClass::Operations],
     start: || Box::new(ThinAirReads::default()),
 };

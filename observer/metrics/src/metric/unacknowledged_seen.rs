@@ -3,18 +3,19 @@
 //! The share is of reads of keys for which such a write had ended before the read started.
 
 use super::{Definition, EventClass, ReportSection, read_share};
-use crate::figure::{FigureDefinition, Unit};
-use tidemark_core::event::DetailLevel;
+use crate::catalog::freshness::RETURNED_VALUES;
+use crate::figure::{Direction, FigureDefinition, Quantity};
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Oddities,
-    figures: &[FigureDefinition::plain(
+    figures: &[FigureDefinition::new(
         "unacknowledged_seen",
         "reads of unacknowledged writes",
-        Unit::Share,
+        Quantity::Share,
+        Direction::LowerIsBetter,
+        RETURNED_VALUES,
     )
     .means("a read returned a write that failed, or whose outcome its client never learned")],
-    needs: DetailLevel::None,
     wants: &[EventClass::Reads],
     start: || {
         read_share::start("unacknowledged seen", |_, judgement| {

@@ -4,24 +4,33 @@
 //! on its way, or siblings that all replicas hold; more means that replicas have diverged.
 
 use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{FigureDefinition, Unit};
+use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::figures::Value;
 use smallvec::SmallVec;
-use tidemark_core::event::DetailLevel;
 use tidemark_core::id::OperationId;
 use tidemark_stats::spread::{Distribution, ONE};
+use tidemark_verdict::Chance;
 
 pub(super) const DEFINITION: Definition = Definition {
     section: ReportSection::Divergence,
-    figures: &[FigureDefinition::plain(
+    figures: &[FigureDefinition::new(
         "divergence_width_mean",
         "versions across replicas",
-        Unit::Count,
+        Quantity::Count,
+        Direction::LowerIsBetter,
+        BASIS,
     )
+    .mean_of("divergence_width")
+    .with_subject(Subject::Siblings)
     .means("how many distinct versions the replicas of a key held at the moment of a read")],
-    needs: DetailLevel::Arrivals,
     wants: &[EventClass::Reads],
     start: || Box::new(DivergenceWidth::default()),
+};
+
+const BASIS: &Basis = &Basis {
+    evidence: Chance::AnsweredRead,
+    events: Events::ARRIVALS,
+    missing: &[],
 };
 
 #[derive(Default)]

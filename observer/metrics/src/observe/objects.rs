@@ -1,6 +1,7 @@
 //! Withdraws the figures that are defined for registers, if a run's keys are sets or take only compare-and-set.
 
 use super::oracles::check_run;
+use crate::figure::{FigureDefinition, Subject};
 use crate::figures::{Figures, MaybeMeasured};
 use crate::oracle::Oracle;
 use tidemark_stats::rate::rate;
@@ -23,11 +24,10 @@ impl Figures {
         for phase in self.phases.iter_mut().chain([&mut self.whole]) {
             phase.siblings = rate(0, 0);
         }
-        self.values
-            .retain(|value| !OF_SIBLINGS.iter().any(|name| value.name.starts_with(name)));
+        self.values.retain(|value| {
+            let figure = FigureDefinition::named(&value.name);
+            figure.is_none_or(|figure| figure.subject() != Subject::Siblings)
+        });
         self.of_cas_registers(oracles);
     }
 }
-
-/// The prefixes of the figures that are about siblings.
-const OF_SIBLINGS: [&str; 3] = ["sibling", "false_concurrency", "divergence_width"];

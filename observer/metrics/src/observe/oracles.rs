@@ -2,7 +2,7 @@
 
 use crate::estimate::Estimate;
 use crate::figure::{
-    Aggregation, DURING, FAULTS, FRESH_AFTER, FRESH_AT, FigureDefinition, THE_FAULT,
+    Aggregation, FAULTS, FRESH_AFTER, FRESH_AT, FigureDefinition, FigureName, THE_FAULT,
 };
 use crate::figures::{Figures, WHOLE};
 use crate::oracle::{Oracle, OracleResult, RUNNING};
@@ -34,10 +34,9 @@ pub(crate) fn check_run(oracles: &[Oracle], figures: &Figures) -> Vec<OracleResu
     let mut rows = rows(figures);
     rows.extend(during_faults(&rows, &figures.phases));
     let checked = oracles.iter().map(|oracle| {
-        let (metric, mut phase) = oracle
-            .metric
-            .split_once(DURING)
-            .unwrap_or((oracle.metric.as_str(), WHOLE));
+        let name = FigureName::parse(&oracle.metric);
+        let metric = name.without_phase().to_string();
+        let mut phase = name.phase.unwrap_or(WHOLE);
         // Unless a phase has this very name, "the fault" stands for all faults together.
         if phase == THE_FAULT && rows.iter().all(|row| row.phase != THE_FAULT) {
             phase = FAULTS;

@@ -1,7 +1,7 @@
 //! The figures of the spans of time that a plan names. Each has its own metrics, because it may overlap faults and other spans.
 
 use super::parts::phase;
-use crate::figure::DURING;
+use crate::figure::FigureName;
 use crate::figures::{Figures, MaybeMeasured, WHOLE};
 use crate::hlog;
 use crate::metric::availability::Availability;
@@ -101,7 +101,7 @@ impl WindowObservers {
             let values = observer.multi_key.report(&run).into_iter();
             figures
                 .values
-                .extend(values.filter(|value| value.name.contains(DURING)));
+                .extend(values.filter(|value| FigureName::parse(&value.name).phase.is_some()));
 
             let tagged = [
                 observer.latency.distributions(&run),

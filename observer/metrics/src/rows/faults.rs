@@ -1,6 +1,6 @@
 //! The rows of all phases with a fault, taken together.
 
-use crate::figure::{FAULTS, FigureDefinition, Unit};
+use crate::figure::{FAULTS, FigureDefinition, Quantity, Unit};
 use crate::figures::{PhaseFigures, SummaryRow};
 use std::collections::BTreeMap;
 use tidemark_stats::interval::wilson;
@@ -48,7 +48,7 @@ fn combined(parts: &[PhaseRow<'_>]) -> SummaryRow {
     let value = match figure.percentile() {
         Some(1.0) => values().reduce(f64::max),
         Some(_) => None,
-        None if crate::timeline::OF_CLUSTER.contains(&figure.name) => mean_over_time(),
+        None if figure.quantity == Quantity::Level => mean_over_time(),
         None if figure.is_total() => values().reduce(|sum, value| sum + value),
         None if figure.unit == Unit::PerSecond => mean_over_time(),
         None => weighted_mean(parts, |part| part.row.count as f64),

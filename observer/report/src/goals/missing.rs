@@ -8,7 +8,7 @@ use super::remedy::DataSource;
 use crate::uncertainty::measurement;
 use std::collections::BTreeMap;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{FigureDefinition, Unit};
+use tidemark_metrics::figure::{FigureDefinition, Subject, Unit};
 use tidemark_metrics::oracle::{Oracle, Verdict};
 use tidemark_stats::interval::wilson;
 use tidemark_stats::words::counted;
@@ -96,7 +96,7 @@ impl<'a> MissingEvidence<'a> {
         reason.cause = format!("{count} could change the result: {}", reason.cause);
         // Waiting for longer ends only some timeouts, and any that is left leaves a mean without a bound.
         let is_mean = self.is_of_distribution() && self.figure.percentile().is_none();
-        if is_mean && self.figure.name.starts_with("latency_") {
+        if is_mean && self.figure.subject() == Subject::Latency {
             "use a percentile such as p50 or p90 in place of the mean"
                 .clone_into(&mut reason.remedy);
         }
@@ -230,7 +230,7 @@ impl<'a> MissingEvidence<'a> {
     /// True for times, and for the statistics of any distribution.
     fn is_of_distribution(&self) -> bool {
         let is_time = matches!(self.figure.unit, Unit::Milliseconds | Unit::Seconds);
-        is_time || self.figure.with_statistic("max").is_some()
+        is_time || self.figure.statistic().is_some()
     }
 
     /// The most by which `count` missing observations can change the figure, if it is a share or a count.

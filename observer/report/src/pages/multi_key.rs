@@ -8,7 +8,7 @@ use crate::explain::{describe_anomaly, describe_anomaly_cause};
 use crate::main_figures::anomaly_cause;
 use maud::{Markup, html};
 use tidemark_history::manifest::Manifest;
-use tidemark_metrics::figure::multi_key::{
+use tidemark_metrics::catalog::multi_key::{
     AVAILABILITY, FRACTURED, NON_SNAPSHOT, PARTIAL, READ_LATENCY, SHARES, WRITE_LATENCY,
 };
 use tidemark_metrics::figure::{DURING, FigureDefinition};
@@ -21,7 +21,6 @@ pub(super) fn section(figures: &Figures) -> Markup {
     if figures.multi_key.is_none() {
         return html! {};
     }
-    let shares = FigureDefinition::all().filter(|figure| SHARES.contains(&figure.name));
     let distributions = [(READ_LATENCY, "reads"), (WRITE_LATENCY, "writes")].into_iter();
     let latencies = distributions.filter_map(|(distribution, nouns)| {
         let Value::Spread(Some(ms)) = figures.value(&format!("{distribution}_mean_ms"))? else {
@@ -33,7 +32,7 @@ pub(super) fn section(figures: &Figures) -> Markup {
         ))
     });
     html! {
-        (table_of(figures, shares))
+        (table_of(figures, SHARES.iter()))
         p.note { "A read that failed for some keys is judged by the others, if there are at least two." }
         @if figures.phases.len() + figures.windows.len() > 1 { (by_phase(figures)) }
         (table(TIMES, latencies))

@@ -4,7 +4,7 @@ use super::tables::{self, wordy};
 use crate::terms::linked;
 use maud::{Markup, html};
 use tidemark_history::manifest::Manifest;
-use tidemark_metrics::figure::{FigureDefinition, Unit, own};
+use tidemark_metrics::figure::{FigureDefinition, Subject, Unit};
 use tidemark_metrics::figures::{Figures, Value, WHOLE};
 use tidemark_metrics::metric::cost::BETWEEN_NODES;
 use tidemark_metrics::metric::effect_before_cause::EFFECT_BEFORE_CAUSE;
@@ -89,7 +89,7 @@ fn rates_with_phases(figures: &Figures) -> Vec<FigureDefinition<'_>> {
     let definitions = of_whole_run.filter_map(|rate| FigureDefinition::named(&rate.metric));
     definitions
         .filter(|figure| {
-            figure.has_phases() && (figure.unit == Unit::Count || !own::is_own(figure.name))
+            figure.has_phases() && (figure.unit == Unit::Count || !figure.is_counter())
         })
         .collect()
 }
@@ -105,10 +105,9 @@ fn rate_in_phase(figures: &Figures, figure: &FigureDefinition<'_>, phase: &str) 
 fn strategy_rows(figures: &Figures) -> Vec<Vec<String>> {
     let mut rows = Vec::new();
     for named in &figures.values {
-        let is_of_whole_run = !named.name.contains(tidemark_metrics::figure::DURING);
-        if own::is_own(&named.name)
-            && is_of_whole_run
-            && let Some(figure) = FigureDefinition::named(&named.name)
+        if let Some(figure) = FigureDefinition::named(&named.name)
+            && figure.subject() == Subject::Strategy
+            && figure.phase().is_none()
             && let Some(value) = named.value.known()
         {
             rows.push(row(&figure, value).into_iter().take(EXAMPLES).collect());

@@ -3,7 +3,7 @@
 use crate::table::{Table, table};
 use crate::terms::with_linked_heads;
 use maud::{Markup, html};
-use tidemark_metrics::figure::{DURING, IN};
+use tidemark_metrics::figure::{DURING, FigureName, IN};
 use tidemark_metrics::figures::{Figures, Value};
 use tidemark_metrics::metric::per_site::VALUES;
 use tidemark_metrics::metric::remote_visible::{NEVER_VISIBLE, SPREAD, is_never};
@@ -34,9 +34,12 @@ pub(super) fn section(figures: &Figures) -> Markup {
 
 /// The names of the run's sites; empty unless it has several.
 pub(crate) fn names(figures: &Figures) -> Vec<&str> {
-    let names = figures.values.iter().map(|named| named.name.as_str());
-    let sites = names.filter_map(|name| name.strip_prefix(VALUES[0])?.strip_prefix(IN));
-    sites.filter(|site| !site.contains(DURING)).collect()
+    let names = figures
+        .values
+        .iter()
+        .map(|named| FigureName::parse(&named.name));
+    let of_whole_run = names.filter(|name| name.figure == VALUES[0] && name.phase.is_none());
+    of_whole_run.filter_map(|name| name.site).collect()
 }
 
 /// A table with a row for each site, over the given phase or, if `phase` is `None`, over the whole run.

@@ -7,7 +7,7 @@ mod scatter;
 use super::sheet::{Drawing, Font, GRID, INK, MUTED, PAPER, SERIES, TextAnchor};
 use scale::{Scale, heading};
 use std::f64::consts::TAU;
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::figure::{FigureDefinition, Subject};
 use tidemark_sweep::choice::ChoiceTable;
 use tidemark_sweep::words::runs;
 
@@ -114,10 +114,10 @@ impl<'a> Layout<'a> {
 
         // Up to two latencies are drawn against the first figure of staleness. They then need no panel of their own.
         let known = || panels.iter().filter(is_known);
-        let staleness =
-            known().find(|figure| STALENESS.iter().any(|name| figure.name.starts_with(name)));
+        let staleness = known()
+            .find(|figure| matches!(figure.subject(), Subject::Staleness | Subject::Visibility));
         let latencies = known()
-            .filter(|figure| figure.name.starts_with("latency_"))
+            .filter(|figure| figure.subject() == Subject::Latency)
             .take(2);
         let scatters: Vec<_> = latencies.filter_map(|y| Some([*staleness?, *y])).collect();
         panels.retain(|figure| scatters.iter().all(|[_, y]| y != figure));
@@ -276,7 +276,6 @@ const SHAPES: [MarkerShape; 4] = [
     },
 ];
 /// The names of figures of staleness start with one of these prefixes.
-const STALENESS: [&str; 4] = ["stale", "t_staleness", "visible_", "remote_visible_"];
 const WIDTH: f64 = 900.0;
 const EDGE: f64 = 16.0;
 /// The height of a scatter plot with its headings.

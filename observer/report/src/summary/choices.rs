@@ -3,7 +3,7 @@
 use super::wrapped;
 use crate::pages::choices::{goal_legend, goal_rows, shown, theory_tally};
 use crate::style::{BOLD, COLUMNS, ColourMode, DIM, clipped};
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::figure::{FigureDefinition, Subject};
 use tidemark_sweep::choice::{ChoiceTable, Condition};
 
 /// The answer, the tables of goals and of figures, and the findings. Everything but the answer is cut to fit into `room` lines.
@@ -95,18 +95,16 @@ fn results(choices: &ChoiceTable<'_>, style: ColourMode, room: usize) -> (Vec<St
     loop {
         let lines = table(choices, first, &columns, style);
         // Further latencies go first, then the last figure that choices are not ranked by.
-        let spare = |start: &str| {
-            let mut columns = columns.iter();
-            columns.rposition(|figure| figure.name.starts_with(start) && !prices.contains(figure))
+        let is_spare = |figure: &FigureDefinition<'_>| !prices.contains(figure);
+        let is_spare_latency = |figure: &FigureDefinition<'_>| {
+            is_spare(figure) && figure.subject() == Subject::Latency
         };
         let is_split = lines.iter().any(String::is_empty);
-        match (spare("latency_"), spare("")) {
-            (Some(_), _) if is_split => {
-                columns.retain(|figure| {
-                    !figure.name.starts_with("latency_") || prices.contains(figure)
-                });
+        match columns.iter().rposition(is_spare) {
+            _ if is_split && columns.iter().any(is_spare_latency) => {
+                columns.retain(|figure| !is_spare_latency(figure));
             }
-            (None, Some(last)) if is_split => {
+            Some(last) if is_split => {
                 columns.remove(last);
             }
             _ => return (lines, false),

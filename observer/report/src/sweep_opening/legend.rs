@@ -1,6 +1,6 @@
 //! Explains the marks and the column heads of a sweep's table. It explains only what the table has.
 
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::figure::{FigureDefinition, Subject};
 use tidemark_sweep::SweepFigures;
 use tidemark_sweep::effects::{Change, EffectTable, Entry, Layout};
 
@@ -107,31 +107,28 @@ pub(crate) fn of_figures(figures: &[FigureDefinition<'_>]) -> Vec<String> {
 }
 
 fn meaning(figure: &FigureDefinition<'_>) -> Option<String> {
-    // A phase or a site may follow the figure's own name, after a space.
-    let name = figure.name.split(' ').next().unwrap_or(figure.name);
-    let sentence = match name {
+    let sentence = match figure.stem() {
         "stale" => "A stale read missed a completed write.",
         "availability" => "Availability is the share of operations that succeeded.",
         "siblings" => "Siblings are concurrent versions of a key.",
-        _ if name.starts_with("t_staleness") => {
-            "t-staleness is the age of the write that a stale read missed."
-        }
-        _ if name.starts_with("k_staleness") => {
-            "k-staleness is the number of writes that a stale read missed."
-        }
-        _ if name.starts_with("clock_distance_l1") => {
-            "Clock distance counts the writes that a read's vector clock lacks."
-        }
-        _ if name.starts_with("latency_") || figure.meaning.is_empty() => return None,
+        "t_staleness" => "t-staleness is the age of the write that a stale read missed.",
+        "k_staleness" => "k-staleness is the number of writes that a stale read missed.",
+        "clock_distance_l1" => "Clock distance counts the writes that a read's vector clock lacks.",
+        _ if figure.subject() == Subject::Latency || figure.meaning.is_empty() => return None,
         _ => return Some(format!("“{}”: {}.", figure.about(), figure.meaning)),
     };
     Some(sentence.to_owned())
 }
 
 fn percentile(figure: &FigureDefinition<'_>) -> Option<String> {
-    let name = figure.name;
-    let known = PERCENTILES.iter().find(|(part, _)| name.contains(part));
-    known.map(|(_, sentence)| (*sentence).to_owned())
+    let sentence = match figure.percentile()? {
+        0.5 => "p50 is the median.",
+        0.9 => "p90 is the 90th percentile.",
+        0.99 => "p99 is the 99th percentile.",
+        0.999 => "p99.9 is the 99.9th percentile.",
+        _ => return None,
+    };
+    Some(sentence.to_owned())
 }
 
 /// The results of a test of significance.
@@ -141,13 +138,6 @@ const TESTED: [Change; 5] = [
     Change::Lower,
     Change::PerhapsHigher,
     Change::PerhapsLower,
-];
-/// Parts of the names of figures, and what they mean. `_p999` comes before `_p99`, which it contains.
-const PERCENTILES: [(&str, &str); 4] = [
-    ("_p50", "p50 is the median."),
-    ("_p90", "p90 is the 90th percentile."),
-    ("_p999", "p99.9 is the 99.9th percentile."),
-    ("_p99", "p99 is the 99th percentile."),
 ];
 const DOUBTFUL: &str =
     "△ and ▽ are only just significant, and may be chance, because many cases are compared.";

@@ -1,7 +1,8 @@
 //! Finds the best of several choices under the first condition: by read latency, by write latency, and by bytes.
 
-use super::{BETWEEN_SITES, COST, ChoiceTable, READS, WRITES, listed};
+use super::{BETWEEN_SITES, COST, ChoiceTable, listed};
 use crate::words::{label, value};
+use tidemark_metrics::catalog::{READ_LATENCY, WRITE_LATENCY};
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::figure::FigureDefinition;
 
@@ -17,13 +18,13 @@ impl<'a> ChoiceTable<'a> {
     /// The read latency and the write latency by which choices are ranked: the first of each in the table, or else the medians.
     pub(super) fn latencies(&self) -> Vec<FigureDefinition<'a>> {
         let columns = self.columns();
-        let first = |(start, median): (&str, &'static str)| {
-            let column = columns.iter().find(|figure| figure.name.starts_with(start));
+        let first = |(stem, median): (&str, &'static str)| {
+            let column = columns.iter().find(|figure| figure.stem() == stem);
             column.copied().or_else(|| FigureDefinition::named(median))
         };
         let kinds = [
-            (READS, "latency_get_ok_p50_ms"),
-            (WRITES, "latency_put_ok_p50_ms"),
+            (READ_LATENCY, "latency_get_ok_p50_ms"),
+            (WRITE_LATENCY, "latency_put_ok_p50_ms"),
         ];
         kinds.into_iter().filter_map(first).collect()
     }

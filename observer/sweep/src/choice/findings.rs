@@ -66,10 +66,10 @@ impl ChoiceTable<'_> {
 
 /// The ideal value of a share, such as 0 for stale reads, and the words for reaching it. `None` if the figure has no known ideal.
 fn ideal(figure: &FigureDefinition<'_>) -> Option<(f64, String)> {
-    let name = figure.name;
-    let is_anomaly = figure.is_wrong || name.ends_with("_broken") || ANOMALIES.contains(&name);
-    match name {
-        _ if figure.unit != Unit::Share => None,
+    let is_whole = figure.phase().or(figure.site()).is_none();
+    let is_anomaly = figure.is_anomaly() && figure.is_better_when_higher() == Some(false);
+    match figure.name {
+        _ if figure.unit != Unit::Share || !is_whole => None,
         _ if is_anomaly => Some((0.0, format!("No {}", label(figure)))),
         "availability" => Some((1.0, "No failed operations".to_owned())),
         "side_1_available" => Some((1.0, "No failed operations on side 1".to_owned())),
@@ -77,12 +77,3 @@ fn ideal(figure: &FigureDefinition<'_>) -> Option<(f64, String)> {
         _ => None,
     }
 }
-
-const ANOMALIES: [&str; 6] = [
-    "fractured_reads",
-    "non_snapshot_reads",
-    "stale",
-    "effect_before_cause",
-    "lost_writes",
-    "lost_updates",
-];

@@ -8,7 +8,7 @@ use crate::words::expected;
 use crate::{RunSummary, RunsByCell, SweepFigures};
 use std::collections::BTreeMap;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{DURING, FigureDefinition};
+use tidemark_metrics::figure::FigureDefinition;
 use tidemark_metrics::oracle::{Oracle, OracleResult, Verdict};
 
 /// A goal, with the worst result of each choice.
@@ -230,9 +230,12 @@ pub(crate) fn adapt(figures: &mut SweepFigures, samples: &RunsByCell) {
 /// True if any of the runs has the fault that `metric` is about, or if the metric is about no fault.
 fn has_fault(metric: &str, runs: &BTreeMap<u64, RunSummary>) -> bool {
     let mut runs = runs.values();
-    match metric.split_once(DURING) {
-        Some((_, phase)) => runs.any(|run| run.has_phase(phase)),
-        None if metric.starts_with("side_") => {
+    let Some(figure) = FigureDefinition::named(metric) else {
+        return true;
+    };
+    match figure.phase() {
+        Some(phase) => runs.any(|run| run.has_phase(phase)),
+        None if figure.is_of_side() => {
             runs.any(|run| SIDES.iter().any(|side| run.known(side).1 > 0))
         }
         None => true,

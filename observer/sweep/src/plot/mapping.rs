@@ -1,10 +1,10 @@
 //! Gives every axis of a sweep a role in a plot: x, rows, series or panels. Each cell thus has a place of its own, and none is averaged.
 
 use super::cases::{NumericAxis, axis_named, cases_named, client_axis};
-use super::{AxisScale, Distribution, PlotError, PlotOptions, THROUGHPUT};
+use super::{AxisScale, Distribution, PlotError, PlotOptions};
 use crate::Axis;
 use std::cmp::Reverse;
-use tidemark_metrics::figure::{DURING, FigureDefinition};
+use tidemark_metrics::figure::{FigureDefinition, Subject};
 use tidemark_metrics::timeline;
 
 /// The role of each axis of a sweep in a plot. Axes are given by their indices.
@@ -247,7 +247,7 @@ impl MappingBuilder<'_> {
 
 /// True if the figure counts successful operations per second, in the whole run or in a phase.
 fn is_throughput(figure: &str) -> bool {
-    matches!(figure.split(DURING).next(), Some(THROUGHPUT | "goodput"))
+    FigureDefinition::named(figure).is_some_and(|figure| figure.subject() == Subject::Throughput)
 }
 
 /// For each axis, the indices of the cases to show: those that the option `only` names, or all if it names none of that axis.

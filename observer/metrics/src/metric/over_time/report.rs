@@ -2,7 +2,8 @@
 
 use super::series::{Counts, Series};
 use super::{OverTime, WindowCounts};
-use crate::figure::{DURING, FigureDefinition, own};
+use crate::catalog::strategy;
+use crate::figure::{DURING, FigureDefinition};
 use crate::figures::{MaybeMeasured, NamedValue, RateFigure, Value, WHOLE};
 use crate::hlog;
 use crate::metric::RunContext;
@@ -114,7 +115,7 @@ impl OverTime {
             }
 
             // A strategy's counter has two figures, a rate and a total. For a built-in series, only the second name is defined.
-            let names = [format!("{name}{}", own::PER_SECOND), name];
+            let names = [format!("{name}{}", strategy::PER_SECOND), name];
             for figure in names
                 .iter()
                 .filter_map(|name| FigureDefinition::named(name))
@@ -171,7 +172,7 @@ impl OverTime {
     ) -> RateFigure {
         // The total of a strategy's counter includes the time after the load. Its rate does not.
         let mut total = span.counts.total(series);
-        if span.name == WHOLE && own::is_own(figure.name) && figure.is_total() {
+        if span.name == WHOLE && figure.is_counter() && figure.is_total() {
             total.sum = total.sum.saturating_add(self.settling.total(series).sum);
         }
         RateFigure {
@@ -240,9 +241,9 @@ impl OverTime {
 /// The name of the figure for a strategy's counter or timing, such as `counter.retries`.
 fn custom_name(kind: MaintenanceKind, name: &[u8]) -> String {
     let prefix = if kind == MaintenanceKind::Timed {
-        own::TIMING
+        strategy::TIMING
     } else {
-        own::COUNTER
+        strategy::COUNTER
     };
 
     // A history may have been edited, and the tag of a histogram must not contain a blank.

@@ -2,7 +2,7 @@
 
 use crate::plot::axis::linear;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{FigureDefinition, Unit};
+use tidemark_metrics::figure::{FigureDefinition, Subject, Unit};
 use tidemark_stats::words::number;
 
 /// Maps the values of one figure to pixels along an axis.
@@ -38,7 +38,7 @@ impl Scale {
         let min = shown().fold(0.0, f64::min);
         let max = shown().fold(0.0, f64::max);
         let smallest = shown().filter(|value| *value > 0.0).fold(max, f64::min);
-        let is_availability = figure.name.contains("availab");
+        let is_availability = figure.subject() == Subject::Availability;
         let is_logarithmic = min == 0.0 && max > FAR_APART * smallest && !is_availability;
         let has_zero = is_logarithmic && shown().any(|value| value == 0.0);
         let (low_pixel, high_pixel) = span;

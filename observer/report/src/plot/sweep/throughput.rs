@@ -1,6 +1,6 @@
 //! Latency against throughput: when a sweep draws this trade-off by default, and which latencies it shows.
 
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::figure::{FigureDefinition, Subject};
 use tidemark_sweep::plot::{PlotOptions, THROUGHPUT, client_axis};
 use tidemark_sweep::{RunsByCell, SweepFacts};
 
@@ -26,7 +26,7 @@ pub(super) fn default_latencies<'a>(
     samples: &RunsByCell,
 ) -> Vec<FigureDefinition<'a>> {
     let mut latencies = facts.asked();
-    latencies.retain(|figure| figure.name.starts_with("latency_"));
+    latencies.retain(|figure| figure.subject() == Subject::Latency);
     if !latencies.is_empty() {
         return latencies;
     }

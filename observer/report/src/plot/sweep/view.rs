@@ -6,7 +6,7 @@ use super::throughput::default_latencies;
 use std::collections::BTreeSet;
 use tidemark_core::event::DetailLevel;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{Aggregation, FigureDefinition, Unit, own};
+use tidemark_metrics::figure::{Aggregation, FigureDefinition, Subject, Unit};
 use tidemark_metrics::timeline;
 use tidemark_sweep::over_time::{self, NamedSpan, TimePoint};
 use tidemark_sweep::plot::{
@@ -189,8 +189,7 @@ impl<'a> PlotView<'a> {
 
     /// Refuses to plot a strategy's counter over time if the cells use different time steps, because their counts would not be comparable.
     fn check_time_steps(&self) -> Result<(), PlotError> {
-        let is_count =
-            |figure: &&FigureDefinition<'_>| own::is_own(figure.name) && figure.is_total();
+        let is_count = |figure: &&FigureDefinition<'_>| figure.is_counter() && figure.is_total();
         if let Some(count) = self.y.iter().find(is_count)
             && self
                 .time_steps()
@@ -356,7 +355,7 @@ impl<'a> PlotView<'a> {
             {
                 let events = crate::goals::events_setting(figure.detail());
                 reason += &match figure.detail() {
-                    _ if own::is_own(name) => {
+                    _ if figure.subject() == Subject::Strategy => {
                         "; summary.csv has the names of the strategy's figures".to_owned()
                     }
                     DetailLevel::None => {

@@ -1,0 +1,294 @@
+//! The list of all figures, and the search for one by its name.
+//!
+//! Each figure is defined once. A [plain metric](crate::metric::DEFINITIONS) defines its figures in its own file, and that is where most
+//! new figures belong. The figures of all other metrics are defined in this folder, in the file for their topic.
+
+pub(crate) mod cluster;
+pub(crate) mod freshness;
+pub mod multi_key;
+pub(crate) mod replicas;
+pub(crate) mod requests;
+pub(crate) mod strategy;
+mod sweeps;
+pub(crate) mod writes;
+
+use crate::figure::{
+    Aggregation, ComparisonStyle, FigureDefinition, FigureName, STATISTICS, Statistic, Visibility,
+};
+use crate::metric::DEFINITIONS;
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+/// A distribution of which a run reports the mean, four percentiles and the maximum.
+#[derive(Clone, Copy, Debug)]
+pub struct DistributionFigures {
+    /// What the distribution's figures have in common. Its stem is also the distribution's tag in `histograms.hlog`.
+    common: FigureDefinition<'static>,
+    /// True if runs keep the histogram, so that a sweep can take percentiles of all runs together.
+    pub has_histogram: bool,
+}
+
+impl DistributionFigures {
+    /// The name of the figure for one statistic of this distribution, such as `t_staleness_p99_ms` for `p99`.
+    #[must_use]
+    pub fn name(&self, statistic: &str) -> String {
+        self.common.name_of(statistic)
+    }
+
+    #[must_use]
+    pub fn label(&self) -> &'static str {
+        self.common.label
+    }
+
+    /// Defines the figure for one statistic of this distribution.
+    fn figure(&self, statistic: Statistic) -> FigureDefinition<'static> {
+        let common = self.common;
+        let word = statistic.label;
+        let label = match common.label.split_once(", ") {
+            Some((label, detail)) => format!("{label} {word}, {detail}"),
+            None => format!("{} {word}", common.label),
+        };
+
+        // Pooling a percentile over seeds needs the histograms. The maximum does not.
+        let can_be_pooled = self.has_histogram || statistic == Statistic::MAX;
+        let (over_seeds, meaning) = match statistic.percentile {
+            None => (Aggregation::Mean, common.meaning),
+            Some(percentile) if can_be_pooled => (
+                Aggregation::Quantile(common.stem, percentile),
+                common.meaning,
+            ),
+            Some(_) => (
+                Aggregation::Mean,
+                "each run's percentile, averaged over seeds",
+            ),
+        };
+        FigureDefinition {
+            name: self.name(statistic.name).leak(),
+            label: label.leak(),
+            meaning,
+            over_seeds,
+            statistic: Some(statistic),
+            ..common
+        }
+    }
+}
+
+/// The figures that have a fixed name. Names and labels that are put together are leaked, because they are made only once.
+#[derive(Default)]
+struct Catalog {
+    /// The figures that are not added as a part of a distribution, in the order of their definitions.
+    singles: Vec<FigureDefinition<'static>>,
+    distributions: Vec<DistributionFigures>,
+    by_name: BTreeMap<&'static str, FigureDefinition<'static>>,
+    /// The figures that every sweep computes, in the order of its tables.
+    of_sweeps: Vec<FigureDefinition<'static>>,
+}
+
+impl Catalog {
+    fn new() -> Self {
+        let mut catalog = Self::default();
+        requests::define(&mut catalog);
+        multi_key::define(&mut catalog);
+        freshness::define(&mut catalog);
+        writes::define(&mut catalog);
+        replicas::define(&mut catalog);
+        cluster::define(&mut catalog);
+
+        for column in sweeps::COLUMNS {
+            let figure = catalog.find(column.name).expect("the figure is defined");
+            catalog.add_to_sweeps(column.show(figure));
+        }
+        for figure in DEFINITIONS.iter().flat_map(|metric| metric.figures) {
+            match figure.statistic {
+                Some(_) => catalog.add_distribution(*figure),
+                None => catalog.add(*figure),
+            }
+            catalog.add_to_sweeps(FigureDefinition {
+                compared: ComparisonStyle::Difference,
+                ..*figure
+            });
+        }
+        catalog
+    }
+
+    fn add(&mut self, figure: FigureDefinition<'static>) {
+        self.singles.push(figure);
+        self.index(figure);
+    }
+
+    /// Adds the statistics of a distribution whose histogram runs do not keep.
+    fn add_distribution(&mut self, common: FigureDefinition<'static>) {
+        self.add_statistics(DistributionFigures {
+            common,
+            has_histogram: false,
+        });
+    }
+
+    /// Adds the statistics of a distribution whose histogram runs keep.
+    fn add_histogram(&mut self, common: FigureDefinition<'static>) {
+        self.add_statistics(DistributionFigures {
+            common,
+            has_histogram: true,
+        });
+    }
+
+    fn add_statistics(&mut self, distribution: DistributionFigures) {
+        self.distributions.push(distribution);
+        for statistic in STATISTICS {
+            self.index(distribution.figure(statistic));
+        }
+    }
+
+    fn index(&mut self, figure: FigureDefinition<'static>) {
+        let earlier = self.by_name.insert(figure.name, figure);
+        assert!(earlier.is_none(), "{} is defined twice", figure.name);
+    }
+
+    fn add_to_sweeps(&mut self, figure: FigureDefinition<'static>) {
+        self.of_sweeps.push(figure);
+        self.by_name.insert(figure.name, figure);
+    }
+
+    /// Finds a figure for the whole run and all clients.
+    fn find<'a>(&self, name: &'a str) -> Option<FigureDefinition<'a>> {
+        let listed = self.by_name.get(name).copied();
+        listed
+            .or_else(|| strategy::named(name))
+            .or_else(|| freshness::with_age(name))
+            .or_else(|| self.find_numbered(name))
+    }
+
+    /// Finds a figure like `side_3_available`, which is defined once, with an `N` in place of the number.
+    fn find_numbered<'a>(&self, name: &'a str) -> Option<FigureDefinition<'a>> {
+        let number: u16 = name.split('_').find_map(|word| word.parse().ok())?;
+        let pattern = name.replacen(&format!("_{number}_"), "_N_", 1);
+        let figure = self.by_name.get(pattern.as_str())?;
+        Some(FigureDefinition {
+            name,
+            number: Some(number),
+            ..*figure
+        })
+    }
+}
+
+impl<'a> FigureDefinition<'a> {
+    /// Finds a figure by name: any row of a run's `summary.csv`; `fresh_at_` or `fresh_after_` followed by an age such as `50ms`; or a
+    /// figure followed by [`DURING`](crate::figure::DURING) and the name of a phase. Availability, stale reads and latencies can be
+    /// limited to the clients of a site, as in `stale in eu-west-1` and `stale in eu-west-1 during partition-1`.
+    #[must_use]
+    pub fn named(name: &'a str) -> Option<Self> {
+        let FigureName {
+            figure,
+            site,
+            phase,
+        } = FigureName::parse(name);
+        let mut figure = CATALOG.find(figure)?;
+        if site.is_some() && !figure.has_sites || phase.is_some() && !figure.has_phases {
+            return None;
+        }
+        if site.or(phase).is_some() {
+            figure.shown = Visibility::IfAsked;
+        }
+
+        // Runs keep no histograms for sites, so percentiles cannot be pooled over seeds. A maximum needs none.
+        let needs_histogram = figure
+            .percentile()
+            .is_some_and(|percentile| percentile < 1.0);
+        if site.is_some() && needs_histogram {
+            figure.meaning =
+                "latency of the successful operations of the site's clients, averaged over seeds";
+            figure.over_seeds = Aggregation::Mean;
+        }
+        Some(Self {
+            name,
+            site,
+            phase,
+            ..figure
+        })
+    }
+}
+
+impl FigureDefinition<'static> {
+    /// The figures that every sweep computes.
+    pub fn all() -> impl DoubleEndedIterator<Item = &'static Self> {
+        CATALOG.of_sweeps.iter()
+    }
+
+    /// [`FigureDefinition::all`], followed by the other figures that a run can have. Those with an `N` in their name are left out.
+    #[doc(hidden)]
+    pub fn known() -> impl DoubleEndedIterator<Item = &'static Self> {
+        let others = CATALOG.by_name.values();
+        let is_listed = |figure: &&Self| figure.numbering.is_none() && !is_in_every_sweep(figure);
+        Self::all().chain(others.filter(is_listed))
+    }
+}
+
+/// The figures that belong to no distribution, and that a sweep computes only on request. An `N` in a name stands for a number.
+pub fn singles() -> impl Iterator<Item = &'static FigureDefinition<'static>> {
+    let singles = CATALOG.singles.iter();
+    singles.filter(|figure| !is_in_every_sweep(figure))
+}
+
+/// Every distribution that a run can report.
+#[must_use]
+pub fn distributions() -> &'static [DistributionFigures] {
+    &CATALOG.distributions
+}
+
+fn is_in_every_sweep(figure: &FigureDefinition<'_>) -> bool {
+    FigureDefinition::all().any(|other| other.name == figure.name)
+}
+
+static CATALOG: LazyLock<Catalog> = LazyLock::new(Catalog::new);
+
+/// The figures that are also computed for each site, as error messages suggest them.
+pub const OF_SITES: [&str; 6] = [
+    "availability",
+    "stale",
+    "latency_get_ok_p50_ms",
+    "latency_get_ok_p99_ms",
+    "latency_put_ok_p50_ms",
+    "latency_put_ok_p99_ms",
+];
+/// The distribution of t*: how long after a write completes a read sees it.
+pub const T_STAR: &str = "t_star";
+/// The distribution of the latencies of successful reads.
+pub const READ_LATENCY: &str = "latency_get_ok";
+/// The distribution of the latencies of successful writes.
+pub const WRITE_LATENCY: &str = "latency_put_ok";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, a goal on the size of a flaw can never be met by a run without that flaw.
+    #[test]
+    fn every_flaw_is_indicated_by_a_figure() {
+        let mut indicators = FigureDefinition::known()
+            .filter_map(FigureDefinition::flaw_indicator)
+            .peekable();
+        assert!(indicators.peek().is_some());
+        for indicator in indicators {
+            let figure = FigureDefinition::named(&indicator.figure);
+            assert!(figure.is_some(), "{indicator:?}");
+        }
+    }
+
+    /// If this fails, the name of a site, a fault or a counter changes how goals on a figure are judged.
+    #[test]
+    fn the_words_of_users_decide_nothing() {
+        let properties = |name| {
+            let figure = FigureDefinition::named(name).unwrap();
+            let kind = (figure.is_total(), figure.counts_bytes(), figure.subject);
+            (kind, figure.direction, figure.basis)
+        };
+        for (plain, misleading) in [
+            ("stale", "stale in availability-zone during lost_mean"),
+            ("messages", "messages during bytes_per_second"),
+            ("counter.votes", "counter.lost_bytes_per_available_mean"),
+            ("timing.vote_p99_ms", "timing.stale_failed_p99_ms"),
+        ] {
+            assert_eq!(properties(plain), properties(misleading));
+        }
+    }
+}

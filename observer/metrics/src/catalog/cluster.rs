@@ -1,0 +1,129 @@
+//! The figures of the cluster itself: its traffic, its failure detection, its changes of members, and the quality of its history.
+
+use super::Catalog;
+use crate::figure::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
+use crate::figure::Quantity::{
+    Bytes, Count, Milliseconds, PerMinute, PerSecond, Ratio, Seconds, Share,
+};
+use crate::figure::{Basis, Events, FigureDefinition as Figure, Flaw};
+use tidemark_verdict::{Chance, ObservationKind};
+
+pub(super) fn define(catalog: &mut Catalog) {
+    for traffic in TRAFFIC {
+        catalog.add(traffic.per_phase());
+    }
+    for figure in DETECTION.into_iter().chain(MEMBERS).chain(HISTORY) {
+        catalog.add(figure);
+    }
+    for time in POOLED_TIMES {
+        catalog.add_histogram(time);
+    }
+    for time in DETECTION_TIMES {
+        catalog.add_distribution(time);
+    }
+    for leg in ["W", "A", "R", "S"] {
+        let stem = format!("leg_{}", leg.to_lowercase()).leak();
+        let label = format!("delay of leg {leg}").leak();
+        catalog.add_distribution(Figure::new(
+            stem,
+            label,
+            Milliseconds,
+            LowerIsBetter,
+            MESSAGES,
+        ));
+    }
+}
+
+#[rustfmt::skip]
+const TRAFFIC: [Figure<'static>; 5] = [
+    Figure::new("messages", "messages", Count, LowerIsBetter, MESSAGES),
+    Figure::new("messages_per_second", "messages per second", PerSecond, LowerIsBetter, MESSAGES),
+    Figure::new("bytes_per_second", "bytes per second", PerSecond, LowerIsBetter, MESSAGES),
+    Figure::new("messages_touched", "messages touched by a fault", Count, Neutral, NODE_REPORTS),
+    Figure::new("operations_touched", "operations touched by a fault", Count, Neutral, MESSAGES_OF_REQUESTS),
+];
+
+#[rustfmt::skip]
+const DETECTION: [Figure<'static>; 5] = [
+    Figure::new("crashes_detected", "crashes detected", Share, HigherIsBetter, NODE_REPORTS),
+    Figure::new("false_positives_per_minute", "false positives per minute", PerMinute, LowerIsBetter, NODE_REPORTS)
+        .means("how often a node declared another down although it was up"),
+    Figure::new("false_suspicions_per_minute", "false suspicions per minute", PerMinute, LowerIsBetter, NODE_REPORTS),
+    Figure::new("false_probes_per_minute", "failed probes of nodes that are up, per minute", PerMinute, LowerIsBetter, NODE_REPORTS),
+    Figure::new("time_to_failed_probe_whole_s", "time to the first failed probe, in whole seconds", Seconds, LowerIsBetter, NODE_REPORTS),
+];
+
+#[rustfmt::skip]
+const POOLED_TIMES: [Figure<'static>; 2] = [
+    Figure::new("time_to_detect", "detection time", Milliseconds, LowerIsBetter, DETECTIONS)
+        .means("time from a node's crash until another node marks it down"),
+    Figure::new("false_positive", "false positive duration", Milliseconds, SizeOf(FALSE_POSITIVE), NODE_REPORTS),
+];
+
+#[rustfmt::skip]
+const DETECTION_TIMES: [Figure<'static>; 3] = [
+    Figure::new("time_to_detect_first", "time until the first node detects a crash", Milliseconds, LowerIsBetter, NODE_REPORTS),
+    Figure::new("time_to_detect_all", "time until all nodes detect a crash", Milliseconds, LowerIsBetter, DETECTIONS),
+    Figure::new("time_to_failed_probe", "time to the first failed probe", Milliseconds, LowerIsBetter, NODE_REPORTS),
+];
+
+#[rustfmt::skip]
+const MEMBERS: [Figure<'static>; 7] = [
+    Figure::new("member_changes", "completed membership changes", Count, Neutral, OWN_REPORTS),
+    Figure::new("member_change_s_max", "longest membership change", Seconds, LowerIsBetter, OWN_REPORTS),
+    Figure::new("copies_moved", "copies moved, per copy stored", Ratio, LowerIsBetter, STORED),
+    Figure::new("copies_moved_ideal", "fewest copies to move, per copy stored", Ratio, Neutral, STORED),
+    Figure::new("copies_moved_over_ideal", "copies moved, as a multiple of the fewest", Ratio, LowerIsBetter, STORED),
+    Figure::new("handed_over_keys", "keys handed over", Count, Neutral, NODE_REPORTS),
+    Figure::new("handed_over_bytes", "bytes handed over", Bytes, Neutral, NODE_REPORTS),
+];
+
+#[rustfmt::skip]
+const HISTORY: [Figure<'static>; 3] = [
+    Figure::new("events_missing", "events missing from the history", Count, LowerIsBetter, OWN_REPORTS),
+    Figure::new("clock_error_ms", "clock error between clients", Milliseconds, LowerIsBetter, OWN_REPORTS),
+    Figure::new("clock_bound_ms", "largest bound on a clock's error", Milliseconds, LowerIsBetter, OWN_REPORTS),
+];
+
+const FALSE_POSITIVE: Flaw = Flaw {
+    indicator: "false_positives_per_minute",
+    flawless_value: 0.0,
+    absence: "no running node was declared down",
+};
+
+/// What every history has besides operations, such as the plan's membership changes and a strategy's counters.
+pub(super) const OWN_REPORTS: &Basis = &Basis {
+    evidence: Chance::Event,
+    events: Events::OPERATIONS,
+    missing: &[],
+};
+/// What faults hit, and what nodes report about each other.
+pub(crate) const NODE_REPORTS: &Basis = &Basis {
+    evidence: Chance::Event,
+    events: Events::FAULTS,
+    missing: &[],
+};
+/// How long each node took to detect each crash.
+const DETECTIONS: &Basis = &Basis {
+    evidence: Chance::Event,
+    events: Events::FAULTS,
+    missing: &[ObservationKind::CrashDetection],
+};
+/// What replicas store, and what their repairs do.
+pub(crate) const STORED: &Basis = &Basis {
+    evidence: Chance::Event,
+    events: Events::ARRIVALS,
+    missing: &[],
+};
+/// All messages, whatever they are for.
+pub(crate) const MESSAGES: &Basis = &Basis {
+    evidence: Chance::Event,
+    events: Events::ALL,
+    missing: &[],
+};
+/// The messages that the requests of clients cause.
+pub(crate) const MESSAGES_OF_REQUESTS: &Basis = &Basis {
+    evidence: Chance::Request,
+    events: Events::ALL,
+    missing: &[],
+};

@@ -1,0 +1,273 @@
+//! The figures of what reads returned: stale reads and their causes, freshness by age, session guarantees, linearizability and siblings.
+
+use super::{Catalog, T_STAR};
+use crate::cause::{Cause, RepairMechanism};
+use crate::figure::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
+use crate::figure::Quantity::{Count, Milliseconds, Share};
+use crate::figure::{
+    Aggregation, Basis, Events, FRESH_AFTER, FRESH_AT, FigureDefinition as Figure, Flaw,
+    STATISTICS, Statistic, Subject,
+};
+use crate::selection::OptionalMetric;
+use tidemark_core::event::DetailLevel;
+use tidemark_core::registry::former_name;
+use tidemark_history::VariantName;
+use tidemark_verdict::{Chance, ObservationKind};
+
+pub(super) fn define(catalog: &mut Catalog) {
+    for figure in SINGLES {
+        catalog.add(figure);
+    }
+    for staleness in STALENESS {
+        catalog.add_histogram(staleness.with_subject(Subject::Staleness).per_phase());
+    }
+    for score in ATOMICITY_SCORES {
+        catalog.add_distribution(score);
+    }
+    define_visibility(catalog);
+    define_guarantees(catalog);
+    define_causes(catalog);
+}
+
+/// Defines the share of fresh reads at the age that ends this name, such as `fresh_at_50ms`. `None` if it is no such name.
+pub(super) fn with_age(name: &str) -> Option<Figure<'_>> {
+    let figure = if let Some(age) = name.strip_prefix(FRESH_AFTER) {
+        let meaning = "share of fresh reads, among reads that began at least this long after the newest write completed";
+        Figure {
+            over_seeds: Aggregation::FreshAfter(age.parse().ok()?),
+            ..Figure::new(
+                FRESH_AFTER,
+                "fresh after",
+                Share,
+                HigherIsBetter,
+                AGES_OF_READS,
+            )
+            .means(meaning)
+        }
+    } else {
+        let age = name.strip_prefix(FRESH_AT)?;
+        let meaning = "the share of reads that see a write this long after it completes";
+        Figure {
+            over_seeds: Aggregation::FreshAt(age.parse().ok()?),
+            ..Figure::new(FRESH_AT, "fresh at", Share, HigherIsBetter, ARRIVAL_TIMES).means(meaning)
+        }
+    };
+    Some(Figure {
+        name,
+        ..figure.with_subject(Subject::Freshness)
+    })
+}
+
+/// Defines the t-visibilities: the times after a write from which a certain share of reads sees that write.
+fn define_visibility(catalog: &mut Catalog) {
+    // No run can tell the time from which all reads see a write, and without it there is no mean either.
+    for statistic in STATISTICS {
+        let Some(percentile) = statistic.percentile.filter(|_| statistic != Statistic::MAX) else {
+            continue;
+        };
+        let visibility = |stem, label: String, basis| {
+            let figure = Figure::new(stem, label.leak(), Milliseconds, LowerIsBetter, basis)
+                .with_subject(Subject::Visibility)
+                .means("how long until a write is visible to this share of reads");
+            Figure {
+                name: figure.name_of(statistic.name).leak(),
+                statistic: Some(statistic),
+                ..figure
+            }
+        };
+        let label = format!("t-visibility {}", statistic.label);
+        catalog.add(visibility(
+            "visible_by_reads",
+            format!("{label}, by reads"),
+            AGES_OF_READS,
+        ));
+        catalog.add(Figure {
+            over_seeds: Aggregation::Quantile(T_STAR, percentile),
+            ..visibility("visible", label, ARRIVAL_TIMES)
+        });
+    }
+}
+
+/// Defines, for each session guarantee, how many reads and sessions broke it, and how stale those reads were.
+fn define_guarantees(catalog: &mut Catalog) {
+    for (stem, guarantee) in GUARANTEES {
+        let figure = |suffix, label: String, quantity, direction| {
+            let name = format!("{stem}_{suffix}").leak();
+            Figure::new(name, label.leak(), quantity, direction, SESSIONS)
+        };
+        let violations = format!("{guarantee} violations");
+        let reads = figure("broken", violations.clone(), Share, LowerIsBetter);
+        let sessions = figure(
+            "sessions_broken",
+            format!("sessions with {violations}"),
+            Count,
+            LowerIsBetter,
+        );
+        catalog.add(reads.with_subject(Subject::Anomaly));
+        catalog.add(sessions.with_subject(Subject::Anomaly));
+
+        let flaw = Flaw {
+            indicator: reads.name,
+            flawless_value: 0.0,
+            absence: "no read broke the guarantee",
+        };
+        for (letter, quantity) in [("t", Milliseconds), ("k", Count)] {
+            let label = format!("{letter}-staleness of {violations}");
+            let staleness = figure(letter, label, quantity, SizeOf(flaw));
+            catalog.add_distribution(staleness.with_subject(Subject::Staleness));
+        }
+    }
+}
+
+/// Defines the shares of stale reads by their cause, and by the mechanism that later brought the missed write.
+fn define_causes(catalog: &mut Catalog) {
+    for cause in Cause::ALL {
+        let name = format!("cause_{}", VariantName(&cause)).replace('-', "_");
+        let label = format!("stale reads by cause: {}", cause.words());
+        catalog.add(Figure::new(
+            name.leak(),
+            label.leak(),
+            Share,
+            SizeOf(STALE_READ),
+            CAUSES,
+        ));
+    }
+    for cure in RepairMechanism::ALL {
+        let name = format!("cure_{}", VariantName(&cure)).replace('-', "_");
+        // Plans may name a figure by its label, so the label keeps the mechanism's former name.
+        let mechanism = former_name(cure.words()).unwrap_or(cure.words());
+        let label = format!("stale reads by cure: {mechanism}");
+        catalog.add(Figure::new(
+            name.leak(),
+            label.leak(),
+            Share,
+            Neutral,
+            CAUSES,
+        ));
+    }
+}
+
+#[rustfmt::skip]
+const SINGLES: [Figure<'static>; 11] = [
+    Figure::new("stale", "stale reads", Share, LowerIsBetter, JUDGED_READS)
+        .with_subject(Subject::Staleness)
+        .per_phase()
+        .per_site()
+        .means("share of reads that missed an already completed write; reads of unwritten keys are excluded"),
+    Figure::new("stale_single_value", "stale reads (single-value check)", Share, LowerIsBetter, JUDGED_READS)
+        .with_subject(Subject::Staleness)
+        .per_phase(),
+    Figure::new("concurrent_reads", "reads that overlapped a write", Count, Neutral, ANSWERED_READS).per_phase(),
+    Figure::new("unjudged_reads", "reads that could not be judged", Count, LowerIsBetter, ANSWERED_READS),
+    Figure::new("fresh_by_reads_at_0ms", "fresh at 0, by reads", Share, HigherIsBetter, AGES_OF_READS)
+        .with_subject(Subject::Freshness),
+    Figure::new("gamma_positive", "values that break linearizability", Share, LowerIsBetter, ATOMICITY)
+        .with_subject(Subject::Anomaly),
+    Figure::new("keys_linearizable", "linearizable keys", Share, HigherIsBetter, ATOMICITY)
+        .with_subject(Subject::Anomaly),
+    Figure::new("keys_two_atomic", "2-atomic keys", Share, HigherIsBetter, ATOMICITY),
+    Figure::new("siblings", "reads with siblings", Share, LowerIsBetter, RETURNED_VALUES)
+        .with_subject(Subject::Siblings)
+        .per_phase()
+        .means("the share of reads that returned several concurrent versions"),
+    Figure::new("siblings_after", "reads with siblings after the partition", Share, LowerIsBetter, RETURNED_VALUES)
+        .with_subject(Subject::Siblings),
+    Figure::new("duplicates", "writes returned twice by one read", Count, LowerIsBetter, RETURNED_WRITES)
+        .with_subject(Subject::Anomaly),
+];
+
+#[rustfmt::skip]
+const STALENESS: [Figure<'static>; 2] = [
+    Figure::new("t_staleness", "t-staleness", Milliseconds, SizeOf(STALE_READ), JUDGED_READS)
+        .means("time from the completion of the oldest missed write to the start of the stale read"),
+    Figure::new("k_staleness", "k-staleness", Count, SizeOf(STALE_READ), JUDGED_READS)
+        .means("how many completed writes a stale read missed"),
+];
+
+#[rustfmt::skip]
+const ATOMICITY_SCORES: [Figure<'static>; 3] = [
+    Figure::new("gamma", "Γ", Milliseconds, SizeOf(NOT_LINEARIZABLE), ATOMICITY),
+    Figure::new("delta", "Δ", Milliseconds, SizeOf(NOT_LINEARIZABLE), ATOMICITY),
+    Figure::new("k_atomicity", "k-atomicity", Count, LowerIsBetter, ATOMICITY),
+];
+
+/// For each session guarantee: the stem of its figures' names, and its label.
+#[rustfmt::skip]
+const GUARANTEES: [(&str, &str); 6] = [
+    ("read_your_writes", "read-your-writes"),
+    ("monotonic_reads", "monotonic-reads"),
+    ("monotonic_writes", "monotonic-writes"),
+    ("writes_follow_reads", "writes-follow-reads"),
+    ("read_your_writes_single_value", "single-value read-your-writes"),
+    ("monotonic_reads_single_value", "single-value monotonic-reads"),
+];
+
+pub(super) const STALE_READ: Flaw = Flaw {
+    indicator: "stale",
+    flawless_value: 0.0,
+    absence: "no read was stale",
+};
+const NOT_LINEARIZABLE: Flaw = Flaw {
+    indicator: "keys_linearizable",
+    flawless_value: 1.0,
+    absence: "every key was linearizable",
+};
+
+/// Whether reads missed writes.
+pub(crate) const JUDGED_READS: &Basis = &Basis {
+    evidence: Chance::ReadAfterWrite,
+    events: Events::OPERATIONS,
+    missing: &[ObservationKind::ReadFreshness],
+};
+/// The reads that got an answer, whatever it was.
+const ANSWERED_READS: &Basis = &Basis {
+    evidence: Chance::AnsweredRead,
+    events: Events::OPERATIONS,
+    missing: &[],
+};
+/// The values that reads returned.
+pub(crate) const RETURNED_VALUES: &Basis = &Basis {
+    evidence: Chance::ReturnedValue,
+    events: Events::OPERATIONS,
+    missing: &[],
+};
+const RETURNED_WRITES: &Basis = &Basis {
+    evidence: Chance::ReturnedValue,
+    events: Events::OPERATIONS_AND_ARRIVALS,
+    missing: &[],
+};
+/// Whether reads missed writes, by the age of the newest write.
+const AGES_OF_READS: &Basis = &Basis {
+    evidence: Chance::ReadAfterWrite,
+    events: Events::operations_for(OptionalMetric::Freshness),
+    missing: &[ObservationKind::ReadFreshness],
+};
+/// When writes and reads arrived at the replicas. Without those events, the figures are estimated from [`AGES_OF_READS`].
+const ARRIVAL_TIMES: &Basis = &Basis {
+    evidence: Chance::ReadAfterWrite,
+    events: Events {
+        least: DetailLevel::None,
+        exact: DetailLevel::All,
+        metric: Some(OptionalMetric::Freshness),
+    },
+    missing: &[ObservationKind::ReadFreshness, ObservationKind::Arrival],
+};
+const SESSIONS: &Basis = &Basis {
+    evidence: Chance::ReadAfterWrite,
+    events: Events::operations_for(OptionalMetric::Sessions),
+    missing: &[ObservationKind::ReadFreshness],
+};
+const ATOMICITY: &Basis = &Basis {
+    evidence: Chance::ReadAfterWrite,
+    events: Events::operations_for(OptionalMetric::Atomicity),
+    missing: &[ObservationKind::ReadFreshness],
+};
+const CAUSES: &Basis = &Basis {
+    evidence: Chance::ReadAfterWrite,
+    events: Events {
+        least: DetailLevel::All,
+        exact: DetailLevel::All,
+        metric: Some(OptionalMetric::Causes),
+    },
+    missing: &[ObservationKind::ReadFreshness],
+};

@@ -1,0 +1,162 @@
+//! The figures of the clients' requests: how many succeeded, how long they took, and why the others failed.
+
+use super::{Catalog, READ_LATENCY, WRITE_LATENCY};
+use crate::cause::{FailureCause, FailureReason};
+use crate::figure::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
+use crate::figure::Quantity::{Count, Milliseconds, PerSecond, Points, Share};
+use crate::figure::{Basis, Events, FigureDefinition as Figure, Flaw, Numbering, Subject};
+use crate::selection::OptionalMetric;
+use tidemark_core::event::DetailLevel;
+use tidemark_verdict::{Chance, ObservationKind};
+
+pub(super) fn define(catalog: &mut Catalog) {
+    for rate in RATES {
+        catalog.add(rate.per_phase());
+    }
+    for availability in AVAILABILITIES {
+        catalog.add(availability.with_subject(Subject::Availability).per_phase());
+    }
+    for side in SIDES {
+        catalog.add(side.numbered_by(Numbering::Side));
+    }
+    for latency in LATENCIES {
+        catalog.add_histogram(latency.with_subject(Subject::Latency).per_phase());
+    }
+    for cause in FailureCause::ALL {
+        let label = format!("failures by cause: {}", cause.words()).leak();
+        catalog.add(Figure::new(
+            cause.figure().leak(),
+            label,
+            Count,
+            LowerIsBetter,
+            FAILURES,
+        ));
+    }
+    let label = "failures whose cause is only likely";
+    catalog.add(Figure::new(
+        FailureReason::LIKELY,
+        label,
+        Count,
+        LowerIsBetter,
+        FAILURES,
+    ));
+}
+
+#[rustfmt::skip]
+const RATES: [Figure<'static>; 4] = [
+    Figure::new("goodput", "goodput", PerSecond, HigherIsBetter, LOAD)
+        .with_subject(Subject::Throughput)
+        .means("reads and writes that succeeded before their client gave up; the read before a write counts too"),
+    Figure::new("offered_load", "offered load", PerSecond, Neutral, LOAD)
+        .means("operations that the workload asked for; a write and the read before it count as one, but a scan once for each key"),
+    Figure::new("served_load", "served load", PerSecond, HigherIsBetter, LOAD)
+        .with_subject(Subject::Throughput)
+        .means("the part of the offered load that succeeded"),
+    Figure::new("attempts_per_second", "attempts per second", PerSecond, Neutral, LOAD)
+        .means("requests that clients sent, with retries, at the time when their operation began"),
+];
+
+#[rustfmt::skip]
+const AVAILABILITIES: [Figure<'static>; 3] = [
+    Figure::new("availability", "availability", Share, HigherIsBetter, OUTCOMES)
+        .per_site()
+        .means("the share of operations that succeeded"),
+    Figure::new("reads_available", "successful reads", Share, HigherIsBetter, READ_OUTCOMES),
+    Figure::new("writes_available", "successful writes", Share, HigherIsBetter, WRITE_OUTCOMES),
+];
+
+#[rustfmt::skip]
+const SIDES: [Figure<'static>; 6] = [
+    Figure::new("side_N_available", "available on side N", Share, HigherIsBetter, OUTCOMES)
+        .with_subject(Subject::Availability),
+    Figure::new("side_N_undetected_available", "available before detection on side N", Share, HigherIsBetter, OUTCOMES)
+        .with_subject(Subject::Availability),
+    Figure::new("side_N_detected_available", "available after detection on side N", Share, HigherIsBetter, OUTCOMES)
+        .with_subject(Subject::Availability),
+    Figure::new("side_N_placed", "expected availability on side N", Share, HigherIsBetter, LOAD),
+    Figure::new("side_N_excess", "available on side N, minus expected", Points, Neutral, OUTCOMES),
+    Figure::new("side_N_undetected_excess", "measured minus expected availability on side N, before detection", Points, Neutral, OUTCOMES),
+];
+
+#[rustfmt::skip]
+const LATENCIES: [Figure<'static>; 9] = [
+    Figure::new(READ_LATENCY, "read latency", Milliseconds, LowerIsBetter, READ_TIMES).per_site().means(OF_SUCCESSES),
+    Figure::new("latency_get_failed", "failed read latency", Milliseconds, SizeOf(FAILURE), READ_OUTCOMES),
+    Figure::new("latency_get_unknown", "unknown read latency", Milliseconds, SizeOf(FAILURE), READ_OUTCOMES),
+    Figure::new(WRITE_LATENCY, "write latency", Milliseconds, LowerIsBetter, WRITE_TIMES).per_site().means(OF_SUCCESSES),
+    Figure::new("latency_put_failed", "failed write latency", Milliseconds, SizeOf(FAILURE), WRITE_OUTCOMES),
+    Figure::new("latency_put_unknown", "unknown write latency", Milliseconds, SizeOf(FAILURE), WRITE_OUTCOMES),
+    Figure::new("latency_delete_ok", "delete latency", Milliseconds, LowerIsBetter, DELETE_TIMES).means(OF_SUCCESSES),
+    Figure::new("latency_delete_failed", "failed delete latency", Milliseconds, SizeOf(FAILURE), DELETE_OUTCOMES),
+    Figure::new("latency_delete_unknown", "unknown delete latency", Milliseconds, SizeOf(FAILURE), DELETE_OUTCOMES),
+];
+
+const OF_SUCCESSES: &str =
+    "latency of successful operations, measured from their scheduled start and pooled across seeds";
+
+pub(crate) const FAILURE: Flaw = Flaw {
+    indicator: "availability",
+    flawless_value: 1.0,
+    absence: "no operation failed",
+};
+
+/// The requests that clients sent.
+pub(crate) const LOAD: &Basis = &Basis {
+    evidence: Chance::Request,
+    events: Events::OPERATIONS,
+    missing: &[ObservationKind::Request],
+};
+/// Whether requests succeeded.
+const OUTCOMES: &Basis = &Basis {
+    evidence: Chance::Request,
+    events: Events::OPERATIONS,
+    missing: &[ObservationKind::Request],
+};
+const READ_OUTCOMES: &Basis = &Basis {
+    evidence: Chance::Request,
+    events: Events::OPERATIONS,
+    missing: &[ObservationKind::Request],
+};
+const WRITE_OUTCOMES: &Basis = &Basis {
+    evidence: Chance::Request,
+    events: Events::OPERATIONS,
+    missing: &[ObservationKind::Request],
+};
+const DELETE_OUTCOMES: &Basis = &Basis {
+    evidence: Chance::Request,
+    events: Events::OPERATIONS,
+    missing: &[ObservationKind::Request],
+};
+/// Why requests failed. With fewer events, the same failures have less certain causes.
+const FAILURES: &Basis = &Basis {
+    evidence: Chance::Request,
+    events: Events {
+        least: DetailLevel::None,
+        exact: DetailLevel::All,
+        metric: Some(OptionalMetric::Failures),
+    },
+    missing: &[ObservationKind::Request],
+};
+const READ_TIMES: &Basis = &Basis {
+    evidence: Chance::AnsweredRead,
+    events: Events::OPERATIONS,
+    missing: &[
+        ObservationKind::Request,
+        ObservationKind::ReadLatency,
+        ObservationKind::MultiKeyReadLatency,
+    ],
+};
+const WRITE_TIMES: &Basis = &Basis {
+    evidence: Chance::AcknowledgedWrite,
+    events: Events::OPERATIONS,
+    missing: &[
+        ObservationKind::Request,
+        ObservationKind::WriteLatency,
+        ObservationKind::MultiKeyWriteLatency,
+    ],
+};
+const DELETE_TIMES: &Basis = &Basis {
+    evidence: Chance::AcknowledgedWrite,
+    events: Events::OPERATIONS,
+    missing: &[ObservationKind::Request, ObservationKind::DeleteLatency],
+};

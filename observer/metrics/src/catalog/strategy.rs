@@ -1,0 +1,62 @@
+//! The figures that a strategy adds: `counter.NAME`, `counter.NAME.per_second`, and `timing.NAME_p99_ms` with its family.
+
+use super::cluster::OWN_REPORTS;
+use crate::figure::{Aggregation, Direction, FigureDefinition, Quantity, STATISTICS, Subject};
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
+use tidemark_core::maintenance::is_figure_name;
+
+/// Defines the figure for a strategy's counter or timing from its name; `None` if the name is not that of such a figure.
+pub(super) fn named(name: &str) -> Option<FigureDefinition<'_>> {
+    let figure = |strategy_name: &str, word: &str, quantity| {
+        is_figure_name(strategy_name).then(|| {
+            let label = interned(format!("{} {word}", strategy_name.replace('_', " ")).trim_end());
+            FigureDefinition::new(name, label, quantity, Direction::Neutral, OWN_REPORTS)
+                .with_subject(Subject::Strategy)
+                .per_phase()
+        })
+    };
+    if let Some(stem) = name.strip_suffix(PER_SECOND)
+        && let Some(strategy_name) = stem.strip_prefix(COUNTER)
+    {
+        let rate = figure(strategy_name, "per second", Quantity::PerSecond)?;
+        return Some(FigureDefinition { stem, ..rate });
+    }
+    if let Some(strategy_name) = name.strip_prefix(COUNTER) {
+        return figure(strategy_name, "", Quantity::Count);
+    }
+
+    let (stem, word) = name.strip_suffix("_ms")?.rsplit_once('_')?;
+    let strategy_name = stem.strip_prefix(TIMING)?;
+    let mut statistics = STATISTICS.into_iter();
+    let statistic = statistics.find(|statistic| statistic.name == word)?;
+    let timing = figure(strategy_name, statistic.label, Quantity::Milliseconds)?;
+    let over_seeds = statistic.percentile.map_or(Aggregation::Mean, |quantile| {
+        Aggregation::Quantile(interned(stem), quantile)
+    });
+    Some(FigureDefinition {
+        stem,
+        statistic: Some(statistic),
+        over_seeds,
+        ..timing
+    })
+}
+
+/// Returns a copy of `text` that lives as long as the program, as labels and tags must. Equal texts share one copy.
+fn interned(text: &str) -> &'static str {
+    static TEXTS: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    let mut texts = TEXTS.lock().unwrap_or_else(PoisonError::into_inner);
+    let text = texts
+        .get(text)
+        .copied()
+        .unwrap_or_else(|| text.to_owned().leak());
+    texts.insert(text);
+    text
+}
+
+/// The prefix of the figures for a strategy's counters.
+pub(crate) const COUNTER: &str = "counter.";
+/// The prefix of the figures for a strategy's timings.
+pub(crate) const TIMING: &str = "timing.";
+/// The suffix that turns the total of a counter into a rate.
+pub(crate) const PER_SECOND: &str = ".per_second";

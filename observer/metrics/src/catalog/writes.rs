@@ -1,0 +1,87 @@
+//! The figures of what became of acknowledged writes: whether the store kept them, and when reads found them.
+
+use super::Catalog;
+use super::freshness::STALE_READ;
+use crate::figure::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
+use crate::figure::Quantity::{Count, Milliseconds, Share};
+use crate::figure::{Basis, Events, FigureDefinition as Figure, Flaw, Subject};
+use tidemark_verdict::{Chance, ObservationKind};
+
+pub(super) fn define(catalog: &mut Catalog) {
+    for anomaly in ANOMALIES {
+        catalog.add(anomaly.with_subject(Subject::Anomaly));
+    }
+    for figure in OTHERS {
+        catalog.add(figure);
+    }
+    for time in TIMES {
+        catalog.add_distribution(time);
+    }
+}
+
+#[rustfmt::skip]
+const ANOMALIES: [Figure<'static>; 5] = [
+    Figure::new("lost_writes", "lost acknowledged writes", Share, LowerIsBetter, SURVIVAL)
+        .means("writes that no node holds at the end, and that no later write replaced"),
+    Figure::new("lost_with_storage", "writes lost with a node's storage", Share, LowerIsBetter, SURVIVAL),
+    Figure::new("lost_updates", "lost updates", Share, LowerIsBetter, LATER_READS),
+    Figure::new("writes_stale", "writes that a read missed", Count, LowerIsBetter, LATER_READS),
+    Figure::new("writes_lost", "writes that the last reads missed", Count, LowerIsBetter, LAST_READS),
+];
+
+#[rustfmt::skip]
+const OTHERS: [Figure<'static>; 3] = [
+    Figure::new("overwritten_unseen", "writes overwritten by clients that had not seen them", Share, LowerIsBetter, SURVIVAL),
+    Figure::new("writes_stable", "writes that no read missed", Count, HigherIsBetter, LATER_READS),
+    Figure::new("writes_never_read", "writes never read", Count, Neutral, ACKNOWLEDGEMENTS),
+];
+
+#[rustfmt::skip]
+const TIMES: [Figure<'static>; 3] = [
+    Figure::new("stable_latency", "time until a write is stable", Milliseconds, LowerIsBetter, WINDOWS),
+    Figure::new("lost_latency", "time until a write is lost", Milliseconds, SizeOf(LOST_WRITE), LAST_READS)
+        .with_subject(Subject::Anomaly),
+    Figure::new("inconsistency_window", "inconsistency window", Milliseconds, SizeOf(STALE_READ), WINDOWS),
+];
+
+const LOST_WRITE: Flaw = Flaw {
+    indicator: "writes_lost",
+    flawless_value: 0.0,
+    absence: "no write was lost",
+};
+
+/// Whether the nodes hold the acknowledged writes at the end.
+pub(crate) const SURVIVAL: &Basis = &Basis {
+    evidence: Chance::ReadBackWrite,
+    events: Events::ARRIVALS,
+    missing: &[
+        ObservationKind::WriteSurvival,
+        ObservationKind::FinalContents,
+    ],
+};
+/// Whether the last read of a key found the acknowledged writes.
+pub(crate) const LAST_READS: &Basis = &Basis {
+    evidence: Chance::ReadAfterWrite,
+    events: Events::OPERATIONS_AND_ARRIVALS,
+    missing: &[ObservationKind::ReadFreshness, ObservationKind::LastRead],
+};
+/// Whether any read missed a write.
+const LATER_READS: &Basis = &Basis {
+    evidence: Chance::ReadAfterWrite,
+    events: Events::OPERATIONS_AND_ARRIVALS,
+    missing: &[ObservationKind::ReadFreshness],
+};
+/// For how long reads missed a write.
+const WINDOWS: &Basis = &Basis {
+    evidence: Chance::ReadAfterWrite,
+    events: Events::OPERATIONS_AND_ARRIVALS,
+    missing: &[
+        ObservationKind::ReadFreshness,
+        ObservationKind::InconsistencyWindow,
+    ],
+};
+const ACKNOWLEDGEMENTS: &Basis = &Basis {
+    evidence: Chance::AcknowledgedWrite,
+    events: Events::OPERATIONS_AND_ARRIVALS,
+    missing: &[],
+};

@@ -1,0 +1,76 @@
+//! What a figure is computed from, and so what a goal on it needs in order to pass. Related figures share one basis.
+
+use crate::selection::OptionalMetric;
+use tidemark_core::event::DetailLevel;
+use tidemark_verdict::{Chance, ObservationKind};
+
+/// What a figure is computed from.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Basis {
+    /// The kind of event that could break a goal on the figure. Without such events, the goal is not judged.
+    pub(crate) evidence: Chance,
+    pub(crate) events: Events,
+    /// The kinds of missing observations that could change the figure. A goal passes only if it holds whatever they were.
+    pub(crate) missing: &'static [ObservationKind],
+}
+
+/// The events that a run must record for a figure, and the metric that must process them.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Events {
+    /// The lowest level of detail at which the figure has a value.
+    pub(crate) least: DetailLevel,
+    /// The lowest level at which it has the same value as with every event. A lean run records this much, or leaves the figure out.
+    pub(crate) exact: DetailLevel,
+    /// The metric that a lean run must start for the figure. `None` if that metric always runs, or is a plain one.
+    pub(crate) metric: Option<OptionalMetric>,
+}
+
+impl Basis {
+    /// True if a figure with this basis can lack observations of this kind. `number` is the number in the figure's name.
+    pub(super) fn can_lack(&self, kind: ObservationKind, number: Option<u16>) -> bool {
+        match kind {
+            ObservationKind::Any => true,
+            ObservationKind::ReplicationLag(replica) => {
+                self.missing.contains(&EACH_REPLICA) && number.map(u64::from) == Some(replica)
+            }
+            kind => self.missing.contains(&kind),
+        }
+    }
+}
+
+impl Events {
+    /// Only the operations of clients, which every run records.
+    pub(crate) const OPERATIONS: Self = Self::at(DetailLevel::None);
+    /// Also what faults hit, and what nodes believe about each other.
+    pub(crate) const FAULTS: Self = Self::at(DetailLevel::Faults);
+    /// Also what replicas store.
+    pub(crate) const ARRIVALS: Self = Self::at(DetailLevel::Arrivals);
+    /// Every message.
+    pub(crate) const ALL: Self = Self::at(DetailLevel::All);
+    /// The operations are enough for a value, but the value or the verdict on it also depends on what replicas store.
+    pub(crate) const OPERATIONS_AND_ARRIVALS: Self = Self {
+        least: DetailLevel::None,
+        exact: DetailLevel::Arrivals,
+        metric: None,
+    };
+
+    const fn at(detail: DetailLevel) -> Self {
+        Self {
+            least: detail,
+            exact: detail,
+            metric: None,
+        }
+    }
+
+    /// The operations of clients, processed by a metric that a lean run starts only on request.
+    pub(crate) const fn operations_for(metric: OptionalMetric) -> Self {
+        Self {
+            least: DetailLevel::None,
+            exact: DetailLevel::None,
+            metric: Some(metric),
+        }
+    }
+}
+
+/// In [`Basis::missing`]: the replication lags of the replica whose number is in the figure's name.
+pub(crate) const EACH_REPLICA: ObservationKind = ObservationKind::ReplicationLag(0);

@@ -1,0 +1,94 @@
+//! The parts of a figure's name, such as `stale in eu during cut`. Only this file and the catalog take such a name apart.
+
+use std::fmt;
+
+/// The name of a figure, with the site and the phase that it is limited to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FigureName<'a> {
+    /// The name of the figure for the whole run and all clients.
+    pub figure: &'a str,
+    pub site: Option<&'a str>,
+    pub phase: Option<&'a str>,
+}
+
+impl<'a> FigureName<'a> {
+    /// Splits a name into its parts, without checking that there is such a figure.
+    #[must_use]
+    pub fn parse(name: &'a str) -> Self {
+        // The phase comes first, because users name their faults, and such a name may contain " in ".
+        let (rest, phase) = split_off(name, DURING);
+        let (figure, site) = split_off(rest, IN);
+        Self {
+            figure,
+            site,
+            phase,
+        }
+    }
+
+    /// The name of the same figure for the whole measured time.
+    #[must_use]
+    pub fn without_phase(self) -> Self {
+        Self {
+            phase: None,
+            ..self
+        }
+    }
+}
+
+impl fmt::Display for FigureName<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.figure)?;
+        if let Some(site) = self.site {
+            write!(f, "{IN}{site}")?;
+        }
+        if let Some(phase) = self.phase {
+            write!(f, "{DURING}{phase}")?;
+        }
+        Ok(())
+    }
+}
+
+fn split_off<'a>(text: &'a str, separator: &str) -> (&'a str, Option<&'a str>) {
+    match text.split_once(separator) {
+        Some((before, after)) => (before, Some(after)),
+        None => (text, None),
+    }
+}
+
+/// The prefix of figure names that end with an age.
+pub const FRESH_AT: &str = "fresh_at_";
+/// The prefix of the figures for the share of fresh reads at a given age of the newest write or any greater age, as in
+/// `fresh_after_50ms`.
+pub const FRESH_AFTER: &str = "fresh_after_";
+/// Separates the name of a figure from the phase that it is limited to, as in `stale during partition-1`.
+pub const DURING: &str = " during ";
+/// Separates the name of a figure from the site to whose clients it is limited, as in `stale in eu-west-1`.
+pub const IN: &str = " in ";
+/// The name of the pseudo-phase that combines all phases with a fault. A real fault of this name takes precedence.
+pub const FAULTS: &str = "faults";
+/// Another name for [`FAULTS`].
+pub const THE_FAULT: &str = "the fault";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, the name of a site or of a fault changes which figure a goal is about.
+    #[test]
+    fn a_name_is_split_into_figure_site_and_phase() {
+        for (name, site, phase) in [
+            ("stale", None, None),
+            ("stale in eu", Some("eu"), None),
+            ("stale in eu during cut", Some("eu"), Some("cut")),
+            ("stale during loss in eu", None, Some("loss in eu")),
+            ("stale during a during b", None, Some("a during b")),
+        ] {
+            let parsed = FigureName::parse(name);
+            assert_eq!(
+                (parsed.figure, parsed.site, parsed.phase),
+                ("stale", site, phase)
+            );
+            assert_eq!(parsed.to_string(), name);
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! The types of the simple properties in a figure's definition.
+
+use tidemark_core::span::Span;
+
+/// What kind of number a figure is. This says more than its [`Unit`], which has only one variant for all plain numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Quantity {
+    Share,
+    /// The difference between two shares.
+    Points,
+    Milliseconds,
+    Seconds,
+    PerMinute,
+    PerSecond,
+    /// A number of events or things.
+    Count,
+    /// A number of bytes. They come many at a time, so intervals must not take them for independent events.
+    Bytes,
+    BytesPerOperation,
+    /// A count that has a value at every instant, averaged over time.
+    Level,
+    /// One count divided by another.
+    Ratio,
+    /// A mean divided by a maximum, which is 1 if all nodes have equal parts.
+    Balance,
+}
+
+impl Quantity {
+    pub(super) const fn unit(self) -> Unit {
+        match self {
+            Self::Share => Unit::Share,
+            Self::Points => Unit::Points,
+            Self::Milliseconds => Unit::Milliseconds,
+            Self::Seconds => Unit::Seconds,
+            Self::PerMinute => Unit::PerMinute,
+            Self::PerSecond => Unit::PerSecond,
+            Self::Count
+            | Self::Bytes
+            | Self::BytesPerOperation
+            | Self::Level
+            | Self::Ratio
+            | Self::Balance => Unit::Count,
+        }
+    }
+}
+
+/// Which values of a figure users want.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Direction {
+    HigherIsBetter,
+    LowerIsBetter,
+    /// That depends on the question, as for the number of hints that were delivered.
+    Neutral,
+    /// Lower is better, and best is to have no value at all: the figure says how bad this flaw was where it occurred.
+    SizeOf(Flaw),
+}
+
+/// Something that a good run does not have at all, such as a stale read.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Flaw {
+    /// The name of the figure that tells whether the flaw occurred.
+    pub(crate) indicator: &'static str,
+    /// The value of that figure in a run without the flaw.
+    pub(crate) flawless_value: f64,
+    /// Says that there was no such flaw.
+    pub(crate) absence: &'static str,
+}
+
+/// What a figure is about, as far as reports and verdicts treat subjects differently.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Subject {
+    /// The share of some requests that succeeded. A goal on it is a claim of liveness.
+    Availability,
+    /// Successful operations per second.
+    Throughput,
+    /// How long operations took.
+    Latency,
+    /// How many reads were stale, or how stale they were. It is an [anomaly](Self::Anomaly).
+    Staleness,
+    /// The share of reads that are fresh some time after a write.
+    Freshness,
+    /// How long a write takes until reads can see it.
+    Visibility,
+    /// Something that a consistent store never does. A goal that forbids it is a claim of safety.
+    Anomaly,
+    /// An anomaly that not even a weakly consistent store may show. The verdict on a run reports it without being asked.
+    Error,
+    /// Concurrent versions of a key.
+    Siblings,
+    /// The traffic that one operation causes.
+    Cost,
+    /// A counter or a timing that a strategy reports.
+    Strategy,
+    /// Anything else.
+    Other,
+}
+
+/// What the number in a name like `side_3_available` stands for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Numbering {
+    /// A side of a partition.
+    Side,
+    /// A replica, in the order in which a write reached them.
+    Replica,
+}
+
+/// When tables for people show a figure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Visibility {
+    /// The figure is shown whenever it has a value.
+    Always,
+    /// The figure is shown only if the plan asks about it.
+    IfAsked,
+}
+
+/// How two figures are compared in words.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ComparisonStyle {
+    /// By count: "98% fewer", "2.6 times as many".
+    Number,
+    /// By height: "40% lower", "2.6 times as high".
+    Level,
+    /// By difference: "3 points more".
+    Difference,
+}
+
+/// The unit of a figure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unit {
+    /// A share from 0 to 1, shown in per cent.
+    Share,
+    /// Milliseconds.
+    Milliseconds,
+    /// Seconds.
+    Seconds,
+    /// Events per minute.
+    PerMinute,
+    /// Events per second.
+    PerSecond,
+    /// A number without a unit.
+    Count,
+    /// The difference between two shares, −1 to 1, shown in percentage points.
+    Points,
+}
+
+impl Unit {
+    /// The smallest and the largest possible value.
+    #[must_use]
+    pub fn bounds(self) -> (f64, f64) {
+        match self {
+            Self::Share => (0.0, 1.0),
+            Self::Points => (-1.0, 1.0),
+            Self::Milliseconds
+            | Self::Seconds
+            | Self::PerMinute
+            | Self::PerSecond
+            | Self::Count => (0.0, f64::INFINITY),
+        }
+    }
+}
+
+/// How the runs of a cell are combined into one value.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Aggregation {
+    /// The mean of the runs' values.
+    Mean,
+    /// A quantile of the runs' pooled observations. The fields are the name of the distribution and the quantile, where 1 is the maximum.
+    Quantile(&'static str, f64),
+    /// The mean share of fresh reads this long after the newest write.
+    FreshAt(Span),
+    /// The mean share of fresh reads that began at least this long after the newest write.
+    FreshAfter(Span),
+}

@@ -1,0 +1,100 @@
+//! The statistics of a distribution. Each is a figure, whose name and label come from those of the distribution.
+
+use super::{Aggregation, FigureDefinition, FigureName, Unit};
+
+/// The mean, a percentile or the maximum of a distribution.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Statistic {
+    /// The word for it in names, such as `p999`.
+    pub name: &'static str,
+    /// The word for it in labels, such as `p99.9`.
+    pub label: &'static str,
+    /// From 0 to 1, where 1 is the maximum. `None` for the mean.
+    pub percentile: Option<f64>,
+}
+
+impl Statistic {
+    pub const MEAN: Self = Self::new("mean", "mean", None);
+    pub const MAX: Self = Self::new("max", "max", Some(1.0));
+
+    const fn new(name: &'static str, label: &'static str, percentile: Option<f64>) -> Self {
+        Self {
+            name,
+            label,
+            percentile,
+        }
+    }
+}
+
+impl<'a> FigureDefinition<'a> {
+    /// Says that the figure of a plain metric is the mean of the distribution `stem`, whose other statistics are then figures too.
+    pub(crate) const fn mean_of(mut self, stem: &'a str) -> Self {
+        self.stem = stem;
+        self.statistic = Some(Statistic::MEAN);
+        self
+    }
+
+    /// The name that a statistic of this distribution has, such as `t_staleness_p99_ms` for `p99`.
+    pub(crate) fn name_of(&self, statistic: &str) -> String {
+        let stem = match self.number {
+            Some(number) => self.stem.replacen('N', &number.to_string(), 1),
+            None => self.stem.to_owned(),
+        };
+        let unit = if self.unit == Unit::Milliseconds {
+            "_ms"
+        } else {
+            ""
+        };
+        format!("{stem}_{statistic}{unit}")
+    }
+}
+
+#[doc(hidden)]
+impl FigureDefinition<'_> {
+    /// Which statistic of a distribution the figure is, if any.
+    pub fn statistic(&self) -> Option<Statistic> {
+        self.statistic
+    }
+
+    /// If the figure is a percentile of a distribution: which one, from 0 to 1.
+    pub fn percentile(&self) -> Option<f64> {
+        self.statistic?.percentile
+    }
+
+    /// The same figure at another percentile. Only a sweep can compute it, from the histograms of its runs.
+    pub fn at_percentile(self, percentile: f64) -> Option<Self> {
+        let Aggregation::Quantile(distribution, _) = self.over_seeds else {
+            return None;
+        };
+        let statistic = Statistic {
+            percentile: Some(percentile),
+            ..self.statistic?
+        };
+        Some(Self {
+            over_seeds: Aggregation::Quantile(distribution, percentile),
+            statistic: Some(statistic),
+            ..self
+        })
+    }
+
+    /// For a figure of a distribution: the name of another statistic of it, in the same phase and at the same site.
+    pub fn with_statistic(&self, statistic: Statistic) -> Option<String> {
+        self.statistic?;
+        let name = FigureName {
+            figure: &self.name_of(statistic.name),
+            site: self.site,
+            phase: self.phase,
+        };
+        Some(name.to_string())
+    }
+}
+
+/// The statistics that a run reports for a distribution.
+pub const STATISTICS: [Statistic; 6] = [
+    Statistic::MEAN,
+    Statistic::new("p50", "p50", Some(0.5)),
+    Statistic::new("p90", "p90", Some(0.9)),
+    Statistic::new("p99", "p99", Some(0.99)),
+    Statistic::new("p999", "p99.9", Some(0.999)),
+    Statistic::MAX,
+];
