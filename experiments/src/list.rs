@@ -6,7 +6,7 @@ use tidemark_checker::model;
 use tidemark_checker::recording::format;
 use tidemark_core::registry::{Entry, Options, Promise, PromiseConditions};
 use tidemark_metrics::catalog;
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_network::rule;
 use tidemark_plan::machine::FaultKind;
 use tidemark_plan::members::MemberChange;

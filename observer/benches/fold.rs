@@ -21,7 +21,7 @@ use tidemark_core::event::{
 };
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_history::{FILES, TableWriter};
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::observe::{RunFacts, observe_files};
 
 #[global_allocator]

@@ -28,7 +28,7 @@ mod compat;
 pub mod figures {
     pub use tidemark_history::clocks::ClockFigures;
     pub use tidemark_metrics::compat::Figures;
-    pub use tidemark_metrics::figures::{
+    pub use tidemark_metrics::measured::{
         Arrivals, Atomicity, CauseRow, Causes, Convergence, CureRow, Detection, Divergence,
         EXAMPLES, ExcludedCount as Excluded, FaultFigures, Freshness, GapFigures, GuaranteeFigures,
         HintCounts as Hints, IntervalKind as Interval, LatencyRow, LostWrites,
@@ -50,8 +50,8 @@ pub mod oracle {
 
 /// The figures of a sweep: a plan that was run with varied settings and several seeds.
 pub mod sweep {
+    pub use tidemark_metrics::definition::{Aggregation as OverSeeds, Unit, Visibility as Shown};
     pub use tidemark_metrics::estimate::Estimate;
-    pub use tidemark_metrics::figure::{Aggregation as OverSeeds, Unit, Visibility as Shown};
     pub use tidemark_sweep::compat::verdict;
     pub use tidemark_sweep::{
         Axis, Cell, Difference, FreshnessCost as Price, MARGIN, RunSummary as Sample,
@@ -176,7 +176,7 @@ pub mod cause {
 
 /// Figures: the numbers of a run, each defined once, with one name and one label for files, plans, reports and the terminal.
 pub mod figure {
-    pub use tidemark_metrics::figure::{
+    pub use tidemark_metrics::definition::{
         Aggregation as OverSeeds, ComparisonStyle as Compared, DURING, FRESH_AFTER, FRESH_AT,
         FigureDefinition as Figure, Unit, Visibility as Shown,
     };

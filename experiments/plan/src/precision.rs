@@ -2,7 +2,7 @@
 
 use super::short_forms::{self, change};
 use crate::keys::{MAX, PRECISION, SEED, VARY};
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_support::diagnostic::error::PlanError;
 use tidemark_support::diagnostic::path::Path;
 use tidemark_sweep::SweepFacts;

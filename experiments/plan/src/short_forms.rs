@@ -3,8 +3,8 @@
 use std::str::FromStr;
 use tidemark_core::span::Span;
 use tidemark_metrics::catalog::OF_SITES;
-use tidemark_metrics::figure;
-use tidemark_metrics::figure::{DURING, FRESH_AFTER, IN, Unit, Visibility};
+use tidemark_metrics::definition;
+use tidemark_metrics::definition::{DURING, FRESH_AFTER, IN, Unit, Visibility};
 use tidemark_stats::inequality::{Inequality, share};
 use tidemark_support::diagnostic::error;
 use tidemark_support::program::program;
@@ -40,7 +40,7 @@ impl FromStr for MetricName {
             let Self(base_metric) = base_metric.parse()?;
             let phase = phase.trim_matches(['“', '”', '"', ' ']);
             let name = format!("{base_metric}{DURING}{phase}");
-            return match figure::FigureDefinition::named(&name) {
+            return match definition::FigureDefinition::named(&name) {
                 Some(_) => Ok(Self(name)),
                 None => Err(format!(
                     "{base_metric} is not computed for single phases; choose goodput, availability, stale, siblings, \
@@ -51,11 +51,11 @@ impl FromStr for MetricName {
         if text == "throughput" {
             return Ok(Self(THROUGHPUT.to_owned()));
         }
-        let by_label = figure::FigureDefinition::known().find(|metric| metric.about() == text);
+        let by_label = definition::FigureDefinition::known().find(|metric| metric.about() == text);
         if let Some((base_metric, site)) = text.split_once(IN).filter(|_| by_label.is_none())
             && let Ok(Self(base_metric)) = base_metric.parse()
         {
-            return match figure::FigureDefinition::named(&base_metric)
+            return match definition::FigureDefinition::named(&base_metric)
                 .is_some_and(|metric| metric.has_sites())
             {
                 true => Ok(Self(format!("{base_metric}{IN}{}", site.trim()))),
@@ -66,7 +66,7 @@ impl FromStr for MetricName {
             };
         }
         let name = by_label.map_or_else(|| joined(text), |metric| metric.name.to_owned());
-        if figure::FigureDefinition::named(&name).is_some() {
+        if definition::FigureDefinition::named(&name).is_some() {
             return Ok(Self(name));
         }
         let suggestions = similar_metrics(text);
@@ -84,8 +84,8 @@ impl FromStr for MetricName {
 /// Suggests metrics for a `text` that names none: those whose labels have all its words, or else one with a similar name.
 pub(super) fn similar_metrics(text: &str) -> Vec<String> {
     let text = text.split(DURING).next().unwrap_or(text).trim();
-    let names = figure::FigureDefinition::known().map(|metric| metric.name);
-    let labels = figure::FigureDefinition::known().map(|metric| metric.about());
+    let names = definition::FigureDefinition::known().map(|metric| metric.name);
+    let labels = definition::FigureDefinition::known().map(|metric| metric.about());
     let mut suggestions: Vec<_> = labels
         .filter(|label| text.contains(' ') && has_words(label, text))
         .take(MAX_SUGGESTIONS)
@@ -98,7 +98,7 @@ pub(super) fn similar_metrics(text: &str) -> Vec<String> {
 
 /// A help text that lists the most common metrics, and says how to list the others.
 pub(super) fn choices() -> String {
-    let all = figure::FigureDefinition::all();
+    let all = definition::FigureDefinition::all();
     let names = all.filter(|metric| metric.shown == Visibility::Always);
     let names: Vec<_> = names.map(|metric| metric.name).collect();
     format!(
@@ -226,7 +226,8 @@ impl FromStr for Goal {
             None => (bound, String::new()),
         };
         let (MetricName(name), bound) = (name.parse()?, bound.trim());
-        let unit = figure::FigureDefinition::named(&name).map_or(Unit::Share, |metric| metric.unit);
+        let unit =
+            definition::FigureDefinition::named(&name).map_or(Unit::Share, |metric| metric.unit);
         let (min, max) = unit.bounds();
         let number = value(bound, unit);
         if let Some(share) = number.filter(|number| max <= 1.0 && !(min..=max).contains(number)) {

@@ -3,7 +3,7 @@
 use crate::backends::BACKENDS;
 use crate::keys::{CELLS, KIND};
 use serde_json::{Value, json};
-use tidemark_metrics::figure::{DURING, FRESH_AFTER, FRESH_AT, FigureDefinition, IN};
+use tidemark_metrics::definition::{DURING, FRESH_AFTER, FRESH_AT, FigureDefinition, IN};
 use tidemark_sweep::overlay::PREDICT;
 use tidemark_sweep::plot::Distribution;
 

@@ -25,7 +25,7 @@ use tidemark_checker::{
     Budget, Model, Report, SearchResult, UnknownReason, Verdict, causal, check_with_callback,
 };
 use tidemark_harness::run_dir::RunManifest;
-use tidemark_metrics::figures::{SummaryRow, WHOLE};
+use tidemark_metrics::measured::{SummaryRow, WHOLE};
 use tidemark_metrics::observe::{RunFacts, observe};
 use tidemark_metrics::rows::rows;
 use tidemark_plan::workload::ObjectKind;

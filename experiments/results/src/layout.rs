@@ -4,7 +4,7 @@ use std::sync::{Arc, LazyLock};
 use tidemark_core::event::{DetailLevel, FaultSpan};
 use tidemark_core::id::NodeId;
 use tidemark_metrics::cause::{ClusterLayout, LinkLookup, QuorumSizes, ReplicaLookup};
-use tidemark_metrics::figures::StoreTraits;
+use tidemark_metrics::measured::StoreTraits;
 use tidemark_network::Network;
 use tidemark_plan::Plan;
 use tidemark_replica::config::partitioner_of;

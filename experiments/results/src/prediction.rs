@@ -11,7 +11,7 @@ use assumptions::PROBE;
 use legs::plan_legs;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_plan::Plan;
 use tidemark_plan::workload::has_several_keys;
 use tidemark_predict::{

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use tidemark_core::event::{DetailLevel, Milestone, OperationKind, Outcome};
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::cause::{Cause, RepairMechanism};
-use tidemark_metrics::figures::{
+use tidemark_metrics::measured::{
     Arrivals, Atomicity, CauseRow, Causes, Convergence, CureRow, Divergence, ExcludedCount,
     FaultFigures, Figures, Freshness, GuaranteeFigures, HintCounts, LatencyRow, LostWrites,
     MaybeMeasured, NamedValue, PhaseFigures, RepairPath, Repairs, ReplicationLag, RunFigures,

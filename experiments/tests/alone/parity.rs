@@ -14,7 +14,7 @@ use std::time::Duration;
 use tidemark_core::event::{Direction, Event, MessageRecord, OperationKind, Purpose};
 use tidemark_core::id::NodeId;
 use tidemark_history::{EventReader, FILES};
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_network::Network;
 use tidemark_results::record::RunFolder;
 

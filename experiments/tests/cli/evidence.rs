@@ -10,7 +10,7 @@ use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;
 use tempfile::TempDir;
 use tidemark_core::event::DetailLevel;
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_testing::tidemark;
 
 /// If this fails, the chances of a pass differ from what its history shows.

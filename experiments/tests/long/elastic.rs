@@ -9,7 +9,7 @@ use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event};
 use tidemark_core::id::NodeId;
 use tidemark_harness::backend::{Progress, RunContext};
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::observe::{RunFacts, observe};
 use tidemark_plan::members::{ScheduledChange, steps};
 use tidemark_plan::{Plan, load};

@@ -10,15 +10,15 @@ use std::sync::Arc;
 use tempfile::TempDir;
 use tidemark_core::event::DetailLevel;
 use tidemark_harness::backend::RunContext;
+use tidemark_metrics::lean::FigureSelection;
 use tidemark_metrics::observe::{RunFacts, observe};
 use tidemark_metrics::rows::rows;
-use tidemark_metrics::selection::FigureSelection;
 use tidemark_plan::load;
 use tidemark_results::record::RunFolder;
 use tidemark_sim::{EventCount, simulate};
 use tidemark_testing::output::{printed, tidemark};
 
-/// If this fails, a figure depends on events or on a metric that `requirements.rs` does not list for it.
+/// If this fails, a figure depends on events or on a metric that its definition does not name.
 #[test]
 fn every_figure_that_is_asked_for_alone_has_its_full_value() {
     let faults = r#"fault=[{ at = "1200ms", for = "600ms", partition = { isolate = "n3" } },

@@ -11,7 +11,7 @@ use tidemark_core::event::{Event, OperationKind};
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::registry::Promise;
 use tidemark_fuzz::{PlanMutation, broken, claims};
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::observe::{RunFacts, observe};
 use tidemark_plan::Plan;
 

@@ -4,7 +4,7 @@
 
 use std::fs;
 use std::path::Path;
-use tidemark_metrics::figures::{Figures, Value};
+use tidemark_metrics::measured::{Figures, Value};
 use tidemark_testing::output::text_of;
 
 /// Each region has one replica and serves its own clients. Ireland is cut off for two seconds.

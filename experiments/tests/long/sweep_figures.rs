@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use tempfile::TempDir;
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_testing::output::text_of;
 use tidemark_testing::tidemark;
 

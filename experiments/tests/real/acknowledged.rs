@@ -20,7 +20,7 @@ use tidemark_core::span::Span;
 use tidemark_core::wire::kv_client::KvClient;
 use tidemark_core::wire::{ClusterStatusReply, GetReply, GetRequest, PutRequest};
 use tidemark_live::control;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_replica::random;
 use tidemark_results::record::ClusterRecord;
 use tidemark_testing::tidemark;

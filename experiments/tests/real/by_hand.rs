@@ -22,7 +22,7 @@ use tidemark_core::wire::{
     PutRequest,
 };
 use tidemark_live::control;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_replica::partitioner::MembershipChange;
 use tidemark_results::record::ClusterRecord;
 use tokio::runtime::Runtime;

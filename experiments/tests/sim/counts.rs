@@ -5,8 +5,8 @@
 use crate::workbench::Workbench;
 use std::collections::BTreeMap;
 use tidemark_core::event::DetailLevel;
-use tidemark_metrics::figure::{FigureDefinition, Unit};
-use tidemark_metrics::figures::{Figures, StoreTraits, WHOLE};
+use tidemark_metrics::definition::{FigureDefinition, Unit};
+use tidemark_metrics::measured::{Figures, StoreTraits, WHOLE};
 use tidemark_metrics::rows::rows;
 
 const LEVELS: [(&str, DetailLevel); 4] = [

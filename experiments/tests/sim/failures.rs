@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tidemark_core::event::{DetailLevel, Event, Operation};
 use tidemark_core::id::NodeId;
 use tidemark_harness::backend::RunContext;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::observe::{RunFacts, observe};
 use tidemark_results::layout::layout;
 use tidemark_sim::{EventCount, simulate};

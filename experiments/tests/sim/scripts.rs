@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tidemark_core::event::{Event, Operation, OperationKind, Outcome, Purpose};
 use tidemark_harness::backend::{Progress, RunContext};
-use tidemark_metrics::figures::{Figures, WHOLE};
+use tidemark_metrics::measured::{Figures, WHOLE};
 use tidemark_metrics::observe::{RunFacts, observe};
 use tidemark_plan::load;
 use tidemark_sim::{EventCount, simulate};

@@ -8,7 +8,7 @@ use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
 use tidemark_core::id::OperationId;
 use tidemark_core::message::Method;
 use tidemark_harness::backend::{Progress, RunContext};
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::observe::{RunFacts, observe};
 use tidemark_plan::load;
 use tidemark_sim::{EventCount, simulate};

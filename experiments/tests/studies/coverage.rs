@@ -10,7 +10,7 @@ mod study;
 
 use std::path::Path;
 use study::{Coverage, KINDS, Runs, compared, failing, groups, of_figure};
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_results::record::sweep::SweepFolder;
 use tidemark_testing::tidemark;
 

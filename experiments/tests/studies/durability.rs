@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 use tidemark_harness::backend::{Progress, RunContext};
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::observe::{RunFacts, observe};
 use tidemark_plan::load;
 use tidemark_sim::{EventCount, simulate};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::thread;
 use tidemark_core::event::Milestone;
 use tidemark_harness::backend::{Progress, RunContext};
-use tidemark_metrics::figures::Freshness;
+use tidemark_metrics::measured::Freshness;
 use tidemark_metrics::observe::{RunFacts, RunObserver};
 use tidemark_plan::load;
 use tidemark_sim::{EventCount, simulate};

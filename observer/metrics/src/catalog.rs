@@ -12,7 +12,7 @@ pub(crate) mod strategy;
 mod sweeps;
 pub(crate) mod writes;
 
-use crate::figure::{
+use crate::definition::{
     Aggregation, ComparisonStyle, FigureDefinition, FigureName, STATISTICS, Statistic, Visibility,
 };
 use crate::metric::DEFINITIONS;
@@ -173,7 +173,7 @@ impl Catalog {
 
 impl<'a> FigureDefinition<'a> {
     /// Finds a figure by name: any row of a run's `summary.csv`; `fresh_at_` or `fresh_after_` followed by an age such as `50ms`; or a
-    /// figure followed by [`DURING`](crate::figure::DURING) and the name of a phase. Availability, stale reads and latencies can be
+    /// figure followed by [`DURING`](crate::definition::DURING) and the name of a phase. Availability, stale reads and latencies can be
     /// limited to the clients of a site, as in `stale in eu-west-1` and `stale in eu-west-1 during partition-1`.
     #[must_use]
     pub fn named(name: &'a str) -> Option<Self> {

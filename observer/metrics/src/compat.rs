@@ -2,7 +2,7 @@
 //! the working code.
 
 use crate::cause::RepairMechanism;
-use crate::figures::{
+use crate::measured::{
     Atomicity, Causes, Convergence, Detection, Divergence, ExcludedCount, FaultFigures, Freshness,
     GapFigures, GuaranteeFigures, LatencyRow, LostWrites, MaybeMeasured, MemberChange, NamedValue,
     PhaseFigures, Repairs, ReplicationLag, RunFigures, SiblingCount, SideFigures, TimeBin, Value,
@@ -18,7 +18,7 @@ use tidemark_stats::rate::{OneWayDelay, Rate};
 released_struct! {
     /// All figures of one run.
     #[derive(Clone, Debug, PartialEq)]
-    pub struct Figures = crate::figures::Figures {
+    pub struct Figures = crate::measured::Figures {
         run: RunFigures,
         faults: Vec<FaultFigures>,
         whole: PhaseFigures,

@@ -2,7 +2,13 @@
 //!
 //! It does not know how nodes decide or networks fail, never judges a read by the clocks under test, and draws nothing.
 //!
-//! Begin with [`observe::observe`], then [`judge`]. A new metric is a file in `metric/`.
+//! Begin with [`observe::observe`], then [`judge`]. These modules are about figures:
+//!
+//! - [`metric`] computes them. A new metric is a file there, which also defines its figures.
+//! - [`catalog`] lists them, and defines those of the metrics with richer results. Each has one line there.
+//! - [`definition`] says which properties a figure has. It changes only for a new kind of property.
+//! - [`measured`] holds the values of one run, as `metrics.json` stores them.
+//! - [`lean`] works out from the definitions what a lean run must compute.
 
 pub mod catalog;
 pub mod cause;
@@ -10,11 +16,12 @@ pub mod chains;
 #[doc(hidden)]
 pub mod compat;
 pub mod coverage;
+pub mod definition;
 pub mod estimate;
-pub mod figure;
-pub mod figures;
 pub mod hlog;
 pub mod judge;
+pub mod lean;
+pub mod measured;
 mod messages;
 pub mod metric;
 pub mod multi_key;
@@ -24,7 +31,6 @@ mod phases;
 mod replica_contents;
 pub mod ring;
 pub mod rows;
-pub mod selection;
 mod site;
 pub mod tally;
 pub mod timeline;

@@ -11,8 +11,8 @@
 //! This module looks at the figure alone. The verdict on a goal also takes into account what the figure could not observe, and whether the
 //! run had chances to miss the goal.
 
+use crate::definition::{FigureDefinition, Unit};
 use crate::estimate::Estimate;
-use crate::figure::{FigureDefinition, Unit};
 use serde::{Deserialize, Serialize};
 use tidemark_stats::interval::wilson;
 

@@ -1,6 +1,6 @@
 //! The measured time of a run, cut into phases wherever a fault begins or ends.
 
-use crate::figures::WHOLE;
+use crate::measured::WHOLE;
 use crate::tally::BLOCK;
 use std::collections::BTreeSet;
 use std::time::Duration;

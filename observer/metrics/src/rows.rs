@@ -10,14 +10,14 @@ mod reads;
 pub use faults::during_faults;
 
 use crate::cause::{FailureCause, FailureReason};
-use crate::figure::{FRESH_AFTER, FRESH_AT, FigureDefinition, FigureName, STATISTICS};
-use crate::figures::{
+use crate::definition::{FRESH_AFTER, FRESH_AT, FigureDefinition, FigureName, STATISTICS};
+use crate::lean::FigureSelection;
+use crate::measured::{
     Figures, IntervalKind, MaybeMeasured, NamedValue, NodeRequests, PhaseFigures,
     ReplicaComparison, SummaryRow, Value, WHOLE,
 };
 use crate::metric::leader_changes::LEADER_CHANGES;
 use crate::metric::remote_visible::{SPREAD, is_never};
-use crate::selection::FigureSelection;
 use tidemark_core::event::DetailLevel;
 use tidemark_stats::rate::{DistributionSummary, IntervalMethod, Rate};
 

@@ -1,8 +1,8 @@
 //! A run's figures over time, as `timeline.json` has them: counts and histograms in bins, so that seeds can be pooled.
 
 use crate::catalog::multi_key::{FRACTURED, NON_SNAPSHOT};
-use crate::figure::{FigureDefinition, Subject, Unit};
-use crate::figures::Figures;
+use crate::definition::{FigureDefinition, Subject, Unit};
+use crate::measured::Figures;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

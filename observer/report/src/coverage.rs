@@ -5,7 +5,7 @@ mod missing;
 
 use tidemark_core::event::Milestone;
 use tidemark_metrics::catalog::multi_key::PARTIAL;
-use tidemark_metrics::figures::{Figures, MaybeMeasured, Value};
+use tidemark_metrics::measured::{Figures, MaybeMeasured, Value};
 use tidemark_metrics::metric::lateness::LATENESS;
 use tidemark_verdict::{
     Chance, Chances, Coverage, Incident, NotJudgedReason, Overload, ReasonKind, Verdict,

@@ -3,8 +3,8 @@
 use crate::main_figures::causes::failure_cause;
 use std::cmp::Reverse;
 use tidemark_metrics::cause::{FailureCause, FailureReason};
-use tidemark_metrics::figure::FigureDefinition;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::definition::FigureDefinition;
+use tidemark_metrics::measured::Figures;
 use tidemark_stats::words::{count, counted};
 use tidemark_sweep::RunsByCell;
 

@@ -1,6 +1,6 @@
 //! Names the writes that a store has lost or may have lost, and the faults around them.
 
-use tidemark_metrics::figures::{Figures, LossEpisode};
+use tidemark_metrics::measured::{Figures, LossEpisode};
 use tidemark_stats::words::{count, counted, seconds};
 use tidemark_verdict::{Chance, MissingValue, ObservationKind};
 

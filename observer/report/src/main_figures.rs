@@ -11,9 +11,9 @@ mod upkeep;
 pub(crate) use causes::{anomaly_cause, failure_cause, no_chance_of, stale_read_cause};
 
 use crate::overview::RunOverview;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::lean::LEFT_OUT;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::oracle::RUNNING;
-use tidemark_metrics::selection::LEFT_OUT;
 
 /// What a row of the table is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -159,7 +159,7 @@ pub(crate) fn main_figures(figures: &Figures) -> Vec<MainFigure> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tidemark_metrics::figures::{Convergence, LostWrites, MaybeMeasured};
+    use tidemark_metrics::measured::{Convergence, LostWrites, MaybeMeasured};
     use tidemark_stats::words::SPACE;
     use tidemark_testing::figures::{figures, rate};
 

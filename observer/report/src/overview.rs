@@ -2,7 +2,7 @@
 
 use crate::setup::Setup;
 use tidemark_history::manifest::Manifest;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_verdict::Verdict;
 
 /// A run's question, its set-up and its answer.

@@ -3,7 +3,7 @@
 use crate::style::{ColourMode, DIM, hanging};
 use crate::terms::linked;
 use maud::{Markup, Render, html};
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_stats::words::seconds;
 
 /// The set-up of one run in words. An empty text stands for a part that is not known or does not apply, and is not shown.

@@ -3,8 +3,8 @@
 use crate::table::Table;
 use serde::Serialize;
 use std::collections::BTreeMap;
+use tidemark_metrics::definition::{FigureDefinition, Unit};
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{FigureDefinition, Unit};
 use tidemark_metrics::oracle::Verdict;
 use tidemark_stats::words::{count, counted};
 use tidemark_sweep::RunSummary;

@@ -7,7 +7,7 @@ pub(crate) mod table;
 use crate::preface::PlanSummary;
 use crate::table::{Table, table};
 use tidemark_metrics::catalog::multi_key;
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::oracle;
 use tidemark_stats::words::{count, none};
 use tidemark_sweep::choice::ChoiceTable;

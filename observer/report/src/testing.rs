@@ -8,7 +8,7 @@ use crate::style::ColourMode;
 use crate::timeline::Timeline;
 use crate::{claims, pages, plot, summary};
 use tidemark_history::manifest::Manifest;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_sweep::SweepFigures;
 
 pub(crate) fn page(

@@ -1,7 +1,7 @@
 //! Measured values and changes with their 95% confidence intervals, in words that need no legend.
 
+use tidemark_metrics::definition::{ComparisonStyle, FigureDefinition};
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{ComparisonStyle, FigureDefinition};
 use tidemark_stats::words::{count, counted, none, number};
 use tidemark_sweep::Difference;
 use tidemark_sweep::words::{difference, value};

@@ -12,8 +12,8 @@ use super::words::listed;
 use super::{SweepFacts, SweepFigures};
 use std::collections::BTreeMap;
 use tidemark_metrics::catalog::{READ_LATENCY, WRITE_LATENCY};
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::FigureDefinition;
 
 /// The cells of a sweep, by choice and by condition.
 #[derive(Clone, Debug)]

@@ -13,8 +13,8 @@
 use super::over_seeds::{PooledRuns, RunsBySeed};
 use super::pool::{PoolingMethod, SeedContributions, Statistic};
 use super::relabel::SeedGroups;
+use tidemark_metrics::definition::{FigureDefinition, Unit};
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{FigureDefinition, Unit};
 use tidemark_stats::equivalence::{Equivalence, equivalence, is_within};
 use tidemark_stats::jackknife::{Replicates, student};
 

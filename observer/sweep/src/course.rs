@@ -1,6 +1,6 @@
 //! What a sweep keeps about the course of a run over time: its timeline, faults and named spans.
 
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::timeline::Timeline;
 
 /// A run's figures over time, with its faults and named spans.

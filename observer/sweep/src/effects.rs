@@ -11,7 +11,7 @@ pub use layout::Layout;
 use crate::overlay::PREDICT;
 use crate::{Difference, SweepFigures};
 use change::Comparisons;
-use tidemark_metrics::figure::{FigureDefinition, Unit};
+use tidemark_metrics::definition::{FigureDefinition, Unit};
 
 /// Some cells of a sweep, each compared with a cell that differs from it in one case.
 #[derive(Clone, Debug)]

@@ -11,8 +11,8 @@ use crate::over_seeds::estimate;
 use crate::pool::PoolingMethod;
 use crate::sample::RunSummary;
 use std::collections::BTreeMap;
+use tidemark_metrics::definition::{FigureDefinition, STATISTICS, Statistic, Unit};
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{FigureDefinition, STATISTICS, Statistic, Unit};
 use tidemark_metrics::oracle::Oracle;
 use tidemark_stats::rate::FEW;
 

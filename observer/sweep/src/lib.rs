@@ -50,8 +50,8 @@ use contrast::Contrast;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use tidemark_metrics::catalog::multi_key;
+use tidemark_metrics::definition::{FigureDefinition, Unit, Visibility};
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{FigureDefinition, Unit, Visibility};
 use tidemark_metrics::oracle::{Oracle, OracleResult};
 use tidemark_stats::equivalence::Equivalence;
 

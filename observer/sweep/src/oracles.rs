@@ -2,8 +2,8 @@
 
 use crate::goal::pass_without_interval;
 use crate::{RunsByCell, SweepFigures};
+use tidemark_metrics::definition::{FigureDefinition, Unit};
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{FigureDefinition, Unit};
 use tidemark_metrics::oracle::{Oracle, OracleResult, Verdict};
 
 /// Checks every oracle and goal of a sweep against the figures of its cell. An oracle that names no cell belongs to the first.

@@ -3,8 +3,8 @@
 use super::RunSummary;
 use super::pool::{PoolingMethod, SeedContributions};
 use std::collections::BTreeMap;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::FigureDefinition;
 
 /// The runs of a cell, by seed.
 pub(super) type RunsBySeed = BTreeMap<u64, RunSummary>;

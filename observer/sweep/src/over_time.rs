@@ -3,8 +3,8 @@
 pub use super::course::NamedSpan;
 
 use super::over_seeds::{RunsBySeed, estimate};
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::FigureDefinition;
 
 /// The estimate of a figure in one bin of time. Times are in the plan's seconds, before any stretching.
 pub struct TimePoint {

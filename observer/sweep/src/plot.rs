@@ -9,7 +9,7 @@ pub use mapping::{AxisMapping, Geometry, MAX_SERIES};
 use crate::SweepFacts;
 use serde::{Deserialize, Deserializer};
 use std::str::FromStr;
-use tidemark_metrics::figure::{Aggregation, FigureDefinition, Subject};
+use tidemark_metrics::definition::{Aggregation, FigureDefinition, Subject};
 
 /// A `[[plot]]` table of a plan, or the options of `tidemark plot`. The plan's schema describes each key.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]

@@ -9,7 +9,7 @@
 
 use super::RunSummary;
 use super::steps::CumulativeBuckets;
-use tidemark_metrics::figure::{Aggregation, FigureDefinition, Subject, Unit};
+use tidemark_metrics::definition::{Aggregation, FigureDefinition, Subject, Unit};
 use tidemark_stats::jackknife::{Replicates, student};
 use tidemark_stats::score::{Domain, UNSEEN_EVENTS};
 use tidemark_stats::spread::{MS, NEVER, ONE};

@@ -11,8 +11,8 @@ use super::over_seeds::estimate;
 use super::words::label;
 use super::{RunSummary, RunsByCell, SweepFacts, words};
 use std::collections::BTreeMap;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::FigureDefinition;
 use tidemark_stats::words::{count, counted};
 
 /// The precision that a plan asks for: how narrow the intervals of every cell must become.

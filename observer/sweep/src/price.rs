@@ -12,8 +12,8 @@
 use super::over_seeds::RunsBySeed;
 use super::{RunsByCell, SweepFacts};
 use serde::{Deserialize, Serialize};
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::FigureDefinition;
 use tidemark_stats::jackknife::student;
 
 /// The extra traffic that a case spends on having fewer stale reads than the first case of its axis.

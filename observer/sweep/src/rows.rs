@@ -4,8 +4,8 @@ use super::over_seeds::{RunsBySeed, estimate};
 use super::{RunSummary, RunsByCell, SweepFacts, SweepFigures};
 use serde::Serialize;
 use std::collections::BTreeSet;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::FigureDefinition;
 use tidemark_metrics::oracle::{OracleResult, Verdict};
 
 /// A row of `cells.csv`: one figure of one run.

@@ -8,14 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tidemark_core::time::nanoseconds;
 use tidemark_metrics::catalog::T_STAR;
-use tidemark_metrics::figure::{
+use tidemark_metrics::definition::{
     Aggregation, DURING, FAULTS, FigureDefinition, FigureName, Statistic, THE_FAULT, Unit,
 };
-use tidemark_metrics::figures::{Figures, SummaryRow, WHOLE};
 use tidemark_metrics::hlog;
 use tidemark_metrics::hlog::HlogError;
+use tidemark_metrics::lean::FigureSelection;
+use tidemark_metrics::measured::{Figures, SummaryRow, WHOLE};
 use tidemark_metrics::rows::{during_faults, rows};
-use tidemark_metrics::selection::FigureSelection;
 use tidemark_metrics::timeline::Timeline;
 use tidemark_stats::interval::wilson;
 use tidemark_stats::spread::NEVER;

@@ -1,8 +1,8 @@
 //! Formats the figures of a sweep for people, in the same way for reports and the terminal.
 
 use super::{Axis, Difference, SweepFacts, SweepFigures};
+use tidemark_metrics::definition::{Aggregation, ComparisonStyle, FigureDefinition, Unit};
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{Aggregation, ComparisonStyle, FigureDefinition, Unit};
 use tidemark_metrics::oracle::{Oracle, OracleResult, Verdict};
 use tidemark_stats::words::{SPACE, bare, count, counted, milliseconds, none, number, seconds};
 

@@ -6,7 +6,7 @@
 use super::{RunSummary, RunsByCell};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
-use tidemark_metrics::figure::{FigureDefinition, FigureName};
+use tidemark_metrics::definition::{FigureDefinition, FigureName};
 
 /// Returns the runs with a 0 added for each count that a run lacks only because nothing happened. Copies them only if there is such a
 /// count.

@@ -4,8 +4,8 @@ use crate::script::Script;
 use tidemark_core::event::{DetailLevel, Event, Milestone, OperationKind, Outcome};
 use tidemark_core::id::NodeId;
 use tidemark_history::TableWriter;
-use tidemark_metrics::figures::{Figures, HintCounts, MaybeMeasured, Value};
 use tidemark_metrics::judge::ConflictModel;
+use tidemark_metrics::measured::{Figures, HintCounts, MaybeMeasured, Value};
 use tidemark_metrics::observe::{RunFacts, RunResults, Side, observe, observe_files};
 use tidemark_metrics::oracle::{Oracle, Verdict};
 use tidemark_metrics::rows::rows;
@@ -102,7 +102,7 @@ fn operations_count_in_the_phase_in_which_they_began() {
             ("after cut", 0.2, 0.3, false)
         ]
     );
-    let per_phase = |figure: fn(&tidemark_metrics::figures::PhaseFigures) -> (u64, u64)| {
+    let per_phase = |figure: fn(&tidemark_metrics::measured::PhaseFigures) -> (u64, u64)| {
         figures
             .phases
             .iter()

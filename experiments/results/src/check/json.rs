@@ -6,7 +6,7 @@ use tidemark_checker::causal::CausalReport;
 use tidemark_checker::recording::{RecordedOperation, TimeBase};
 use tidemark_checker::{KeyReport, SmallestK, Verdict};
 use tidemark_core::event::Outcome;
-use tidemark_metrics::figures::SummaryRow;
+use tidemark_metrics::measured::SummaryRow;
 
 impl CheckResult {
     /// The result as JSON: the verdict, and the scores of every key. `gamma_ns`, `delta_ns` and `k` are null for a key without scores.

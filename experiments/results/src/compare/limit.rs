@@ -5,9 +5,9 @@ use super::Comparison;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
+use tidemark_metrics::definition;
+use tidemark_metrics::definition::Unit;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure;
-use tidemark_metrics::figure::Unit;
 use tidemark_metrics::oracle::{Oracle, Verdict};
 use tidemark_plan::{MetricName, change};
 use tidemark_report::claims::property;
@@ -84,7 +84,7 @@ impl RegressionLimit {
     #[doc(hidden)]
     #[must_use]
     pub fn warning(&self) -> Option<String> {
-        let figure = figure::FigureDefinition::named(&self.figure)?;
+        let figure = definition::FigureDefinition::named(&self.figure)?;
         if figure.is_better_when_higher()? != self.is_upper {
             return None;
         }
@@ -210,7 +210,7 @@ impl RegressionLimit {
 
     /// What the limit demands, in words. Its own text names the change that fails, which people tend to read backwards.
     fn demand(&self) -> String {
-        let figure = figure::FigureDefinition::named(&self.figure);
+        let figure = definition::FigureDefinition::named(&self.figure);
         let name = figure.map_or_else(|| self.figure.clone(), |figure| figure.about());
         let unit = figure.map_or(Unit::Count, |figure| figure.unit);
         let (change, unit) = match (self.bound, unit) {
@@ -250,7 +250,7 @@ impl RegressionLimit {
 
     /// True if the bound lies at or beyond the largest change that the figure can have.
     fn cannot_be_broken(&self) -> bool {
-        let figure = figure::FigureDefinition::named(&self.figure);
+        let figure = definition::FigureDefinition::named(&self.figure);
         let (lowest, highest) = figure.map_or(Unit::Count, |figure| figure.unit).bounds();
         match self.bound {
             LimitKind::Difference(bound) if self.is_upper => bound >= highest - lowest,
@@ -317,7 +317,7 @@ impl RegressionLimit {
     }
 
     fn describe(&self, change: &Difference) -> String {
-        let about = figure::FigureDefinition::named(&self.figure)
+        let about = definition::FigureDefinition::named(&self.figure)
             .map_or_else(String::new, |figure| figure.about());
         match self.bound {
             LimitKind::Difference(_) => {
@@ -363,7 +363,7 @@ impl FromStr for RegressionLimit {
             return Err(format!("{text:?} has neither > nor <; {LIKE}"));
         };
         let figure: MetricName = name.parse()?;
-        let unit = figure::FigureDefinition::named(figure.name())
+        let unit = definition::FigureDefinition::named(figure.name())
             .map_or(Unit::Share, |figure| figure.unit);
         let read = || {
             let (factor, size) = match bound.strip_prefix('+') {

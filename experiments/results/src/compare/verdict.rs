@@ -2,8 +2,8 @@
 
 use super::limit::{Side, no_value};
 use super::{Comparison, RegressionLimit, StoredResult};
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::FigureDefinition;
 use tidemark_report::goals::{MissingEvidence, chances_of};
 use tidemark_sweep::SweepFigures;
 use tidemark_verdict::{Claim, ClaimSource, NotJudgedReason, ReasonKind, Verdict};

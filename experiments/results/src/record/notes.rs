@@ -5,7 +5,7 @@ use crate::ring::uneven_ring;
 use std::collections::BTreeSet;
 use tidemark_core::event::DetailLevel;
 use tidemark_harness::run_dir::RunManifest;
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_plan::{Plan, advice};
 use tidemark_report::goals::events_setting;
 use tidemark_stats::words::number;

@@ -9,7 +9,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Mutex;
 use tidemark_harness::run_dir::RunManifest;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::timeline;
 use tidemark_report::overview::RunOverview;
 use tidemark_report::pages::{RunDetails, page, read_only_page};

@@ -4,7 +4,7 @@ use super::RunFolder;
 use crate::layout::{replication_name, store_traits};
 use anyhow::Context as _;
 use tidemark_harness::run_dir::RunManifest;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::{hlog, timeline};
 use tidemark_plan::Plan;
 use tidemark_sweep::RunSummary;

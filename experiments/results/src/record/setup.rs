@@ -1,7 +1,7 @@
 //! The set-up of a run or of a sweep's cell in words, from its plan.
 
 use tidemark_harness::run_dir::RunManifest;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_plan::backends::is_real;
 use tidemark_plan::{Plan, advice, describe};
 use tidemark_report::findings::DEV_BUILD_WARNING;

@@ -6,7 +6,7 @@
 use super::RunFolder;
 use anyhow::Context as _;
 use serde::Deserialize;
-use tidemark_metrics::figures::SummaryRow;
+use tidemark_metrics::measured::SummaryRow;
 
 #[derive(Deserialize)]
 struct StoredRow {

@@ -7,7 +7,7 @@ use std::mem::discriminant;
 use tidemark_core::event::FaultType;
 use tidemark_core::span::Span;
 use tidemark_harness::run_dir::{INCIDENTS, RunManifest};
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::oracle::Oracle;
 use tidemark_network::{Network, RuleSpec};
 use tidemark_plan::{Plan, text};

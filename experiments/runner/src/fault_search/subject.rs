@@ -2,7 +2,7 @@
 
 use super::schedule::{FAMILIES, FaultFamily, ScheduleSource};
 use anyhow::anyhow;
-use tidemark_metrics::figure::FigureName;
+use tidemark_metrics::definition::FigureName;
 use tidemark_metrics::judge::ConflictModel;
 use tidemark_plan::backends::{REAL, is_real};
 use tidemark_plan::files::{rebased, working_folder};

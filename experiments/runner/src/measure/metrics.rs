@@ -5,7 +5,7 @@
 use std::fmt::Write as _;
 use std::time::{SystemTime, UNIX_EPOCH};
 use tidemark_core::event::Outcome;
-use tidemark_metrics::figures::{Figures, WHOLE};
+use tidemark_metrics::measured::{Figures, WHOLE};
 use tidemark_report::replicas::{MeasuredServers, Replica};
 
 /// Formats the current metrics of a store. `servers` is `None` if the store could not be measured. `figures` is `None` if no probes were

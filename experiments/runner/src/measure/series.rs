@@ -17,7 +17,7 @@ use std::time::Duration;
 use tidemark_core::clock::Clock;
 use tidemark_core::event::Milestone;
 use tidemark_harness::backend::Progress;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::oracle::RUNNING;
 use tidemark_plan::Sweep;
 use tidemark_real::client::MeasurementClient;

@@ -2,8 +2,8 @@
 
 use super::{CompletedSweep, FAULTS, RunSettings, SIM, SYSTEMS, ShowdownOptions, named};
 use std::num::NonZeroUsize;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::FigureDefinition;
 use tidemark_metrics::oracle::{Oracle, Verdict};
 use tidemark_plan::machine::injections;
 use tidemark_plan::{Plan, Sweep, UnresolvedPlan};

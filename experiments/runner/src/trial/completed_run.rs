@@ -9,7 +9,7 @@ use tidemark_core::id::{NodeId, OperationId};
 use tidemark_harness::run_dir::RunManifest;
 use tidemark_history::EventReader;
 use tidemark_maelstrom::evidence::Evidence;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_real::programs::journal::Journal;
 use tidemark_results::record::RunFolder;
 use tidemark_stats::words::seconds;

@@ -9,7 +9,7 @@ use tidemark_checker::{Budget, Model, Verdict, check, shrink};
 use tidemark_core::event::Outcome;
 use tidemark_core::id::OperationId;
 use tidemark_maelstrom::history;
-use tidemark_metrics::figures::MaybeMeasured;
+use tidemark_metrics::measured::MaybeMeasured;
 use tidemark_stats::words::{percent, seconds};
 use tidemark_verdict::{Chance, ReasonKind};
 

@@ -3,7 +3,7 @@
 use super::{escaped, quote, read, table};
 use tidemark::list::{Guarantee, seams};
 use tidemark_metrics::catalog;
-use tidemark_metrics::figure::{FigureDefinition, Unit, Visibility};
+use tidemark_metrics::definition::{FigureDefinition, Unit, Visibility};
 use tidemark_plan::builtin;
 
 /// If this fails, the manual lists strategies that do not exist, or lacks some.

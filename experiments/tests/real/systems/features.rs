@@ -4,7 +4,7 @@ use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use tidemark::command::check_usage;
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_plan::text::to_toml;
 use tidemark_plan::{builtin, load};
 use tidemark_runner::showdown::PRESETS;

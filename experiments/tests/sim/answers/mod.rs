@@ -278,7 +278,7 @@ impl Run {
     fn summary(&self, metric: &str) -> f64 {
         let (table, start) = (
             self.read("summary.csv"),
-            format!("{},{metric},", tidemark_metrics::figures::WHOLE),
+            format!("{},{metric},", tidemark_metrics::measured::WHOLE),
         );
         let row = table
             .lines()

@@ -1,11 +1,11 @@
 //! The figures of the cluster itself: its traffic, its failure detection, its changes of members, and the quality of its history.
 
 use super::Catalog;
-use crate::figure::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
-use crate::figure::Quantity::{
+use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
+use crate::definition::Quantity::{
     Bytes, Count, Milliseconds, PerMinute, PerSecond, Ratio, Seconds, Share,
 };
-use crate::figure::{Basis, Events, FigureDefinition as Figure, Flaw};
+use crate::definition::{Basis, Events, FigureDefinition as Figure, Flaw};
 use tidemark_verdict::{Chance, ObservationKind};
 
 pub(super) fn define(catalog: &mut Catalog) {

@@ -2,13 +2,13 @@
 
 use super::{Catalog, T_STAR};
 use crate::cause::{Cause, RepairMechanism};
-use crate::figure::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
-use crate::figure::Quantity::{Count, Milliseconds, Share};
-use crate::figure::{
+use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
+use crate::definition::Quantity::{Count, Milliseconds, Share};
+use crate::definition::{
     Aggregation, Basis, Events, FRESH_AFTER, FRESH_AT, FigureDefinition as Figure, Flaw,
     STATISTICS, Statistic, Subject,
 };
-use crate::selection::OptionalMetric;
+use crate::lean::OptionalMetric;
 use tidemark_core::event::DetailLevel;
 use tidemark_core::registry::former_name;
 use tidemark_history::VariantName;

@@ -1,11 +1,11 @@
 //! The figures that only runs with reads or writes of several keys have.
 
 use super::Catalog;
-use crate::figure::Direction::{HigherIsBetter, LowerIsBetter};
-use crate::figure::Quantity::{Milliseconds, Share};
-use crate::figure::{Basis, Events, FigureDefinition as Figure, Subject};
+use crate::definition::Direction::{HigherIsBetter, LowerIsBetter};
+use crate::definition::Quantity::{Milliseconds, Share};
+use crate::definition::{Basis, Events, FigureDefinition as Figure, Subject};
+use crate::lean::OptionalMetric;
 use crate::multi_key::ReadAnomaly;
-use crate::selection::OptionalMetric;
 use tidemark_verdict::{Chance, ObservationKind};
 
 impl ReadAnomaly {

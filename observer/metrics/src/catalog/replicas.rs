@@ -2,9 +2,9 @@
 
 use super::Catalog;
 use super::cluster::{MESSAGES, STORED};
-use crate::figure::Direction::{LowerIsBetter, Neutral, SizeOf};
-use crate::figure::Quantity::{Bytes, Count, Level, Milliseconds, Seconds, Share};
-use crate::figure::{
+use crate::definition::Direction::{LowerIsBetter, Neutral, SizeOf};
+use crate::definition::Quantity::{Bytes, Count, Level, Milliseconds, Seconds, Share};
+use crate::definition::{
     Basis, EACH_REPLICA, Events, FigureDefinition as Figure, Flaw, Numbering, Subject,
 };
 use tidemark_verdict::{Chance, ObservationKind};

@@ -2,10 +2,10 @@
 
 use super::{Catalog, READ_LATENCY, WRITE_LATENCY};
 use crate::cause::{FailureCause, FailureReason};
-use crate::figure::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
-use crate::figure::Quantity::{Count, Milliseconds, PerSecond, Points, Share};
-use crate::figure::{Basis, Events, FigureDefinition as Figure, Flaw, Numbering, Subject};
-use crate::selection::OptionalMetric;
+use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
+use crate::definition::Quantity::{Count, Milliseconds, PerSecond, Points, Share};
+use crate::definition::{Basis, Events, FigureDefinition as Figure, Flaw, Numbering, Subject};
+use crate::lean::OptionalMetric;
 use tidemark_core::event::DetailLevel;
 use tidemark_verdict::{Chance, ObservationKind};
 

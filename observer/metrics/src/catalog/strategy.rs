@@ -1,7 +1,7 @@
 //! The figures that a strategy adds: `counter.NAME`, `counter.NAME.per_second`, and `timing.NAME_p99_ms` with its family.
 
 use super::cluster::OWN_REPORTS;
-use crate::figure::{Aggregation, Direction, FigureDefinition, Quantity, STATISTICS, Subject};
+use crate::definition::{Aggregation, Direction, FigureDefinition, Quantity, STATISTICS, Subject};
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 use tidemark_core::maintenance::is_figure_name;

@@ -1,7 +1,7 @@
 //! Which figures every sweep computes besides those of the plain metrics, in which order, and how its report shows them.
 
-use crate::figure::ComparisonStyle::{self, Difference, Level, Number};
-use crate::figure::{Aggregation, FigureDefinition, Visibility};
+use crate::definition::ComparisonStyle::{self, Difference, Level, Number};
+use crate::definition::{Aggregation, FigureDefinition, Visibility};
 
 /// A figure in the tables of every sweep.
 pub(super) struct Column {

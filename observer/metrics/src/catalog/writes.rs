@@ -2,9 +2,9 @@
 
 use super::Catalog;
 use super::freshness::STALE_READ;
-use crate::figure::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
-use crate::figure::Quantity::{Count, Milliseconds, Share};
-use crate::figure::{Basis, Events, FigureDefinition as Figure, Flaw, Subject};
+use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
+use crate::definition::Quantity::{Count, Milliseconds, Share};
+use crate::definition::{Basis, Events, FigureDefinition as Figure, Flaw, Subject};
 use tidemark_verdict::{Chance, ObservationKind};
 
 pub(super) fn define(catalog: &mut Catalog) {

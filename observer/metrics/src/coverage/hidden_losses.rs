@@ -10,8 +10,8 @@
 
 use super::destroys_data;
 use super::read_evidence::{DoubtfulWrite, ReadEvidence, faults_between};
-use crate::figures::StoreTraits;
 use crate::judge::{ConflictModel, LostWrite};
+use crate::measured::StoreTraits;
 use crate::metric::{ObservedEvent, RunContext};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};

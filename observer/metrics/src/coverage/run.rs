@@ -3,8 +3,8 @@
 use super::ChanceCounter;
 use super::hidden_losses::HiddenLosses;
 use super::timeouts::Timeouts;
-use crate::figures::StoreTraits;
 use crate::judge::ConflictModel;
+use crate::measured::StoreTraits;
 use crate::metric::{Metric, ObservedEvent, RunContext};
 use crate::phases::Window;
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,7 +3,7 @@
 //! Other failures say nothing about latency: a refusal is an answer, and counts against availability.
 
 use crate::cause::is_timeout;
-use crate::figure::{FAULTS, THE_FAULT};
+use crate::definition::{FAULTS, THE_FAULT};
 use crate::metric::{ObservedEvent, RunContext};
 use crate::phases::Window;
 use std::collections::BTreeMap;

@@ -10,8 +10,8 @@
 
 use super::freshness::{EDGES, PROBABILITIES};
 use super::{Metric, ObservedEvent, RunContext};
-use crate::figures::{Arrivals as Figures, MaybeMeasured};
 use crate::judge::Verdict;
+use crate::measured::{Arrivals as Figures, MaybeMeasured};
 use crate::tally::{BlockCounts, whole_share};
 use smallvec::SmallVec;
 use std::collections::BTreeMap;

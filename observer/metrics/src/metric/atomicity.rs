@@ -14,7 +14,7 @@
 //! On the k-atomicity-verification problem, ICDCS 2013.
 
 use super::{Metric, ObservedEvent, RunContext};
-use crate::figures::Atomicity as Figures;
+use crate::measured::Atomicity as Figures;
 use crate::tally::{BlockCounts, whole_share};
 use bytes::Bytes;
 use std::time::Duration;

@@ -2,10 +2,10 @@
 //!
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §6.2 (load balancing efficiency).
 
-use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
+use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::cluster::STORED;
-use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
-use crate::figures::Value;
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
+use crate::measured::Value;
 use tidemark_core::event::Event;
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::message::Method;
@@ -13,7 +13,7 @@ use tidemark_stats::lookup::grown;
 use tidemark_verdict::Chance;
 
 /// The metric for how evenly requests are spread over the nodes.
-pub(super) const OF_LOAD: Definition = Definition {
+pub(super) const OF_LOAD: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
     figures: &[FigureDefinition::new("load_balance", "load balance", Quantity::Balance, Direction::HigherIsBetter, BASIS).means(
         "the operations that an average node handled as coordinator or replica, divided by those of the busiest node; 1 is even",
@@ -23,7 +23,7 @@ pub(super) const OF_LOAD: Definition = Definition {
 };
 
 /// The metric for how evenly keys are spread over the nodes.
-pub(super) const OF_KEYS: Definition = Definition {
+pub(super) const OF_KEYS: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
     figures: &[FigureDefinition::new("key_balance", "key balance", Quantity::Balance, Direction::HigherIsBetter, STORED)
         .means("the keys that an average node holds at the end, divided by those of the fullest node; 1 is even")],

@@ -5,8 +5,8 @@
 
 use super::{Metric, ObservedEvent, RunContext};
 use crate::cause::{Attribution, Cause, ClusterLayout, Evidence, RepairMechanism};
-use crate::figures::{CauseRow, Causes as Figures, CureRow, MaybeMeasured};
 use crate::judge::StalenessJudge;
+use crate::measured::{CauseRow, Causes as Figures, CureRow, MaybeMeasured};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, Operation, StoreEvent};

@@ -4,14 +4,14 @@
 //!
 //! Reference: N. Preguiça et al., “Dotted version vectors”, arXiv:1011.5808 (2010), §5, which compares clocks by their size.
 
-use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
+use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::requests::LOAD;
-use crate::figure::{Direction, FigureDefinition, Quantity};
-use crate::figures::Value;
+use crate::definition::{Direction, FigureDefinition, Quantity};
+use crate::measured::Value;
 use tidemark_core::event::Outcome;
 use tidemark_stats::spread::{Distribution, ONE};
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Versions,
     figures: &[FigureDefinition::new(
         "clock_bytes_mean",

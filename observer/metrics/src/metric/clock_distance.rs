@@ -5,11 +5,11 @@
 //! counts the completed writes that the read's context does not cover, by their dots. A write's dot is its context's latest entry for
 //! the node that coordinated it.
 
-use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
+use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::freshness::JUDGED_READS;
-use crate::figure::{Direction, FigureDefinition, Quantity};
-use crate::figures::Value;
+use crate::definition::{Direction, FigureDefinition, Quantity};
 use crate::judge::Verdict;
+use crate::measured::Value;
 use crate::phases::PhaseAndBlock;
 use crate::tally::BLOCK;
 use smallvec::SmallVec;
@@ -20,7 +20,7 @@ use tidemark_core::id::Actor;
 use tidemark_stats::lookup::grown;
 use tidemark_stats::spread::{Distribution, ONE};
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Versions,
     figures: &[
         FigureDefinition::new(

@@ -5,7 +5,7 @@
 //! may have taken the rest.
 
 use super::{Metric, ObservedEvent, RunContext};
-use crate::figures::{Convergence as Figures, MaybeMeasured, NamedValue, ReplicaComparison};
+use crate::measured::{Convergence as Figures, MaybeMeasured, NamedValue, ReplicaComparison};
 use crate::replica_contents::{ReplicaContents, restarted};
 use std::time::Duration;
 use tidemark_core::event::{Event, FaultSpan, FaultType, Milestone, StoreEvent};

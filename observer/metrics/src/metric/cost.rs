@@ -9,11 +9,11 @@
 //!
 //! Bytes between sites leave out the messages of clients, because a client that moves to another node may have travelled there.
 
-use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
+use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::cluster::MESSAGES_OF_REQUESTS;
-use crate::figure::Direction::LowerIsBetter;
-use crate::figure::{FigureDefinition, Quantity, Subject};
-use crate::figures::Value;
+use crate::definition::Direction::LowerIsBetter;
+use crate::definition::{FigureDefinition, Quantity, Subject};
+use crate::measured::Value;
 use tidemark_core::event::{DetailLevel, Direction, Event, MessageRecord};
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::message::Method;
@@ -22,7 +22,7 @@ use tidemark_stats::lookup::FastMap;
 /// The name of the figure for the bytes that nodes send to each other.
 pub const BETWEEN_NODES: &str = "bytes_between_nodes_per_operation";
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
     figures: &[
         FigureDefinition::new("messages_per_operation", "messages per operation", Quantity::Ratio, LowerIsBetter, MESSAGES_OF_REQUESTS).with_subject(Subject::Cost)

@@ -4,7 +4,7 @@
 //! even while it is cut off or paused, and a node that believes it to be down is wrong.
 
 use super::{Metric, ObservedEvent, RunContext};
-use crate::figures::{Detection as Figures, MaybeMeasured};
+use crate::measured::{Detection as Figures, MaybeMeasured};
 use crate::tally::deflated;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

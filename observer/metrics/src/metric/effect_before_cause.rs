@@ -4,10 +4,12 @@
 //!
 //! Reference: Lloyd et al., “Don't settle for eventual”, SOSP 2011, §3.
 
-use super::{Definition, EventClass, Metric, ObservedEvent, PerPhase, ReportSection, RunContext};
+use super::{
+    EventClass, Metric, MetricDefinition, ObservedEvent, PerPhase, ReportSection, RunContext,
+};
 use crate::chains::CausalityResult;
-use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
-use crate::figures::{EXAMPLES, Value};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
+use crate::measured::{EXAMPLES, Value};
 use crate::tally::{BlockCounts, whole_share};
 use tidemark_core::id::OperationId;
 use tidemark_verdict::{Chance, ObservationKind};
@@ -15,7 +17,7 @@ use tidemark_verdict::{Chance, ObservationKind};
 /// The name of the figure for the share of reads that saw an effect before its cause.
 pub const EFFECT_BEFORE_CAUSE: &str = "effect_before_cause";
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
     figures: &[FigureDefinition::new(EFFECT_BEFORE_CAUSE, "effects seen before their cause", Quantity::Share, Direction::LowerIsBetter, BASIS).with_subject(Subject::Anomaly)
     .means(

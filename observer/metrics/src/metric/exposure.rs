@@ -4,7 +4,7 @@
 //! faults touch no messages; they are measured by the machine changes they caused.
 
 use super::{Metric, ObservedEvent, PerPhase, RunContext};
-use crate::figures::{FaultFigures, MaybeMeasured};
+use crate::measured::{FaultFigures, MaybeMeasured};
 use crate::multi_key::WholeOperation;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};

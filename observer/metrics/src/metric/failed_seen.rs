@@ -5,11 +5,12 @@
 //! Reference: A. Adya, “Weak consistency”, MIT 1999, §4.2 (G1a, aborted reads).
 
 use super::{
-    Definition, EventClass, MAX_TRACKED, Metric, ObservedEvent, PerPhase, ReportSection, RunContext,
+    EventClass, MAX_TRACKED, Metric, MetricDefinition, ObservedEvent, PerPhase, ReportSection,
+    RunContext,
 };
-use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
-use crate::figures::{EXAMPLES, Value};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::judge::WriteStatus;
+use crate::measured::{EXAMPLES, Value};
 use crate::phases::PhaseAndBlock;
 use crate::tally::{BlockCounts, whole_share};
 use std::collections::BTreeSet;
@@ -18,7 +19,7 @@ use tidemark_core::id::OperationId;
 use tidemark_stats::by_operation::RecentOperations;
 use tidemark_verdict::Chance;
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
     figures: &[FigureDefinition::new(
         "failed_seen",

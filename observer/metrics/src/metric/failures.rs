@@ -3,7 +3,7 @@
 use super::availability::is_valid;
 use super::{Metric, ObservedEvent, RunContext};
 use crate::cause::{ClusterLayout, FailureEvidence, FailureReason};
-use crate::figures::{EXAMPLES, FailureRow};
+use crate::measured::{EXAMPLES, FailureRow};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::id::OperationId;

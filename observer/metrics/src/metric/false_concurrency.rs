@@ -4,13 +4,15 @@
 //!
 //! Reference: N. Preguiça et al., “Dotted version vectors”, arXiv:1011.5808 (2010), §3, on clocks that cannot tell.
 
-use super::{Definition, EventClass, Metric, ObservedEvent, PerPhase, ReportSection, RunContext};
+use super::{
+    EventClass, Metric, MetricDefinition, ObservedEvent, PerPhase, ReportSection, RunContext,
+};
 use crate::catalog::freshness::RETURNED_VALUES;
-use crate::figure::{Direction, FigureDefinition, Quantity, Subject};
-use crate::figures::{EXAMPLES, Value};
+use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
+use crate::measured::{EXAMPLES, Value};
 use crate::tally::{BlockCounts, whole_share};
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
     figures: &[FigureDefinition::new(
         "false_concurrency",

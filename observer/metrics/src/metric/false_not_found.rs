@@ -2,11 +2,11 @@
 //!
 //! The share is of reads that could have been stale. False not-founds are the stale reads that make a key seem never written.
 
-use super::{Definition, EventClass, ReportSection, read_share};
+use super::{EventClass, MetricDefinition, ReportSection, read_share};
 use crate::catalog::freshness::JUDGED_READS;
-use crate::figure::{Direction, FigureDefinition, Quantity, Subject};
+use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
     figures: &[FigureDefinition::new(
         "false_not_found",

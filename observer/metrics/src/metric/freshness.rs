@@ -8,8 +8,8 @@
 //! Reference: P. Bailis et al., “Probabilistically bounded staleness”, VLDB 2012; H. Wada et al., CIDR 2011.
 
 use super::{Metric, ObservedEvent, RunContext};
-use crate::figures::{MaybeMeasured, ZERO_AGE_MS};
 use crate::judge::Verdict;
+use crate::measured::{MaybeMeasured, ZERO_AGE_MS};
 use crate::tally::{BlockCounts, shares_of_parts, whole_share};
 use std::collections::BTreeMap;
 use tidemark_core::span::Span;

@@ -1,7 +1,7 @@
 //! Gaps in the history, by source: missing events, times when the observer was down, and killed nodes, each with all its lives.
 
 use super::{Metric, ObservedEvent, RunContext};
-use crate::figures::GapFigures;
+use crate::measured::GapFigures;
 use std::collections::BTreeMap;
 use tidemark_core::event::{Event, EventGap};
 

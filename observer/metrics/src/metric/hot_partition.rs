@@ -5,9 +5,9 @@
 //!
 //! Reference: Chang et al., Bigtable, OSDI 2006, §2 (tablets are ranges of keys).
 
-use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
-use crate::figures::Value;
+use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
+use crate::measured::Value;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use tidemark_core::event::{Event, OperationKind, Outcome};
@@ -15,7 +15,7 @@ use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::rank::{KeyRank, partition_of};
 use tidemark_verdict::Chance;
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
     figures: &[
         FigureDefinition::new("hot_partition_writes", "writes in the busiest partition", Quantity::Share, Direction::LowerIsBetter, BASIS).means(

@@ -3,9 +3,9 @@
 //! A read of the load is idle if an earlier read of the key ended at least a second before it began, and that read began at
 //! least a second after the key's last write returned, the last fault ended and the last machine changed state.
 
-use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
-use crate::figures::Value;
+use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
+use crate::measured::Value;
 use std::time::Duration;
 use tidemark_core::event::{Event, FaultSpan, Operation, OperationKind};
 use tidemark_core::message::Method;
@@ -13,7 +13,7 @@ use tidemark_stats::by_operation::RecentOperations;
 use tidemark_stats::lookup::grown;
 use tidemark_verdict::Chance;
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
     figures: &[FigureDefinition::new(
         "repairs_per_idle_read",

@@ -3,7 +3,7 @@
 //! The lag is 0 for a replica that held the write earlier. Replicas that got a newer write first, and lags above a minute, do not count.
 
 use super::{Metric, ObservedEvent, RunContext};
-use crate::figures::{MaybeMeasured, ReplicationLag as Figures};
+use crate::measured::{MaybeMeasured, ReplicationLag as Figures};
 use smallvec::SmallVec;
 use tidemark_core::event::{DetailLevel, Event, OperationKind, Outcome};
 use tidemark_core::id::NodeId;

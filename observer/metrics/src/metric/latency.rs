@@ -6,8 +6,8 @@
 //! Reference: G. Tene, “How not to measure latency” (coordinated omission), and his HdrHistogram for the `.hgrm` files.
 
 use super::{Metric, ObservedEvent, PerPhase, RunContext};
-use crate::figures::{LatencyRow, WHOLE};
 use crate::hlog;
+use crate::measured::{LatencyRow, WHOLE};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use tidemark_core::event::{OperationKind, Outcome};

@@ -3,14 +3,14 @@
 //! The simulator is never late. On real processes, a machine that is too busy delays messages, nodes and clients alike, so high
 //! lateness means that latencies say more about the machine than about the store.
 
-use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
+use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::cluster::MESSAGES;
-use crate::figure::{Direction, FigureDefinition, Quantity};
-use crate::figures::Value;
+use crate::definition::{Direction, FigureDefinition, Quantity};
+use crate::measured::Value;
 use tidemark_core::event::{DeliveryOutcome, DetailLevel, Event};
 use tidemark_stats::spread::{Distribution, MS};
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
     figures: &[FigureDefinition::new(
         LATENESS,

@@ -4,10 +4,10 @@
 //!
 //! Reference: Jensen, Howard and Mortier, Examining Raft's behaviour during partial network failures, HAOC 2021.
 
-use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
+use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::cluster::NODE_REPORTS;
-use crate::figure::{Direction, FigureDefinition, Quantity};
-use crate::figures::Value;
+use crate::definition::{Direction, FigureDefinition, Quantity};
+use crate::measured::Value;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use tidemark_core::event::Event;
@@ -16,7 +16,7 @@ use tidemark_core::maintenance::MaintenanceKind;
 /// The name of the figure for the rate of leader changes.
 pub(crate) const LEADER_CHANGES: &str = "leader_changes_per_minute";
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Service,
     figures: &[FigureDefinition::new(LEADER_CHANGES, "leader changes", Quantity::PerMinute, Direction::LowerIsBetter, NODE_REPORTS)
     .means("elections won per minute in all partitions, not counting each partition's first; each observation is one second")],

@@ -4,7 +4,7 @@
 //! neither does a coordinator's own replica. Of several messages for one operation on one link, the last counts.
 
 use super::{Metric, ObservedEvent, RunContext};
-use crate::figures::MaybeMeasured;
+use crate::measured::MaybeMeasured;
 use crate::messages::lane;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event};

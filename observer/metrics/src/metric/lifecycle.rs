@@ -12,7 +12,7 @@
 //! Reference: K. Kingsbury, `jepsen.checker/set-full`, Jepsen 0.1.12 (2019).
 
 use super::{MAX_TRACKED, Metric, ObservedEvent, RunContext};
-use crate::figures::WriteLifecycle as Figures;
+use crate::measured::WriteLifecycle as Figures;
 use crate::tally::BlockCounts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -7,19 +7,19 @@
 //! Reference: K. Kingsbury, Jepsen, `jepsen.checker/counter`, which uses the same two bounds.
 
 use super::{
-    Definition, EventClass, MAX_TRACKED, Metric, ObservedEvent, ReportSection, RunContext,
+    EventClass, MAX_TRACKED, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext,
 };
 use crate::catalog::freshness::JUDGED_READS;
 use crate::catalog::writes::LAST_READS;
-use crate::figure::{Direction, FigureDefinition, Quantity, Subject};
-use crate::figures::{EXAMPLES, Value};
+use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
+use crate::measured::{EXAMPLES, Value};
 use crate::tally::{BlockCounts, whole_share};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tidemark_core::event::{Event, OperationKind, Outcome};
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
     figures: &[
         FigureDefinition::new(

@@ -1,11 +1,11 @@
 //! Lost keys: keys with a [lost write](super::lost_writes) of which no node holds any version at the end.
 
-use super::{Definition, Metric, ObservedEvent, ReportSection, RunContext};
+use super::{Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::writes::SURVIVAL;
-use crate::figure::{Direction, FigureDefinition, Quantity, Subject};
-use crate::figures::Value;
+use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
+use crate::measured::Value;
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
     figures: &[FigureDefinition::new(
         "lost_keys",

@@ -8,7 +8,7 @@
 //! it: wiped, or crashed before it was on disk. Any other was *overwritten unseen* if a write that had not seen it took its place.
 
 use super::{Metric, ObservedEvent, RunContext};
-use crate::figures::{LostWrites as Figures, MaybeMeasured};
+use crate::measured::{LostWrites as Figures, MaybeMeasured};
 use crate::replica_contents::includes;
 use crate::tally::{BlockCounts, whole_share};
 use tidemark_core::event::{Event, OperationKind, Outcome, SET_PREFIX};

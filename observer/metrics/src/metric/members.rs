@@ -7,7 +7,7 @@
 //! A ring that heals itself begins changes that no plan lists. They end when a node first adopts a later configuration without a change.
 
 use super::{Metric, ObservedEvent, RunContext};
-use crate::figures::{MaybeMeasured, MemberChange};
+use crate::measured::{MaybeMeasured, MemberChange};
 use crate::replica_contents::KeyReplicas;
 use crate::tally::deflated;
 use bytes::Bytes;

@@ -1,7 +1,7 @@
 //! The metrics, each a fold over the events in chronological order, in a file of its own.
 //!
 //! A metric that results in plain numbers needs only its file and a line in [`DEFINITIONS`], where everything that shows
-//! figures finds it. A metric with a richer result, such as a curve, has its own type in [`crate::figures`].
+//! figures finds it. A metric with a richer result, such as a curve, has its own type in [`crate::measured`].
 
 pub mod arrivals;
 pub(crate) mod atomicity;
@@ -64,12 +64,12 @@ pub(crate) mod window;
 
 pub(crate) use observed_event::ObservedEvent;
 
-use crate::figure::FigureDefinition;
-use crate::figures::{MaybeMeasured, NamedValue, Value};
+use crate::definition::FigureDefinition;
 use crate::judge::StalenessJudge;
+use crate::lean::{FigureSelection, LEFT_OUT, OptionalMetric};
+use crate::measured::{MaybeMeasured, NamedValue, Value};
 use crate::phases::{Phase, Phases};
 use crate::replica_contents::{FinalReads, ReplicaContents};
-use crate::selection::{FigureSelection, LEFT_OUT, OptionalMetric};
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, FaultSpan};
 use tidemark_core::message::Method;
@@ -121,7 +121,7 @@ impl<M: Metric> Metric for Option<M> {
 pub const MAX_TRACKED: usize = 1 << 20;
 
 /// Describes a *plain* metric: one whose figures are simple shares, means or distributions.
-pub struct Definition {
+pub struct MetricDefinition {
     /// The part of the report that shows the figures.
     pub section: ReportSection,
     /// The metric's figures, in the order in which it reports their values.
@@ -132,7 +132,7 @@ pub struct Definition {
     pub(crate) start: fn() -> BoxedMetric,
 }
 
-impl Definition {
+impl MetricDefinition {
     /// The plain metric that computes this figure, if any does.
     pub(crate) fn of(figure: &FigureDefinition<'_>) -> Option<&'static Self> {
         let has_figure = |metric: &&Self| metric.figures.iter().any(|own| own.stem == figure.stem);
@@ -162,7 +162,7 @@ impl Definition {
     }
 }
 
-/// A running plain metric. It reports one value for each figure of its [`Definition`].
+/// A running plain metric. It reports one value for each figure of its [`MetricDefinition`].
 pub(crate) type BoxedMetric = Box<dyn Metric<Figures = Vec<Value>> + Send>;
 
 /// A class of events. Six events in seven are about messages, and few metrics need those.
@@ -252,7 +252,7 @@ pub enum ReportSection {
 }
 
 /// Every plain metric, in the order in which their figures are reported.
-pub const DEFINITIONS: &[Definition] = &[
+pub const DEFINITIONS: &[MetricDefinition] = &[
     outage::DEFINITION,
     leader_changes::DEFINITION,
     regular::DEFINITION,
@@ -286,7 +286,7 @@ pub const DEFINITIONS: &[Definition] = &[
 /// The state of every metric in [`DEFINITIONS`] during one run.
 pub(crate) struct PlainMetrics {
     /// Each definition with its running metric, which is `None` if it needs more detail than the run records, or a lean run leaves it out.
-    metrics: Vec<(&'static Definition, Option<BoxedMetric>)>,
+    metrics: Vec<(&'static MetricDefinition, Option<BoxedMetric>)>,
     /// For each class of events, the indices of the running metrics that want it.
     shown_to: [Vec<usize>; EventClass::ALL.len()],
 }
@@ -294,7 +294,7 @@ pub(crate) struct PlainMetrics {
 impl PlainMetrics {
     pub(crate) fn new(detail: DetailLevel, selection: Option<&FigureSelection>) -> Self {
         let is_running =
-            |metric: &Definition| detail >= metric.needs() && is_selected(metric, selection);
+            |metric: &MetricDefinition| detail >= metric.needs() && is_selected(metric, selection);
         let metrics = DEFINITIONS
             .iter()
             .map(|metric| (metric, is_running(metric).then(metric.start)));
@@ -339,7 +339,7 @@ impl PlainMetrics {
     }
 
     pub(crate) fn report(&self, run: &RunContext<'_>) -> Vec<NamedValue> {
-        let named = |(metric, state): &(&'static Definition, Option<BoxedMetric>)| {
+        let named = |(metric, state): &(&'static MetricDefinition, Option<BoxedMetric>)| {
             let values = state.as_ref().map(|state| state.report(run));
             let mut values = values.into_iter().flatten();
 
@@ -368,7 +368,7 @@ impl PlainMetrics {
 }
 
 /// False if the run is lean, and leaves this metric out.
-fn is_selected(metric: &Definition, selection: Option<&FigureSelection>) -> bool {
+fn is_selected(metric: &MetricDefinition, selection: Option<&FigureSelection>) -> bool {
     selection.is_none_or(|selection| selection.runs(&metric.as_optional()))
 }
 

@@ -6,11 +6,11 @@ use super::availability::is_valid;
 use super::{Metric, ObservedEvent, PerPhase, RunContext};
 use crate::catalog::multi_key::{AVAILABILITY, PARTIAL, READ_LATENCY, UNJUDGED, WRITE_LATENCY};
 use crate::cause::Evidence;
-use crate::figure::DURING;
-use crate::figures::{
+use crate::definition::DURING;
+use crate::hlog;
+use crate::measured::{
     AnomalyCauseRow, AnomalyFigures, EXAMPLES, MaybeMeasured, MultiKeyFigures, NamedValue, Value,
 };
-use crate::hlog;
 use crate::multi_key::{Finding, ReadAnomaly};
 use crate::phases::PhaseAndBlock;
 use crate::tally::{BlockCounts, shares};

@@ -4,10 +4,10 @@
 //! complete before this one began. A write that lost to an overlapping one, or that no replica answered, does not count.
 
 use super::{
-    Definition, EventClass, MAX_TRACKED, Metric, ObservedEvent, ReportSection, RunContext,
+    EventClass, MAX_TRACKED, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext,
 };
-use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
-use crate::figures::Value;
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
+use crate::measured::Value;
 use crate::tally::{BlockCounts, whole_share};
 use std::collections::BTreeMap;
 use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
@@ -16,7 +16,7 @@ use tidemark_stats::by_operation::RecentOperations;
 use tidemark_stats::lookup::lacking;
 use tidemark_verdict::Chance;
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
     figures: &[
         FigureDefinition::new("never_won", "writes that never won", Quantity::Share, Direction::LowerIsBetter, BASIS).means(

@@ -7,11 +7,11 @@
 //! Reference: J. Gray, “Why do computers stop and what can be done about it?”, Tandem TR 85.7 (1985): users notice how long a
 //! system is down, not only how often.
 
-use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
+use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::requests::FAILURE;
-use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
-use crate::figures::Value;
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
 use crate::judge::Moment;
+use crate::measured::Value;
 use std::collections::VecDeque;
 use std::time::Duration;
 use tidemark_core::event::Operation;
@@ -20,7 +20,7 @@ use tidemark_stats::lookup::FastMap;
 use tidemark_stats::spread::{Distribution, MS};
 use tidemark_verdict::{Chance, ObservationKind};
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Service,
     figures: &[FigureDefinition::new(
         "outage_mean_ms",

@@ -2,7 +2,7 @@
 
 use super::availability::is_valid;
 use super::{Metric, ObservedEvent, RunContext};
-use crate::figures::{NamedValue, NodeRequests};
+use crate::measured::{NamedValue, NodeRequests};
 use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::event::Event;
 use tidemark_core::id::{NodeId, Role};

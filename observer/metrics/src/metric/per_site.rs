@@ -3,9 +3,9 @@
 //! An operation belongs to the site of its client, whichever node it asked.
 
 use super::{Metric, ObservedEvent, PerPhase, RunContext};
-use crate::figure::{DURING, IN};
-use crate::figures::{MaybeMeasured, NamedValue, Value};
+use crate::definition::{DURING, IN};
 use crate::judge::Verdict;
+use crate::measured::{MaybeMeasured, NamedValue, Value};
 use crate::site::Sites;
 use crate::tally::{BlockCounts, shares};
 use tidemark_core::event::{OperationKind, Outcome};

@@ -8,13 +8,15 @@
 //! Reference: H. Lu et al., “Existential consistency: measuring and understanding consistency at Facebook”, SOSP 2015, §6
 //! (φ(P)-consistency).
 
-use super::{Definition, EventClass, Metric, ObservedEvent, PerPhase, ReportSection, RunContext};
-use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
-use crate::figures::Value;
+use super::{
+    EventClass, Metric, MetricDefinition, ObservedEvent, PerPhase, ReportSection, RunContext,
+};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
+use crate::measured::Value;
 use crate::tally::{BlockCounts, whole_share};
 use tidemark_verdict::Chance;
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Divergence,
     figures: &[FigureDefinition::new(
         "phi",

@@ -5,15 +5,15 @@
 //!
 //! Reference: Dean and Barroso, The tail at scale, CACM 2013 (hedged requests and what they cost).
 
-use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
-use crate::figures::Value;
+use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
+use crate::measured::Value;
 use tidemark_core::event::Event;
 use tidemark_core::message::Method;
 use tidemark_stats::by_operation::RecentOperations;
 use tidemark_verdict::Chance;
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
     figures: &[FigureDefinition::new(
         "requests_per_read",

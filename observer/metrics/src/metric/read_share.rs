@@ -1,8 +1,8 @@
 //! The share of the load's answered reads for which a judgement holds, among those for which it could.
 
 use super::{BoxedMetric, Metric, ObservedEvent, PerPhase, RunContext};
-use crate::figures::{EXAMPLES, Value};
 use crate::judge::{Judgement, Verdict};
+use crate::measured::{EXAMPLES, Value};
 use crate::tally::{BlockCounts, whole_share};
 use tidemark_core::event::Operation;
 use tidemark_core::id::OperationId;

@@ -6,15 +6,17 @@
 //! Reference: P. Bailis et al., “Quantifying eventual consistency with PBS”, CACM 57 (2014), §2, after L. Lamport, “On
 //! interprocess communication”, 1986 (regular registers).
 
-use super::{Definition, EventClass, Metric, ObservedEvent, PerPhase, ReportSection, RunContext};
+use super::{
+    EventClass, Metric, MetricDefinition, ObservedEvent, PerPhase, ReportSection, RunContext,
+};
 use crate::catalog::freshness::JUDGED_READS;
-use crate::figure::{Direction, FigureDefinition, Quantity};
-use crate::figures::Value;
+use crate::definition::{Direction, FigureDefinition, Quantity};
 use crate::judge::Verdict;
+use crate::measured::Value;
 use crate::tally::{BlockCounts, whole_share};
 use std::time::Duration;
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Freshness,
     figures: &[
         regular_share(

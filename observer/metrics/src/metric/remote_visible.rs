@@ -8,8 +8,8 @@
 
 use super::{MAX_TRACKED, Metric, ObservedEvent, RunContext};
 use crate::catalog::replicas::{REMOTE_NEVER_VISIBLE, REMOTE_VISIBLE};
-use crate::figures::{MaybeMeasured, NamedValue, Value};
 use crate::judge::{ConflictModel, StalenessJudge};
+use crate::measured::{MaybeMeasured, NamedValue, Value};
 use crate::site::Sites;
 use crate::tally::{BlockCounts, whole_share};
 use smallvec::SmallVec;

@@ -6,7 +6,7 @@
 mod hints;
 
 use super::{MAX_TRACKED, Metric, ObservedEvent, RunContext};
-use crate::figures::{MaybeMeasured, RepairPath, Repairs};
+use crate::measured::{MaybeMeasured, RepairPath, Repairs};
 use hints::HintLedger;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event};

@@ -3,11 +3,11 @@
 //! With siblings, a delete removes what its context covers or, without a context, what its reply lists. With one value, it also removes
 //! every write that had finished before it began. The share is of reads of keys with such a delete. Values that never went away count as well.
 
-use super::{Definition, EventClass, ReportSection, read_share};
+use super::{EventClass, MetricDefinition, ReportSection, read_share};
 use crate::catalog::freshness::JUDGED_READS;
-use crate::figure::{Direction, FigureDefinition, Quantity, Subject};
+use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
     figures: &[FigureDefinition::new(
         "resurrected",

@@ -3,9 +3,9 @@
 //! The history has a scan as one read of each key, all with the same intended start. A client sends the request for a page with the ID of
 //! the page's first read, and that read names the nodes that answered.
 
-use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity};
-use crate::figures::Value;
+use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
+use crate::measured::Value;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tidemark_core::event::Event;
@@ -14,7 +14,7 @@ use tidemark_core::message::Method;
 use tidemark_stats::by_operation::RecentOperations;
 use tidemark_verdict::Chance;
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
     figures: &[FigureDefinition::new(
         "nodes_per_scan",

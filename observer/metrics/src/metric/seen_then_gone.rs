@@ -3,11 +3,11 @@
 //! This is monotonic reads (Terry et al., PDIS 1994) across all clients. The share is of reads with an earlier read of
 //! their key.
 
-use super::{Definition, EventClass, ReportSection, read_share};
+use super::{EventClass, MetricDefinition, ReportSection, read_share};
 use crate::catalog::freshness::JUDGED_READS;
-use crate::figure::{Direction, FigureDefinition, Quantity, Subject};
+use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
     figures: &[FigureDefinition::new("seen_then_gone", "reads missing a value seen earlier", Quantity::Share, Direction::LowerIsBetter, JUDGED_READS).with_subject(Subject::Anomaly)
     .means(

@@ -20,8 +20,8 @@
 //! systems”, ACM Computing Surveys 49 (2016); F. Freitas et al., DSN 2016, whose client-side definitions these are.
 
 use super::{Metric, ObservedEvent, PerPhase, RunContext};
-use crate::figures::{GuaranteeFigures, SessionShare};
 use crate::judge::{GuaranteeResult, SessionGuarantees};
+use crate::measured::{GuaranteeFigures, SessionShare};
 use crate::phases::PhaseAndBlock;
 use crate::tally::{BlockCounts, whole_share};
 use std::collections::BTreeMap;

@@ -4,16 +4,16 @@
 //!
 //! Reference: G. DeCandia et al., “Dynamo”, SOSP 2007, §6.3, which counts divergent versions but not how long they last.
 
-use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
+use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::freshness::RETURNED_VALUES;
-use crate::figure::{Direction, FigureDefinition, Flaw, Quantity, Subject};
-use crate::figures::Value;
+use crate::definition::{Direction, FigureDefinition, Flaw, Quantity, Subject};
+use crate::measured::Value;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_stats::spread::{Distribution, MS};
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Versions,
     figures: &[FigureDefinition::new(
         "sibling_lifetime_mean_ms",

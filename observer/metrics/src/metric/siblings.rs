@@ -1,7 +1,7 @@
 //! Siblings per read: how many versions the load's answered reads returned.
 
 use super::{Metric, ObservedEvent, PerPhase, RunContext};
-use crate::figures::SiblingCount;
+use crate::measured::SiblingCount;
 use crate::tally::{BlockCounts, RatesByPhase, shares};
 use std::collections::BTreeMap;
 

@@ -2,14 +2,14 @@
 //!
 //! Unlike a share of reads, this tells siblings that were merged from those that stay or grow.
 
-use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
-use crate::figures::Value;
+use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
+use crate::measured::Value;
 use tidemark_stats::lookup::grown;
 use tidemark_stats::spread::{Distribution, ONE};
 use tidemark_verdict::{Chance, ObservationKind};
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Versions,
     figures: &[FigureDefinition::new(
         "siblings_at_end_mean",

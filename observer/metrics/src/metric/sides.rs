@@ -6,7 +6,7 @@
 //! Reference: Brewer, CAP twelve years later, IEEE Computer 45(2), 2012: a partition is what a node believes to be one.
 
 use super::{Metric, ObservedEvent, RunContext};
-use crate::figures::SideFigures;
+use crate::measured::SideFigures;
 use crate::tally::{BlockCounts, shares};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -6,9 +6,9 @@
 //! Reference: W. Golab, X. Li, M. Shah, PODC 2011; P. Bailis et al., VLDB 2012, for k- and t-staleness.
 
 use super::{Metric, ObservedEvent, PerPhase, RunContext};
-use crate::figures::UnjudgedReads;
 use crate::hlog;
 use crate::judge::{EmptyReadExplanation, UnjudgedReason, Verdict};
+use crate::measured::UnjudgedReads;
 use crate::tally::{BlockCounts, shares};
 use std::time::Duration;
 use tidemark_stats::rate::{DistributionSummary, Rate};

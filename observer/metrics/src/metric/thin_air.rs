@@ -6,12 +6,13 @@
 //! Reference: A. Bouajjani et al., “On verifying causal consistency”, POPL 2017; J. Manson, W. Pugh, S. Adve, POPL 2005, for the term.
 
 use super::{
-    Definition, EventClass, MAX_TRACKED, Metric, ObservedEvent, PerPhase, ReportSection, RunContext,
+    EventClass, MAX_TRACKED, Metric, MetricDefinition, ObservedEvent, PerPhase, ReportSection,
+    RunContext,
 };
 use crate::catalog::freshness::RETURNED_VALUES;
-use crate::figure::{Direction, FigureDefinition, Quantity, Subject};
-use crate::figures::{EXAMPLES, Value};
+use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
 use crate::judge::{Verdict, WriteStatus};
+use crate::measured::{EXAMPLES, Value};
 use crate::phases::PhaseAndBlock;
 use crate::tally::{BlockCounts, whole_share};
 use bytes::Bytes;
@@ -20,7 +21,7 @@ use std::time::Duration;
 use tidemark_core::event::{Event, OperationKind};
 use tidemark_core::id::OperationId;
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
     figures: &[
         FigureDefinition::new(

@@ -2,11 +2,11 @@
 //!
 //! The share is of reads of keys for which such a write had ended before the read started.
 
-use super::{Definition, EventClass, ReportSection, read_share};
+use super::{EventClass, MetricDefinition, ReportSection, read_share};
 use crate::catalog::freshness::RETURNED_VALUES;
-use crate::figure::{Direction, FigureDefinition, Quantity};
+use crate::definition::{Direction, FigureDefinition, Quantity};
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
     figures: &[FigureDefinition::new(
         "unacknowledged_seen",

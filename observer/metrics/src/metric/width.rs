@@ -3,15 +3,15 @@
 //! The instants are those of [`super::phi`]. 1 is agreement, or a first write that has not reached every replica; 2 is a write
 //! on its way, or siblings that all replicas hold; more means that replicas have diverged.
 
-use super::{Definition, EventClass, Metric, ObservedEvent, ReportSection, RunContext};
-use crate::figure::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
-use crate::figures::Value;
+use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
+use crate::measured::Value;
 use smallvec::SmallVec;
 use tidemark_core::id::OperationId;
 use tidemark_stats::spread::{Distribution, ONE};
 use tidemark_verdict::Chance;
 
-pub(super) const DEFINITION: Definition = Definition {
+pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Divergence,
     figures: &[FigureDefinition::new(
         "divergence_width_mean",

@@ -1,12 +1,12 @@
 //! What the figures need to know about a run besides its events.
 
 use crate::cause::ClusterLayout;
-use crate::figures::StoreTraits;
 use crate::judge::ConflictModel;
+use crate::lean::{FigureSelection, OptionalMetric};
+use crate::measured::StoreTraits;
 use crate::metric::sides::Side;
 use crate::oracle::Oracle;
 use crate::phases::Window;
-use crate::selection::{FigureSelection, OptionalMetric};
 use std::time::Duration;
 use tidemark_core::event::DetailLevel;
 use tidemark_history::Correction;

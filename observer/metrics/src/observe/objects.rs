@@ -1,8 +1,8 @@
 //! Withdraws the figures that are defined for registers, if a run's keys are sets or take only compare-and-set.
 
 use super::oracles::check_run;
-use crate::figure::{FigureDefinition, Subject};
-use crate::figures::{Figures, MaybeMeasured};
+use crate::definition::{FigureDefinition, Subject};
+use crate::measured::{Figures, MaybeMeasured};
 use crate::oracle::Oracle;
 use tidemark_stats::rate::rate;
 

@@ -1,10 +1,10 @@
 //! Checks the oracles and goals of a single run against its figures.
 
-use crate::estimate::Estimate;
-use crate::figure::{
+use crate::definition::{
     Aggregation, FAULTS, FRESH_AFTER, FRESH_AT, FigureDefinition, FigureName, THE_FAULT,
 };
-use crate::figures::{Figures, WHOLE};
+use crate::estimate::Estimate;
+use crate::measured::{Figures, WHOLE};
 use crate::oracle::{Oracle, OracleResult, RUNNING};
 use crate::rows::{during_faults, rows};
 use std::collections::BTreeMap;

@@ -1,7 +1,8 @@
 //! The figures that combine several metrics: freshness, divergence, phases, time bins, and what was left out.
 
 use super::RunObserver;
-use crate::figures::{
+use crate::lean::LEFT_OUT;
+use crate::measured::{
     Divergence, ExcludedCount, Freshness, MaybeMeasured, PhaseFigures, RunFigures, TVisibility,
     TimeBin,
 };
@@ -11,7 +12,6 @@ use crate::metric::freshness::PROBABILITIES;
 use crate::metric::staleness::{StaleReads, StaleShares};
 use crate::metric::{Metric as _, RunContext};
 use crate::phases::Phase;
-use crate::selection::LEFT_OUT;
 use crate::tally::{BLOCK, BlockCounts, Tally, deflated};
 use std::time::Duration;
 use tidemark_core::event::DetailLevel;

@@ -2,7 +2,7 @@
 
 use super::parts::{excluded, left_out, over_time, phase};
 use super::{RunObserver, RunResults, loss_episodes, oracles, stale_reads};
-use crate::figures::{ExcludedCount, Figures, MaybeMeasured, NamedValue, WHOLE};
+use crate::measured::{ExcludedCount, Figures, MaybeMeasured, NamedValue, WHOLE};
 use crate::metric::staleness::StaleShares;
 use crate::metric::{Metric as _, RunContext};
 use crate::phases::Phase;

@@ -1,9 +1,9 @@
 //! The figures of the spans of time that a plan names. Each has its own metrics, because it may overlap faults and other spans.
 
 use super::parts::phase;
-use crate::figure::FigureName;
-use crate::figures::{Figures, MaybeMeasured, WHOLE};
+use crate::definition::FigureName;
 use crate::hlog;
+use crate::measured::{Figures, MaybeMeasured, WHOLE};
 use crate::metric::availability::Availability;
 use crate::metric::exposure::PhaseExposure;
 use crate::metric::latency::Latency;

@@ -1,7 +1,7 @@
 //! The rows of all phases with a fault, taken together.
 
-use crate::figure::{FAULTS, FigureDefinition, Quantity, Unit};
-use crate::figures::{PhaseFigures, SummaryRow};
+use crate::definition::{FAULTS, FigureDefinition, Quantity, Unit};
+use crate::measured::{PhaseFigures, SummaryRow};
 use std::collections::BTreeMap;
 use tidemark_stats::interval::wilson;
 
@@ -97,7 +97,7 @@ mod tests {
     #[test]
     fn phases_with_faults_are_added_up() {
         let mut figures = sample::figures();
-        let found = |figures: &crate::figures::Figures, metric: &str| {
+        let found = |figures: &crate::measured::Figures, metric: &str| {
             let rows = during_faults(&rows(figures), &figures.phases);
             rows.into_iter().find(|row| row.metric == metric).unwrap()
         };

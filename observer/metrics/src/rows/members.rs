@@ -1,7 +1,7 @@
 //! The rows about membership changes, which add up all changes of a run.
 
 use super::Rows;
-use crate::figures::{Figures, MemberChange};
+use crate::measured::{Figures, MemberChange};
 use tidemark_core::event::DetailLevel;
 
 impl Rows {

@@ -2,7 +2,7 @@
 
 use super::Rows;
 use crate::cause::{Cause, RepairMechanism};
-use crate::figures::{Figures, GapFigures, WriteLifecycle};
+use crate::measured::{Figures, GapFigures, WriteLifecycle};
 use tidemark_history::VariantName;
 
 impl Rows {

@@ -9,7 +9,7 @@ use crate::losses;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use tidemark_metrics::cause::Cause;
-use tidemark_metrics::figures::{
+use tidemark_metrics::measured::{
     CauseRow, Causes, Detection, FaultFigures, Figures, GuaranteeFigures, HintCounts,
     MaybeMeasured, MemberChange, PhaseFigures, Value,
 };
@@ -367,7 +367,7 @@ mod tests {
     use super::*;
     use tidemark_core::event::{EventGap, Milestone};
     use tidemark_history::ClockFigures;
-    use tidemark_metrics::figures::{Convergence, GapFigures, LostWrites};
+    use tidemark_metrics::measured::{Convergence, GapFigures, LostWrites};
     use tidemark_testing::figures::{figures, rate as made};
 
     fn words(figures: &Figures) -> String {

@@ -1,7 +1,7 @@
 //! The missing observations that the figures of a run reveal by themselves. The metrics have noted those that only events show.
 
 use crate::main_figures::no_chance_of;
-use tidemark_metrics::figures::{FaultFigures, Figures};
+use tidemark_metrics::measured::{FaultFigures, Figures};
 use tidemark_metrics::multi_key::ReadAnomaly;
 use tidemark_verdict::{MissingObservations, ObservationKind};
 

@@ -9,7 +9,7 @@ use tidemark_core::event::{Event, MachineChange, Operation, StoreEvent};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_metrics::cause::{Attribution, RepairMechanism};
-use tidemark_metrics::figures::Causes;
+use tidemark_metrics::measured::Causes;
 
 /// A stale read with the write that it missed and the messages of both: all that its message diagram shows.
 #[derive(Clone, Debug, PartialEq)]
@@ -367,7 +367,7 @@ pub(crate) mod made {
         DeliveryOutcome, Direction, MessageRecord, OperationKind, Outcome, Purpose,
     };
     use tidemark_metrics::cause::Cause;
-    use tidemark_metrics::figures::CauseRow;
+    use tidemark_metrics::measured::CauseRow;
 
     pub(super) fn causes() -> Causes {
         let [write, read] = ids();

@@ -7,8 +7,8 @@
 use super::remedy::DataSource;
 use crate::uncertainty::measurement;
 use std::collections::BTreeMap;
+use tidemark_metrics::definition::{FigureDefinition, Subject, Unit};
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{FigureDefinition, Subject, Unit};
 use tidemark_metrics::oracle::{Oracle, Verdict};
 use tidemark_stats::interval::wilson;
 use tidemark_stats::words::counted;

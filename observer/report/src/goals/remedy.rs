@@ -1,9 +1,9 @@
 //! Says how much more data would decide a goal.
 
 use std::collections::BTreeMap;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::FigureDefinition;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::oracle::{Oracle, RUNNING};
 use tidemark_stats::words::count;
 use tidemark_sweep::RunSummary;

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 use tidemark_metrics::cause::{AnomalyCause, Cause, FailureCause};
-use tidemark_metrics::figures::{AnomalyCauseRow, Causes, FailureRow};
+use tidemark_metrics::measured::{AnomalyCauseRow, Causes, FailureRow};
 use tidemark_metrics::multi_key::ReadAnomaly;
 use tidemark_stats::words::count;
 

@@ -2,7 +2,7 @@
 
 use super::{MainFigure, Topic, causes};
 use tidemark_core::event::{OperationKind, Outcome};
-use tidemark_metrics::figures::{Figures, WHOLE};
+use tidemark_metrics::measured::{Figures, WHOLE};
 use tidemark_metrics::metric::effect_before_cause::EFFECT_BEFORE_CAUSE;
 use tidemark_stats::rate::Rate;
 use tidemark_stats::words::{count, counted, level, milliseconds, number, percent, seconds};

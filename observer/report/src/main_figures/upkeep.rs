@@ -2,7 +2,7 @@
 
 use super::{MainFigure, Topic};
 use crate::losses;
-use tidemark_metrics::figures::{Figures, HintCounts, MaybeMeasured, MemberChange};
+use tidemark_metrics::measured::{Figures, HintCounts, MaybeMeasured, MemberChange};
 use tidemark_stats::words::{count, counted, milliseconds, number, percent, seconds};
 
 /// `None` if the load has no writes.

@@ -8,7 +8,7 @@ use maud::{Markup, html};
 use tidemark_history::Key;
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::cause::Cause;
-use tidemark_metrics::figures::{CauseRow, Causes, Figures, MaybeMeasured};
+use tidemark_metrics::measured::{CauseRow, Causes, Figures, MaybeMeasured};
 use tidemark_stats::words::{count, milliseconds, none, percent};
 
 /// The section on the causes of stale reads: a table, and a diagram for each common cause. Empty if no read was stale.

@@ -3,7 +3,7 @@
 use crate::sweep_opening::legend;
 use crate::table::{Table, marked, table};
 use maud::{Markup, html};
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::oracle::{OracleResult, Verdict};
 use tidemark_stats::literal::markdown as literal;
 use tidemark_stats::words::{counted, none};

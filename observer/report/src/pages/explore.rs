@@ -4,7 +4,7 @@ use crate::timeline::{SCRIPT, Timeline};
 use maud::{Markup, PreEscaped, html};
 use serde::Serialize;
 use serde_json::{Value, json};
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 
 /// The "Explore" section: the timeline's data, controls and script. Empty if the timeline is.
 pub(super) fn section(figures: &Figures, timeline: &Timeline) -> Markup {

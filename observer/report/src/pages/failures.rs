@@ -4,7 +4,7 @@ use super::tables::wordy;
 use crate::main_figures::failure_cause;
 use maud::{Markup, html};
 use tidemark_history::manifest::Manifest;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_stats::words::{count, none, percent};
 
 /// A table of why operations failed. Empty if every operation succeeded.

@@ -2,7 +2,7 @@
 
 use super::tables::table;
 use maud::{Markup, html};
-use tidemark_metrics::figures::{Figures, MaybeMeasured};
+use tidemark_metrics::measured::{Figures, MaybeMeasured};
 use tidemark_stats::rate::Rate;
 use tidemark_stats::words::{count, none, number, percent, seconds, share};
 

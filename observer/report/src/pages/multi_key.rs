@@ -11,8 +11,8 @@ use tidemark_history::manifest::Manifest;
 use tidemark_metrics::catalog::multi_key::{
     AVAILABILITY, FRACTURED, NON_SNAPSHOT, PARTIAL, READ_LATENCY, SHARES, WRITE_LATENCY,
 };
-use tidemark_metrics::figure::{DURING, FigureDefinition};
-use tidemark_metrics::figures::{AnomalyCauseRow, Figures, Value};
+use tidemark_metrics::definition::{DURING, FigureDefinition};
+use tidemark_metrics::measured::{AnomalyCauseRow, Figures, Value};
 use tidemark_metrics::multi_key::ReadAnomaly;
 use tidemark_stats::words::{count, none, percent, rate};
 

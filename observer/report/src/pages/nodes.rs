@@ -3,7 +3,7 @@
 use crate::table::{Table, table};
 use crate::terms::with_linked_heads;
 use maud::{Markup, html};
-use tidemark_metrics::figures::{Figures, NodeRequests};
+use tidemark_metrics::measured::{Figures, NodeRequests};
 use tidemark_stats::words::count;
 
 /// The table of requests per node of an external store. Empty for Tidemark's own nodes.

@@ -5,7 +5,7 @@ use super::section::{TIMES, spread_row};
 use super::tables::{table, wordy};
 use crate::terms::linked;
 use maud::{Markup, html};
-use tidemark_metrics::figures::{Atomicity, Figures, GuaranteeFigures, MaybeMeasured};
+use tidemark_metrics::measured::{Atomicity, Figures, GuaranteeFigures, MaybeMeasured};
 use tidemark_metrics::metric::ReportSection;
 use tidemark_stats::words::{count, milliseconds, number, rate, spread, spread_ms};
 

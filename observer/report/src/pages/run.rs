@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     use crate::testing::page;
-    use tidemark_metrics::figures::{Figures, MaybeMeasured};
+    use tidemark_metrics::measured::{Figures, MaybeMeasured};
     use tidemark_testing::figures as sample;
 
     /// The text of a page's body, without tags.

@@ -8,7 +8,7 @@ use crate::terms::linked;
 use maud::{Markup, html};
 use tidemark_core::event::Outcome;
 use tidemark_history::manifest::Manifest;
-use tidemark_metrics::figures::{
+use tidemark_metrics::measured::{
     Figures, HintCounts, LatencyRow, MaybeMeasured, PhaseFigures, RepairPath, WHOLE, ZERO_AGE_MS,
 };
 use tidemark_metrics::metric::ReportSection;

@@ -8,7 +8,7 @@ use crate::showdown::{
 use crate::table::table;
 use maud::{Markup, PreEscaped, html};
 use tidemark_history::manifest::Manifest;
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::oracle::Verdict;
 use tidemark_stats::words::{SPACE, counted, none, number};
 use tidemark_sweep::words::spread;

@@ -3,8 +3,8 @@
 use crate::table::{Table, table};
 use crate::terms::with_linked_heads;
 use maud::{Markup, html};
-use tidemark_metrics::figure::{DURING, FigureName, IN};
-use tidemark_metrics::figures::{Figures, Value};
+use tidemark_metrics::definition::{DURING, FigureName, IN};
+use tidemark_metrics::measured::{Figures, Value};
 use tidemark_metrics::metric::per_site::VALUES;
 use tidemark_metrics::metric::remote_visible::{NEVER_VISIBLE, SPREAD, is_never};
 use tidemark_stats::words::{count, milliseconds, none, rate, share, spread_ms};

@@ -2,7 +2,7 @@
 
 use super::axis::linear;
 use super::sheet::{Axis, Drawing, FAULT, Font, GRID, INK, SERIES, TextAnchor};
-use tidemark_metrics::figures::{Figures, PhaseFigures};
+use tidemark_metrics::measured::{Figures, PhaseFigures};
 use tidemark_stats::rate::Rate;
 use tidemark_stats::words;
 

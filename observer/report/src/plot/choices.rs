@@ -7,7 +7,7 @@ mod scatter;
 use super::sheet::{Drawing, Font, GRID, INK, MUTED, PAPER, SERIES, TextAnchor};
 use scale::{Scale, heading};
 use std::f64::consts::TAU;
-use tidemark_metrics::figure::{FigureDefinition, Subject};
+use tidemark_metrics::definition::{FigureDefinition, Subject};
 use tidemark_sweep::choice::ChoiceTable;
 use tidemark_sweep::words::runs;
 

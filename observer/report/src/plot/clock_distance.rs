@@ -4,7 +4,7 @@ use super::axis::linear;
 use super::sheet::{Drawing, SERIES};
 use super::staleness::shade;
 use std::time::Duration;
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_stats::rate::FEW;
 
 /// The mean clock distance in each time bin of a run.

@@ -2,7 +2,7 @@
 
 use super::axis::{linear, logarithmic};
 use super::sheet::{Drawing, Font, SERIES, TextAnchor};
-use tidemark_metrics::figures::{Figures, ZERO_AGE_MS};
+use tidemark_metrics::measured::{Figures, ZERO_AGE_MS};
 use tidemark_stats::rate::AgeBin;
 
 /// True if the curve has several points, and at least one of them rests on enough reads.

@@ -3,7 +3,7 @@
 use super::axis::logarithmic;
 use super::sheet::{Axis, Drawing, Font, SERIES, TextAnchor};
 use tidemark_core::event::Outcome;
-use tidemark_metrics::figures::{Figures, LatencyRow};
+use tidemark_metrics::measured::{Figures, LatencyRow};
 use tidemark_stats::rate::FEW;
 use tidemark_stats::words::kind;
 

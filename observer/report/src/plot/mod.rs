@@ -29,7 +29,7 @@ pub use sweep::{default_options, render_chosen, render_planned, render_report};
 
 use overlay::family::Group;
 use sheet::{Drawing, NARROW, SIZE};
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::ring::RingFigures;
 use tidemark_metrics::timeline::Timeline;
 use tidemark_sweep::SweepFigures;

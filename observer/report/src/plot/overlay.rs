@@ -5,7 +5,7 @@ pub(super) mod freshness;
 
 use super::axis::logarithmic;
 use super::sheet::{Axis, Drawing, Font, PlotArea, SERIES, TextAnchor};
-use tidemark_metrics::figures::ZERO_AGE_MS;
+use tidemark_metrics::measured::ZERO_AGE_MS;
 use tidemark_sweep::overlay::{Latencies, OverlaySeries, PredictionOverlay};
 
 /// An axis of ages up to `oldest`. All ages up to [`ZERO_AGE_MS`] are at its first tick.

@@ -3,8 +3,8 @@
 use super::axis::linear;
 use super::sheet::{Axis, Drawing, FAULT, Font, INK, MUTED, PlotArea, SERIES, TextAnchor};
 use plotters::style::RGBColor;
-use tidemark_metrics::figure::FigureDefinition;
-use tidemark_metrics::figures::{FaultFigures, Figures, TimeBin};
+use tidemark_metrics::definition::FigureDefinition;
+use tidemark_metrics::measured::{FaultFigures, Figures, TimeBin};
 use tidemark_metrics::timeline::Timeline;
 use tidemark_stats::rate::{FEW, Rate};
 use tidemark_stats::words::{counted, number};

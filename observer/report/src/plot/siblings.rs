@@ -2,7 +2,7 @@
 
 use super::axis::linear;
 use super::sheet::{Axis, Drawing, Font, INK, MUTED, SERIES, TextAnchor};
-use tidemark_metrics::figures::{Figures, SiblingCount};
+use tidemark_metrics::measured::{Figures, SiblingCount};
 use tidemark_stats::rate::FEW;
 use tidemark_stats::words;
 

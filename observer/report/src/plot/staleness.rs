@@ -2,7 +2,7 @@
 
 use super::axis::linear;
 use super::sheet::{Drawing, FAULT, Font, INK, PlotArea, SERIES, TextAnchor};
-use tidemark_metrics::figures::{Figures, TimeBin};
+use tidemark_metrics::measured::{Figures, TimeBin};
 use tidemark_stats::interval::wilson;
 
 /// True if the run has enough reads, in at least two time bins.

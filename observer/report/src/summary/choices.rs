@@ -3,7 +3,7 @@
 use super::wrapped;
 use crate::pages::choices::{goal_legend, goal_rows, shown, theory_tally};
 use crate::style::{BOLD, COLUMNS, ColourMode, DIM, clipped};
-use tidemark_metrics::figure::{FigureDefinition, Subject};
+use tidemark_metrics::definition::{FigureDefinition, Subject};
 use tidemark_sweep::choice::{ChoiceTable, Condition};
 
 /// The answer, the tables of goals and of figures, and the findings. Everything but the answer is cut to fit into `room` lines.

@@ -9,7 +9,7 @@ use crate::style::{BOLD, COLUMNS, ColourMode, DIM};
 use crate::sweep_opening::table::DrawnTable;
 use crate::sweep_opening::{self as opening, legend, setup};
 use tidemark_history::manifest::Manifest;
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::oracle::Verdict;
 use tidemark_sweep::SweepFigures;
 use tidemark_sweep::choice::ChoiceTable;

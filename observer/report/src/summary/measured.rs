@@ -7,7 +7,7 @@ use crate::style::{BOLD, COLUMNS, ColourMode, DIM, YELLOW, hanging};
 use crate::table::{Table, table};
 use crate::uncertainty::INTERVAL;
 use tidemark_core::event::Outcome;
-use tidemark_metrics::figures::{Figures, LatencyRow, MaybeMeasured, WHOLE};
+use tidemark_metrics::measured::{Figures, LatencyRow, MaybeMeasured, WHOLE};
 use tidemark_stats::rate::{AgeBin, FEW};
 use tidemark_stats::words::{count, counted, kind, level, milliseconds, percent, seconds, share};
 use tidemark_verdict::Verdict;

@@ -8,7 +8,7 @@ use crate::pages::{nodes, sites};
 use crate::style::{BOLD, COLUMNS, ColourMode, DIM, YELLOW, hanging};
 use crate::table::{Table, table};
 use tidemark_core::event::{OperationKind, Outcome};
-use tidemark_metrics::figures::{Figures, PhaseFigures};
+use tidemark_metrics::measured::{Figures, PhaseFigures};
 use tidemark_stats::words::{milliseconds, none, seconds, share};
 
 /// Whether a run is over. A cluster that is still running has figures, but no report yet.
@@ -204,7 +204,7 @@ const MAX_NODES: usize = 12;
 mod tests {
     use super::*;
     use crate::testing::text;
-    use tidemark_metrics::figures::MaybeMeasured;
+    use tidemark_metrics::measured::MaybeMeasured;
     use tidemark_testing::figures as sample;
 
     /// The summary of these figures, after a check of its size.

@@ -1,6 +1,6 @@
 //! Explains the marks and the column heads of a sweep's table. It explains only what the table has.
 
-use tidemark_metrics::figure::{FigureDefinition, Subject};
+use tidemark_metrics::definition::{FigureDefinition, Subject};
 use tidemark_sweep::SweepFigures;
 use tidemark_sweep::effects::{Change, EffectTable, Entry, Layout};
 

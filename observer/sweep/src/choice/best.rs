@@ -3,8 +3,8 @@
 use super::{BETWEEN_SITES, COST, ChoiceTable, listed};
 use crate::words::{label, value};
 use tidemark_metrics::catalog::{READ_LATENCY, WRITE_LATENCY};
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::FigureDefinition;
 
 /// The choice with the lowest value of a figure.
 struct BestChoice<'a> {

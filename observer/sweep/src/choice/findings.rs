@@ -2,7 +2,7 @@
 
 use super::ChoiceTable;
 use crate::words::label;
-use tidemark_metrics::figure::{FigureDefinition, Unit};
+use tidemark_metrics::definition::{FigureDefinition, Unit};
 
 impl ChoiceTable<'_> {
     /// Sentences that name the fastest and the cheapest choices under the first condition.

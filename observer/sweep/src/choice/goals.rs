@@ -7,8 +7,8 @@ use super::{BETWEEN_SITES, COST, ChoiceTable, Condition, axis};
 use crate::words::expected;
 use crate::{RunSummary, RunsByCell, SweepFigures};
 use std::collections::BTreeMap;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::FigureDefinition;
 use tidemark_metrics::oracle::{Oracle, OracleResult, Verdict};
 
 /// A goal, with the worst result of each choice.

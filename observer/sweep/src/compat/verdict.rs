@@ -8,8 +8,8 @@ use crate::overlay::errors::{error, points};
 use crate::overlay::{MeanError, MeanErrors, PREDICT, PredictionOverlay, means};
 use crate::words::{SEVERAL, case_name, estimate, few, label, listed, value};
 use crate::{Axis, Cell, Difference, SweepFigures, among, parity};
+use tidemark_metrics::definition::{ComparisonStyle, FigureDefinition, Unit};
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{ComparisonStyle, FigureDefinition, Unit};
 
 /// Says how each case differs from the first cell. If the back-end varies, only back-ends are compared.
 #[must_use]

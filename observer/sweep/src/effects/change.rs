@@ -3,8 +3,8 @@
 use crate::words::{estimate, few, value};
 use crate::{Difference, SweepFigures, among};
 use std::collections::BTreeMap;
+use tidemark_metrics::definition::{ComparisonStyle, FigureDefinition, Unit};
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{ComparisonStyle, FigureDefinition, Unit};
 use tidemark_stats::words::{count, none};
 
 /// What the runs show about a figure, compared with the same figure of another cell.

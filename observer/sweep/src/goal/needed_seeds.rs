@@ -6,8 +6,8 @@
 use crate::pool::{ENOUGH_RUNS, PoolingMethod};
 use crate::sample::RunSummary;
 use std::collections::BTreeMap;
+use tidemark_metrics::definition::{FigureDefinition, Unit};
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{FigureDefinition, Unit};
 use tidemark_metrics::oracle::Oracle;
 use tidemark_stats::jackknife::student;
 use tidemark_stats::score::UNSEEN_EVENTS;

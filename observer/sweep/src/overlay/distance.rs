@@ -10,7 +10,7 @@
 
 use super::OperationLatencies;
 use serde::{Deserialize, Serialize};
-use tidemark_metrics::figures::Arrivals;
+use tidemark_metrics::measured::Arrivals;
 use tidemark_metrics::metric::arrivals::PARTS;
 use tidemark_predict::{CurveSegment, Prediction, SortedTimes};
 use tidemark_stats::interval::wilson;

@@ -4,7 +4,7 @@ use super::BrokenAssumption;
 use super::distance::{PredictionError, Quantile, quantiles};
 use super::times::OperationLatencies;
 use serde::{Deserialize, Serialize};
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_predict::{Prediction, Quorums, SortedTimes};
 use tidemark_stats::rate::{AgeBin, Rate};
 

@@ -7,7 +7,7 @@ use std::io::Read;
 use tidemark_core::event::{OperationKind, Outcome};
 use tidemark_core::time::nanoseconds;
 use tidemark_history::{HistoryError, OperationReader};
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_predict::SortedTimes;
 use tidemark_stats::spread::MS;
 

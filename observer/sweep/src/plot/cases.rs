@@ -2,7 +2,7 @@
 //! user names.
 
 use crate::Axis;
-use tidemark_metrics::figure::Unit;
+use tidemark_metrics::definition::Unit;
 
 /// The values of an axis whose cases differ in one number only: `loss = 0.01`, `period = 50ms`, `1 down`, `5%`.
 #[derive(Clone, Debug, PartialEq)]

@@ -4,7 +4,7 @@ use super::cases::{NumericAxis, axis_named, cases_named, client_axis};
 use super::{AxisScale, Distribution, PlotError, PlotOptions};
 use crate::Axis;
 use std::cmp::Reverse;
-use tidemark_metrics::figure::{FigureDefinition, Subject};
+use tidemark_metrics::definition::{FigureDefinition, Subject};
 use tidemark_metrics::timeline;
 
 /// The role of each axis of a sweep in a plot. Axes are given by their indices.

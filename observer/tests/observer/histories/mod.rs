@@ -13,8 +13,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use tidemark_core::event::DetailLevel;
-use tidemark_metrics::figures::{Figures, StoreTraits, SummaryRow, WHOLE};
 use tidemark_metrics::judge::ConflictModel;
+use tidemark_metrics::measured::{Figures, StoreTraits, SummaryRow, WHOLE};
 use tidemark_metrics::observe::{RunFacts, Side, observe};
 use tidemark_metrics::rows::rows;
 

@@ -3,9 +3,9 @@
 use super::series::{Counts, Series};
 use super::{OverTime, WindowCounts};
 use crate::catalog::strategy;
-use crate::figure::{DURING, FigureDefinition};
-use crate::figures::{MaybeMeasured, NamedValue, RateFigure, Value, WHOLE};
+use crate::definition::{DURING, FigureDefinition};
 use crate::hlog;
+use crate::measured::{MaybeMeasured, NamedValue, RateFigure, Value, WHOLE};
 use crate::metric::RunContext;
 use crate::timeline::{FORMAT, Timeline, quotient};
 use std::time::Duration;

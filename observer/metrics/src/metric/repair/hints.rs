@@ -3,7 +3,7 @@
 //! Each event says how many hints its node keeps afterwards. If there are fewer than its events explain, the rest were lost. If there
 //! are more, they count as kept: a power loss can bring back a hint that was delivered, and a killed process loses its last events.
 
-use crate::figures::{HintCounts, OtherHintEnds};
+use crate::measured::{HintCounts, OtherHintEnds};
 use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::event::MachineChange;
 use tidemark_core::id::NodeId;

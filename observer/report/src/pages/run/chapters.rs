@@ -8,7 +8,7 @@ use crate::pages::{
     sites,
 };
 use maud::{Markup, html};
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::metric::ReportSection;
 use tidemark_metrics::multi_key::ReadAnomaly;
 use tidemark_stats::words::milliseconds;

@@ -11,7 +11,7 @@ use crate::plot::render_overview;
 use crate::replicas::MeasuredServers;
 use crate::terms::{linked, with_linked_heads};
 use maud::{Markup, html};
-use tidemark_metrics::figures::Figures;
+use tidemark_metrics::measured::Figures;
 use tidemark_metrics::oracle;
 use tidemark_stats::words::milliseconds;
 use tidemark_verdict::Verdict;

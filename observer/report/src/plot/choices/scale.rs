@@ -1,8 +1,8 @@
 //! An axis that suits the values of a figure. It is logarithmic if they are far apart, and then has a place of its own for 0.
 
 use crate::plot::axis::linear;
+use tidemark_metrics::definition::{FigureDefinition, Subject, Unit};
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{FigureDefinition, Subject, Unit};
 use tidemark_stats::words::number;
 
 /// Maps the values of one figure to pixels along an axis.

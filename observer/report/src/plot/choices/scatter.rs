@@ -3,7 +3,7 @@
 use super::scale::{Scale, heading};
 use super::{SMALL, TEXT, marker};
 use crate::plot::sheet::{Drawing, GRID, MUTED, TextAnchor};
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_sweep::choice::ChoiceTable;
 
 type Point = (f64, f64);

@@ -3,7 +3,7 @@
 use super::{age, ages, describe, keys};
 use crate::plot::axis::linear;
 use crate::plot::sheet::{Drawing, SERIES};
-use tidemark_metrics::figures::ZERO_AGE_MS;
+use tidemark_metrics::measured::ZERO_AGE_MS;
 use tidemark_sweep::overlay::{Point, PredictionOverlay};
 
 pub(in crate::plot) fn applies(overlay: &PredictionOverlay) -> bool {

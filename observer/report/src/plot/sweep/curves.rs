@@ -7,7 +7,7 @@ use super::view::Datum;
 use super::{dots, words};
 use crate::plot::sheet::Point;
 use crate::plot::sweep::facets::figures;
-use tidemark_metrics::figure::Unit;
+use tidemark_metrics::definition::Unit;
 use tidemark_sweep::plot::{NumericAxis, axis_title};
 
 /// Draws the figures against a numeric axis of the sweep, as a line with a band for each series.

@@ -2,8 +2,8 @@
 
 use super::tail::{Step, shown_steps};
 use super::view::{CellPosition, PlotView};
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::FigureDefinition;
 use tidemark_stats::literal;
 use tidemark_sweep::over_time::TimePoint;
 use tidemark_sweep::plot::Geometry;

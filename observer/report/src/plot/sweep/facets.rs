@@ -5,7 +5,7 @@ use super::scale::{Scale, Tick};
 use crate::plot::sheet::{GRID, MUTED, Point, TextAnchor};
 use crate::plot::sweep::view::PlotView;
 use crate::plot::sweep::words;
-use tidemark_metrics::figure::{FigureDefinition, Unit};
+use tidemark_metrics::definition::{FigureDefinition, Unit};
 use tidemark_sweep::plot::AxisScale;
 
 /// An axis of the plot.

@@ -3,7 +3,7 @@
 //! The range and the spacing depend mainly on the values, not on their intervals, because an interval may be open or very wide.
 
 use super::view::Datum;
-use tidemark_metrics::figure::Unit;
+use tidemark_metrics::definition::Unit;
 use tidemark_stats::words::count;
 use tidemark_sweep::plot::AxisScale;
 

@@ -1,6 +1,6 @@
 //! Latency against throughput: when a sweep draws this trade-off by default, and which latencies it shows.
 
-use tidemark_metrics::figure::{FigureDefinition, Subject};
+use tidemark_metrics::definition::{FigureDefinition, Subject};
 use tidemark_sweep::plot::{PlotOptions, THROUGHPUT, client_axis};
 use tidemark_sweep::{RunsByCell, SweepFacts};
 

@@ -7,7 +7,7 @@ use super::view::{CellPosition, PlotView};
 use crate::plot::sheet::{Font, INK, MUTED, Point, TextAnchor};
 use crate::plot::sweep::facets::figures;
 use std::f64::consts::TAU;
-use tidemark_metrics::figure::Unit;
+use tidemark_metrics::definition::Unit;
 use tidemark_sweep::plot::NumericAxis;
 
 /// Draws the figures against the view's x figure. `along` is the axis of the sweep whose cases label the points.

@@ -5,8 +5,8 @@
 use super::throughput::default_latencies;
 use std::collections::BTreeSet;
 use tidemark_core::event::DetailLevel;
+use tidemark_metrics::definition::{Aggregation, FigureDefinition, Subject, Unit};
 use tidemark_metrics::estimate::Estimate;
-use tidemark_metrics::figure::{Aggregation, FigureDefinition, Subject, Unit};
 use tidemark_metrics::timeline;
 use tidemark_sweep::over_time::{self, NamedSpan, TimePoint};
 use tidemark_sweep::plot::{

@@ -4,7 +4,7 @@ use super::page::Page;
 use super::scale::Scale;
 use super::tail;
 use super::view::{CellPosition, PlotView, is_maximum};
-use tidemark_metrics::figure::{FigureDefinition, Unit};
+use tidemark_metrics::definition::{FigureDefinition, Unit};
 use tidemark_stats::words::{count, counted};
 use tidemark_sweep::plot::{
     Distribution, Geometry, NumericAxis, THROUGHPUT, axis_title, case_title,

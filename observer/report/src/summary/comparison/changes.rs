@@ -3,7 +3,7 @@
 use crate::style::{ColourMode, DIM, hanging};
 use crate::summary::grouped::{Group, GroupedTable, Row};
 use crate::uncertainty::{Change, INTERVAL, value_of_runs};
-use tidemark_metrics::figure::FigureDefinition;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_stats::words::{count, none};
 use tidemark_sweep::words::cell;
 use tidemark_sweep::{Difference, SweepFigures};

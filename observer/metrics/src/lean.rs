@@ -7,8 +7,8 @@
 //! could be estimated from fewer events, but would then differ, so they get no value.
 //! The [definition](FigureDefinition) of each figure says which events and which metric it needs.
 
-use crate::figure::FigureDefinition;
-use crate::metric::Definition;
+use crate::definition::FigureDefinition;
+use crate::metric::MetricDefinition;
 use crate::oracle::Oracle;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -116,7 +116,7 @@ impl Requirements {
             };
         };
         let events = &figure.basis.events;
-        match Definition::of(&figure) {
+        match MetricDefinition::of(&figure) {
             Some(plain) => Self {
                 detail: events.exact.max(plain.wanted_detail()),
                 metric: Some(plain.as_optional()),

@@ -1,6 +1,6 @@
 //! What a figure is computed from, and so what a goal on it needs in order to pass. Related figures share one basis.
 
-use crate::selection::OptionalMetric;
+use crate::lean::OptionalMetric;
 use tidemark_core::event::DetailLevel;
 use tidemark_verdict::{Chance, ObservationKind};
 

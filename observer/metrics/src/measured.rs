@@ -31,8 +31,8 @@ pub use summary_row::{IntervalKind, SummaryRow};
 pub use value::{EXAMPLES, NamedValue, Value};
 pub use writes::{Divergence, LossEpisode, WriteLifecycle};
 
+use crate::lean::FigureSelection;
 use crate::oracle::OracleResult;
-use crate::selection::FigureSelection;
 use serde::{Deserialize, Serialize};
 use std::num::NonZero;
 use tidemark_core::event::{DetailLevel, FaultSpan, FaultType, Milestone, OperationKind, Outcome};
