@@ -204,6 +204,22 @@ impl DependencyTracker {
         Some(chain)
     }
 
+    /// True if the client of `read` had read something that depends on a write of the key with the number `key`.
+    pub(crate) fn knows_cause_in(&self, read: &Operation, key: usize) -> bool {
+        let (Some(key), Some(past)) = (self.keys.get(key), self.past_of(read.id, read.invoked))
+        else {
+            return false;
+        };
+        let causes = past.of_reads();
+        // The oldest write is the most likely to be known, so the search mostly ends at once.
+        let mut writes = key
+            .writes
+            .iter()
+            .take(MAX_COMPARED)
+            .filter_map(|id| self.writes.get(*id));
+        writes.any(|write| !write.has_failed && write.is_in(&causes))
+    }
+
     pub(crate) fn remembers(&self, write: OperationId) -> bool {
         self.writes.get(write).is_some()
     }

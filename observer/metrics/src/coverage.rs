@@ -4,6 +4,7 @@
 //! writes, or nothing for a while after its last restart, it is listed without chances.
 
 mod hidden_losses;
+mod load_periods;
 mod read_evidence;
 pub(crate) mod run;
 mod timeouts;
@@ -160,7 +161,13 @@ impl ChanceCounter {
             newest_write.is_some_and(|write| write.first_acknowledged <= operation.invoked);
         for (kind, is_given) in [
             (Chance::Request, true),
+            (Chance::ReadRequest, is_read),
+            (Chance::WriteRequest, !is_read),
             (Chance::AnsweredRead, is_read && operation.is_served()),
+            (
+                Chance::AcknowledgedDelete,
+                is_written && operation.kind == OperationKind::Delete,
+            ),
             (Chance::AcknowledgedWrite, is_written),
             (
                 Chance::ReadAfterWrite,
@@ -172,11 +179,16 @@ impl ChanceCounter {
             ),
         ] {
             if is_given {
-                self.tally.add(kind, Some(operation.asked), |fault| {
-                    fault.first_start <= operation.invoked
-                });
+                self.count_chance(kind, operation);
             }
         }
+    }
+
+    /// Counts a chance that this operation has given, at its node and under every fault that had begun.
+    fn count_chance(&mut self, kind: Chance, operation: &Operation) {
+        self.tally.add(kind, Some(operation.asked), |fault| {
+            fault.first_start <= operation.invoked
+        });
     }
 
     /// Counts the newest write of a key as checked if this operation has found it, or is a write that cannot hide its loss.
@@ -337,13 +349,24 @@ impl NodeTally {
     /// had no chances and needed none.
     fn chances(&self, kind: Chance) -> Option<u64> {
         let relevant_services = match kind {
-            Chance::AnsweredRead | Chance::ReadAfterWrite | Chance::ReturnedValue => {
-                &self.service[READS..=READS]
-            }
-            Chance::AcknowledgedWrite => &self.service[WRITES..=WRITES],
-            Chance::Event | Chance::Request | Chance::ReadBackWrite | Chance::StoredKey => {
-                &self.service
-            }
+            Chance::AnsweredRead
+            | Chance::ReadAfterWrite
+            | Chance::ReturnedValue
+            | Chance::AnsweredMultiKeyRead
+            | Chance::ReadOfMultiKeyWrite
+            | Chance::ReadOfDependentWrite
+            | Chance::ReadOfKnownCause
+            | Chance::ReadAfterFailedWrite => &self.service[READS..=READS],
+            Chance::AcknowledgedWrite
+            | Chance::AcknowledgedDelete
+            | Chance::AcknowledgedMultiKeyWrite => &self.service[WRITES..=WRITES],
+            Chance::Event
+            | Chance::Request
+            | Chance::ReadRequest
+            | Chance::WriteRequest
+            | Chance::MultiKeyRequest
+            | Chance::ReadBackWrite
+            | Chance::StoredKey => &self.service,
         };
         let is_silent = |services: &[Service]| {
             let failures: u64 = services.iter().map(|service| service.failures).sum();

@@ -208,7 +208,7 @@ impl RunObserver {
             over_time: OverTime::new(facts.time_step, time_scale, &facts.windows),
             windows: WindowObservers::new(&facts.windows),
             waiting_hints: 0,
-            coverage: RunCoverage::new(facts.store, &facts.windows),
+            coverage: RunCoverage::new(&facts),
             causes: runs(OptionalMetric::Causes)
                 .then(|| Causes::new(time_scale, facts.layout.clone())),
             failures: runs(OptionalMetric::Failures)
@@ -298,6 +298,9 @@ impl RunObserver {
             message,
             verdict: verdict.as_ref(),
             causality,
+            could_miss_cause: causality.is_some()
+                && place.is_some()
+                && self.could_miss_cause(event, key),
             whole: measured_whole,
             multi_key_verdict: multi_key_verdict.as_ref(),
             judge: &self.judge,
@@ -419,6 +422,14 @@ impl RunObserver {
         MultiKeyVerdict::of(read, &self.judge, self.chains.as_ref()?)
     }
 
+    /// True if the event is a read whose client had read something that depends on a write of the key with the number `key`.
+    fn could_miss_cause(&self, event: &Event, key: Option<usize>) -> bool {
+        match (event, key, &self.chains) {
+            (Event::Returned(read), Some(key), Some(chains)) => chains.knows_cause_in(read, key),
+            _ => false,
+        }
+    }
+
     /// Adds the cause of the latest stale read to its row in `stale.csv`, if the cause is known.
     fn explain_stale_read(&mut self) {
         if let Some(causes) = &self.causes
@@ -441,6 +452,7 @@ impl RunObserver {
             message,
             verdict: None,
             causality: None,
+            could_miss_cause: false,
             whole: None,
             multi_key_verdict: None,
             judge: &self.judge,

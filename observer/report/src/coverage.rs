@@ -5,6 +5,7 @@ mod missing;
 
 use tidemark_core::event::Milestone;
 use tidemark_metrics::catalog::multi_key::PARTIAL;
+use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::measured::{Figures, MaybeMeasured, Value};
 use tidemark_metrics::metric::lateness::LATENESS;
 use tidemark_verdict::{
@@ -56,6 +57,9 @@ pub fn incidents(figures: &Figures) -> Vec<Incident> {
 pub fn begin(figures: Option<&Figures>, incidents: Vec<Incident>, planned: &[String]) -> Verdict {
     let counted = figures.and_then(|figures| figures.coverage.clone());
     let mut coverage = counted.unwrap_or_else(|| Coverage::uniform(Chances::new(1, "runs")));
+    if let Some(figures) = figures {
+        add_uncounted_anomaly_chances(figures, &mut coverage);
+    }
     let faults = figures.map_or(&[][..], |figures| &figures.faults);
     let changes = figures.map_or(&[][..], |figures| &figures.member_changes);
     coverage.change(|chances| {
@@ -116,24 +120,42 @@ fn withdraw_for_incident(chances: &mut Chances, incident: &Incident) {
     }
 }
 
-/// Sets the chances for a stale read to zero under each fault that did not test freshness. That is a fault which can only keep new
+/// Adds the chances for the anomalies of multi-key reads to a result that stored only their totals, and not under which faults they came.
+fn add_uncounted_anomaly_chances(figures: &Figures, coverage: &mut Coverage) {
+    let all_details = figures
+        .multi_key
+        .iter()
+        .flat_map(|multi_key| &multi_key.anomalies);
+    for details in all_details {
+        let figure = FigureDefinition::named(details.anomaly.figure());
+        let kind = figure.expect("each anomaly has a figure").chance();
+        if !coverage.chances.contains_key(&kind) {
+            let mut chances = coverage.of(kind);
+            chances.count = details.chances;
+            chances.unit = kind.unit().to_owned();
+            chances.nodes.retain(|_, count| *count == 0);
+            coverage.chances.insert(kind, chances);
+        }
+    }
+}
+
+/// Sets the chances for a read to miss a write to zero under each fault that did not test that. That is a fault which can only keep new
 /// writes from replicas, if clients had stopped writing before it began.
 fn withdraw_faults_without_writes(figures: &Figures, coverage: &mut Coverage) {
-    let Some(chances) = coverage.chances.get_mut(&Chance::ReadAfterWrite) else {
-        return;
-    };
     for fault in &figures.faults {
         let mut later_phases = (figures.phases.iter()).filter(|phase| phase.until_s > fault.from_s);
         let met_a_write = later_phases.any(|phase| phase.writes_available.of > 0);
-        let has_chances = chances.faults.get(&fault.name) > Some(&0);
-        if has_chances && !met_a_write && !missing::threatens_old_writes(fault, figures) {
-            let cause = "met no write that it could have kept from a replica";
-            withdraw_fault(
-                chances,
-                &fault.name,
-                cause,
-                "let clients write during the fault",
-            );
+        if met_a_write || missing::threatens_old_writes(fault, figures) {
+            continue;
+        }
+        for kind in CHANCES_TO_MISS_A_WRITE {
+            if let Some(chances) = coverage.chances.get_mut(&kind)
+                && chances.faults.get(&fault.name) > Some(&0)
+            {
+                let cause = "met no write that it could have kept from a replica";
+                let remedy = "let clients write during the fault";
+                withdraw_fault(chances, &fault.name, cause, remedy);
+            }
         }
     }
 }
@@ -149,6 +171,12 @@ fn late_messages(figures: &Figures) -> Option<Overload> {
     })
 }
 
+const CHANCES_TO_MISS_A_WRITE: [Chance; 4] = [
+    Chance::ReadAfterWrite,
+    Chance::ReadOfMultiKeyWrite,
+    Chance::ReadOfDependentWrite,
+    Chance::ReadOfKnownCause,
+];
 /// The machine counts as overloaded if the 90th percentile of message lateness exceeds this many milliseconds. On a machine with
 /// little else to do, nine of ten messages are less than 0.3 ms late.
 const MOST_LATE_MS: f64 = 1.0;

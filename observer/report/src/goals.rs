@@ -9,9 +9,11 @@
 //!
 //! Otherwise it is missed if the figure or the missing observations show that, and else not judged, with a remedy.
 
+mod chances;
 mod missing;
 mod remedy;
 
+pub use chances::chances_of;
 pub use missing::MissingEvidence;
 pub(crate) use remedy::longer_measurement;
 pub use remedy::{DataSource, more_seeds};
@@ -26,7 +28,7 @@ use tidemark_stats::words::{counted, seconds};
 use tidemark_sweep::RunSummary;
 use tidemark_sweep::goal::{PassWithoutInterval, pass_without_interval};
 use tidemark_sweep::words::value;
-use tidemark_verdict::{Chance, Chances, Coverage, NotJudgedReason, ReasonKind, Status};
+use tidemark_verdict::{Chances, Coverage, NotJudgedReason, ReasonKind, Status};
 
 /// The runs that a goal is judged by: a single one, or those of a cell.
 #[derive(Clone, Copy)]
@@ -67,7 +69,7 @@ pub fn status(checked: &mut OracleResult, coverage: &Coverage, data: GoalRuns) -
         return Status::broken(evidence);
     }
 
-    let mut chances = chances_of(&goal.metric, measured.count, coverage);
+    let mut chances = chances_of(&figure, measured.count, coverage);
     let evidence = match pass_without_interval(goal, measured, data.runs) {
         _ if by_interval == Verdict::Holds => describe_pass(goal, &figure, measured, &chances),
         Some(PassWithoutInterval::Flawless(absence)) => absence.to_owned(),
@@ -87,7 +89,8 @@ pub fn status(checked: &mut OracleResult, coverage: &Coverage, data: GoalRuns) -
         None => {
             // More data is no remedy if the missing observations could break the goal however precise its figure is.
             let doubt = missing.lasting_doubt(goal, data.source);
-            let reason = doubt.unwrap_or_else(|| too_uncertain(goal, measured, coverage, data));
+            let reason =
+                doubt.unwrap_or_else(|| too_uncertain(goal, figure, measured, coverage, data));
             return Status::NotJudged(reason);
         }
     };
@@ -96,31 +99,6 @@ pub fn status(checked: &mut OracleResult, coverage: &Coverage, data: GoalRuns) -
         chances.withdraw(None, reason);
     }
     Status::held(evidence + &other_phases(&figure, coverage), chances)
-}
-
-/// The chances that a goal or a limit on the figure `metric` had to break. `observations` is the number of observations behind the
-/// figure, which serves as the count if `coverage` has none that fits the figure.
-#[must_use]
-pub fn chances_of(metric: &str, observations: u64, coverage: &Coverage) -> Chances {
-    let figure = FigureDefinition::named(metric);
-    let of_whole_run = figure.filter(|figure| figure.phase().is_none());
-    let kind = of_whole_run
-        .map(|figure| figure.chance())
-        .unwrap_or_default();
-    let mut chances = coverage.of(kind);
-
-    // Chances are counted for the whole run and for a few kinds only. Any other figure counts its own observations.
-    let is_of_site = figure.is_some_and(|figure| figure.site().is_some());
-    let has_own_count =
-        kind == Chance::Event || is_of_site || !coverage.chances.contains_key(&kind);
-    if has_own_count && chances.count > 0 && observations > 0 {
-        chances.count = observations;
-        "observations".clone_into(&mut chances.unit);
-        for under_fault in chances.faults.values_mut() {
-            *under_fault = observations.min(*under_fault);
-        }
-    }
-    chances
 }
 
 /// The setting with which a plan asks for this level of detail, such as `events = "arrivals"`.
@@ -223,6 +201,7 @@ fn no_value(figure: Option<FigureDefinition<'_>>) -> Status {
 
 fn too_uncertain(
     goal: &Oracle,
+    figure: FigureDefinition<'_>,
     measured: &Estimate,
     coverage: &Coverage,
     data: GoalRuns,
@@ -237,7 +216,7 @@ fn too_uncertain(
     let mut reason = NotJudgedReason::new(ReasonKind::TooUncertain, cause, remedy);
 
     // More data alone would only reveal the next obstacle, such as a fault that hits nothing.
-    if let Some(gap) = chances_of(&goal.metric, measured.count, coverage).gap() {
+    if let Some(gap) = chances_of(&figure, measured.count, coverage).gap() {
         reason.cause = format!("{}; also, {}", reason.cause, gap.cause);
         reason.remedy = format!("{}; then {}", gap.remedy, reason.remedy);
     }

@@ -8,7 +8,7 @@ mod multi_key;
 mod service;
 mod upkeep;
 
-pub(crate) use causes::{anomaly_cause, failure_cause, no_chance_of, stale_read_cause};
+pub(crate) use causes::{anomaly_cause, failure_cause, stale_read_cause};
 
 use crate::overview::RunOverview;
 use tidemark_metrics::lean::LEFT_OUT;

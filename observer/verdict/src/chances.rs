@@ -17,6 +17,9 @@ pub struct Chances {
     pub nodes: BTreeMap<String, u64>,
     /// The number of chances that came during or after each fault.
     pub faults: BTreeMap<String, u64>,
+    /// For each lasting fault, how many of its chances come from runs whose load met too little of that fault to test a figure.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub barely_met: BTreeMap<String, u64>,
     /// The known reasons for having no chances, by the name of the fault. The key `None` stands for the whole run.
     #[serde(skip)]
     pub(crate) obstacles: BTreeMap<Option<String>, NotJudgedReason>,
@@ -45,6 +48,7 @@ impl Chances {
         for (counts, more) in [
             (&mut self.nodes, &more.nodes),
             (&mut self.faults, &more.faults),
+            (&mut self.barely_met, &more.barely_met),
         ] {
             for (name, count) in more {
                 *counts.entry(name.clone()).or_default() += count;
@@ -60,15 +64,36 @@ impl Chances {
         match fault {
             Some(fault) => {
                 self.faults.insert(fault.to_owned(), 0);
+                self.barely_met.remove(fault);
             }
             None => {
                 self.count = 0;
+                self.barely_met.clear();
                 for count in self.faults.values_mut() {
                     *count = 0;
                 }
             }
         }
         self.obstacles.insert(fault.map(str::to_owned), obstacle);
+    }
+
+    /// Leaves out the chances under each lasting fault that the load [barely met](Self::barely_met). A figure describes the load, so a
+    /// fault that the load hardly met hardly shows in it.
+    #[must_use]
+    pub fn without_barely_met(mut self) -> Self {
+        for (fault, barely_met) in std::mem::take(&mut self.barely_met) {
+            let Some(count) = self.faults.get_mut(&fault) else {
+                continue;
+            };
+            *count = count.saturating_sub(barely_met);
+            if *count == 0 {
+                let cause = format!("the load met too little of the fault “{fault}”");
+                let remedy = "let clients send these requests for at least a quarter of the fault, and begin it well before `duration`";
+                let obstacle = NotJudgedReason::new(ReasonKind::NoOpportunity, cause, remedy);
+                self.withdraw(Some(&fault), obstacle);
+            }
+        }
+        self
     }
 
     /// Why these chances are too few to judge a claim: there were none at all, none at some node, or none under some fault. `None` if
@@ -80,13 +105,11 @@ impl Chances {
             let (name, _) = counts.iter().find(|(_, count)| **count == 0)?;
             Some(name.clone())
         };
-        let known_obstacle = |fault| self.obstacles.get(&fault).cloned();
-        let no_opportunity =
-            |cause, remedy| NotJudgedReason::new(ReasonKind::NoOpportunity, cause, remedy);
         if self.count == 0 {
+            let cause = format!("there were no {unit}");
             let remedy = "let clients write keys and read them back, or run for longer";
-            return known_obstacle(None)
-                .or_else(|| Some(no_opportunity(format!("there were no {unit}"), remedy)));
+            let general = NotJudgedReason::new(ReasonKind::NoOpportunity, cause, remedy);
+            return Some(self.obstacles.get(&None).cloned().unwrap_or(general));
         }
         if let Some(node) = first_untested(&self.nodes) {
             let cause = format!("the node {node} did not serve its requests");
@@ -94,11 +117,24 @@ impl Chances {
             return Some(NotJudgedReason::new(ReasonKind::SilentNode, cause, remedy));
         }
         let fault = first_untested(&self.faults)?;
-        let cause = format!("there were no {unit} during or after the fault “{fault}”");
-        known_obstacle(Some(fault)).or_else(|| {
-            Some(no_opportunity(
+        self.gap_under(&fault)
+    }
+
+    /// Why these chances leave one fault untested. `None` if they test it, or if there is no such fault.
+    #[must_use]
+    pub fn gap_under(&self, fault: &str) -> Option<NotJudgedReason> {
+        if self.faults.get(fault) != Some(&0) {
+            return None;
+        }
+        let known_obstacle = self.obstacles.get(&Some(fault.to_owned())).cloned();
+        known_obstacle.or_else(|| {
+            let unit = &self.unit;
+            let cause = format!("there were no {unit} during or after the fault “{fault}”");
+            let remedy = "begin the fault earlier, or raise `duration`";
+            Some(NotJudgedReason::new(
+                ReasonKind::NoOpportunity,
                 cause,
-                "begin the fault earlier, or raise `duration`",
+                remedy,
             ))
         })
     }
@@ -139,5 +175,21 @@ mod tests {
         }
         assert_eq!(total.gap(), None);
         assert_eq!(total.words(), "18 reads at 2 nodes, with 1 fault injected");
+    }
+
+    /// If this fails, many seeds that each barely meet a fault add up to a test of it, or one such seed spoils what another has tested.
+    #[test]
+    fn a_fault_must_be_met_with_some_seed() {
+        let run = |barely_met| Chances {
+            faults: [("cut".to_owned(), 40)].into(),
+            barely_met: [("cut".to_owned(), barely_met)].into(),
+            ..Chances::new(100, "reads")
+        };
+        let mut total = run(40);
+        total.add(&run(40));
+        let gap = total.clone().without_barely_met().gap().unwrap();
+        assert!(gap.cause.contains("too little"), "{gap:?}");
+        total.add(&run(0));
+        assert_eq!(total.without_barely_met().faults["cut"], 40);
     }
 }

@@ -90,6 +90,7 @@ impl Status {
             return Self::NotJudged(gap);
         }
         chances.obstacles.clear();
+        chances.barely_met.clear();
         let evidence = if measured.is_empty() {
             chances.words()
         } else {

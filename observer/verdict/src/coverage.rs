@@ -29,11 +29,31 @@ pub enum Chance {
     ReadBackWrite,
     /// A written key that some node holds at the end.
     StoredKey,
+    /// A read, whether or not it succeeded.
+    ReadRequest,
+    /// A write or a delete, whether or not it succeeded.
+    WriteRequest,
+    /// A delete that succeeded.
+    AcknowledgedDelete,
+    /// A read or write of several keys, whether or not it succeeded.
+    MultiKeyRequest,
+    /// A read of several keys that succeeded for all of them.
+    AnsweredMultiKeyRead,
+    /// A write of several keys that succeeded for all of them.
+    AcknowledgedMultiKeyWrite,
+    /// A read of several keys that returned a write which also wrote another of those keys, so that it could have been fractured.
+    ReadOfMultiKeyWrite,
+    /// A read of several keys that returned a write with dependencies, so that it could have failed to be a causal snapshot.
+    ReadOfDependentWrite,
+    /// A successful read of a key, after its client had read something that depends on a write of that key.
+    ReadOfKnownCause,
+    /// A successful read of a key of which a write had failed.
+    ReadAfterFailedWrite,
 }
 
 impl Chance {
     /// All kinds in the order of declaration, each with the plural noun by which reports count it.
-    pub const ALL: [(Self, &str); 8] = [
+    pub const ALL: [(Self, &str); 18] = [
         (Self::Event, "events"),
         (Self::Request, "requests"),
         (Self::AnsweredRead, "answered reads"),
@@ -42,14 +62,88 @@ impl Chance {
         (Self::ReturnedValue, "returned values"),
         (Self::ReadBackWrite, "checked writes"),
         (Self::StoredKey, "stored keys"),
+        (Self::ReadRequest, "reads"),
+        (Self::WriteRequest, "writes"),
+        (Self::AcknowledgedDelete, "acknowledged deletes"),
+        (Self::MultiKeyRequest, "multi-key requests"),
+        (Self::AnsweredMultiKeyRead, "answered multi-key reads"),
+        (
+            Self::AcknowledgedMultiKeyWrite,
+            "acknowledged multi-key writes",
+        ),
+        (
+            Self::ReadOfMultiKeyWrite,
+            "reads that could have been fractured",
+        ),
+        (
+            Self::ReadOfDependentWrite,
+            "reads that could have missed a dependency",
+        ),
+        (
+            Self::ReadOfKnownCause,
+            "reads that could have missed a cause",
+        ),
+        (
+            Self::ReadAfterFailedWrite,
+            "reads that followed a failed write",
+        ),
     ];
+
+    /// The plural noun by which reports count chances of this kind.
+    #[must_use]
+    pub const fn unit(self) -> &'static str {
+        let (_, unit) = Self::ALL[self as usize];
+        unit
+    }
+
+    /// For a kind of chance that only some of its figure's observations give: how a run can get more of them. `None` for other kinds.
+    #[must_use]
+    pub const fn remedy_if_rare(self) -> Option<&'static str> {
+        match self {
+            Self::ReadOfMultiKeyWrite => {
+                Some("raise `workload.keys_per_write`, or lower `workload.keys`")
+            }
+            Self::ReadOfDependentWrite | Self::ReadOfKnownCause => {
+                Some("let clients write during the load, or lower `workload.keys`")
+            }
+            Self::ReadAfterFailedWrite => Some("add a fault under which the store refuses writes"),
+            Self::Event
+            | Self::Request
+            | Self::AnsweredRead
+            | Self::AcknowledgedWrite
+            | Self::ReadAfterWrite
+            | Self::ReturnedValue
+            | Self::ReadBackWrite
+            | Self::StoredKey
+            | Self::ReadRequest
+            | Self::WriteRequest
+            | Self::AcknowledgedDelete
+            | Self::MultiKeyRequest
+            | Self::AnsweredMultiKeyRead
+            | Self::AcknowledgedMultiKeyWrite => None,
+        }
+    }
+
+    /// The broader kind that stands in for this one in results that did not count it.
+    const fn stand_in(self) -> Self {
+        match self {
+            Self::ReadRequest | Self::WriteRequest | Self::MultiKeyRequest => Self::Request,
+            Self::AnsweredMultiKeyRead => Self::AnsweredRead,
+            Self::AcknowledgedDelete | Self::AcknowledgedMultiKeyWrite => Self::AcknowledgedWrite,
+            Self::ReadOfMultiKeyWrite | Self::ReadOfDependentWrite | Self::ReadOfKnownCause => {
+                Self::ReadAfterWrite
+            }
+            Self::ReadAfterFailedWrite => Self::ReturnedValue,
+            _ => Self::Event,
+        }
+    }
 }
 
 /// The chances and the missing observations of a run, or of all runs of a cell.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Coverage {
-    /// The chances of each kind. The results of earlier releases have only [`Chance::Event`], which then stands for all kinds.
+    /// The chances of each kind. The results of earlier releases have fewer kinds, or only [`Chance::Event`].
     pub chances: BTreeMap<Chance, Chances>,
     /// The observations that figures lack. Read them with [`Self::all_missing`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -86,10 +180,8 @@ impl Coverage {
     /// The chances of one kind.
     #[must_use]
     pub fn of(&self, kind: Chance) -> Chances {
-        let recorded = self
-            .chances
-            .get(&kind)
-            .or_else(|| self.chances.get(&Chance::Event));
+        let mut candidates = [kind, kind.stand_in(), Chance::Event].into_iter();
+        let recorded = candidates.find_map(|candidate| self.chances.get(&candidate));
         let mut chances = recorded
             .cloned()
             .unwrap_or_else(|| Chances::new(0, "complete runs"));

@@ -107,7 +107,7 @@ impl StoredResult {
             measured,
             runs,
             coverage,
-            chances: chances_of(figure.name, 0, coverage),
+            chances: chances_of(&figure, 0, coverage),
             missing: MissingEvidence::of(figure, measured, coverage, runs),
         }
     }

@@ -191,6 +191,7 @@ impl RunFolder {
                 .map(|span| span.start)
                 .or(simulated_start),
             load_end: trace_span.map(|span| span.end).or(closed_loop_end),
+            is_closed_loop: plan.client.is_closed_loop(),
             time_step: record
                 .plan
                 .time_step

@@ -69,27 +69,27 @@ const LATENCIES: [Figure<'static>; 2] = [
 ];
 
 const ATOMICITY: &Basis = &Basis {
-    evidence: Chance::ReturnedValue,
+    evidence: Chance::ReadOfMultiKeyWrite,
     events: Events::operations_for(OptionalMetric::MultiKeyReads),
     missing: &[ObservationKind::ReadAtomicity],
 };
 const SNAPSHOTS: &Basis = &Basis {
-    evidence: Chance::ReturnedValue,
+    evidence: Chance::ReadOfDependentWrite,
     events: Events::operations_for(OptionalMetric::MultiKeyReads),
     missing: &[ObservationKind::CausalSnapshot],
 };
 const ANSWERED_READS: &Basis = &Basis {
-    evidence: Chance::AnsweredRead,
+    evidence: Chance::AnsweredMultiKeyRead,
     events: Events::operations_for(OptionalMetric::MultiKeyReads),
     missing: &[],
 };
 const OUTCOMES: &Basis = &Basis {
-    evidence: Chance::Request,
+    evidence: Chance::MultiKeyRequest,
     events: Events::OPERATIONS,
     missing: &[ObservationKind::Request],
 };
 const READ_TIMES: &Basis = &Basis {
-    evidence: Chance::AnsweredRead,
+    evidence: Chance::AnsweredMultiKeyRead,
     events: Events::OPERATIONS,
     missing: &[
         ObservationKind::Request,
@@ -97,7 +97,7 @@ const READ_TIMES: &Basis = &Basis {
     ],
 };
 const WRITE_TIMES: &Basis = &Basis {
-    evidence: Chance::AcknowledgedWrite,
+    evidence: Chance::AcknowledgedMultiKeyWrite,
     events: Events::OPERATIONS,
     missing: &[
         ObservationKind::Request,

@@ -87,8 +87,8 @@ const LATENCIES: [Figure<'static>; 9] = [
     Figure::new("latency_put_failed", "failed write latency", Milliseconds, SizeOf(FAILURE), WRITE_OUTCOMES),
     Figure::new("latency_put_unknown", "unknown write latency", Milliseconds, SizeOf(FAILURE), WRITE_OUTCOMES),
     Figure::new("latency_delete_ok", "delete latency", Milliseconds, LowerIsBetter, DELETE_TIMES).means(OF_SUCCESSES),
-    Figure::new("latency_delete_failed", "failed delete latency", Milliseconds, SizeOf(FAILURE), DELETE_OUTCOMES),
-    Figure::new("latency_delete_unknown", "unknown delete latency", Milliseconds, SizeOf(FAILURE), DELETE_OUTCOMES),
+    Figure::new("latency_delete_failed", "failed delete latency", Milliseconds, SizeOf(FAILURE), WRITE_OUTCOMES),
+    Figure::new("latency_delete_unknown", "unknown delete latency", Milliseconds, SizeOf(FAILURE), WRITE_OUTCOMES),
 ];
 
 const OF_SUCCESSES: &str =
@@ -113,17 +113,12 @@ const OUTCOMES: &Basis = &Basis {
     missing: &[ObservationKind::Request],
 };
 const READ_OUTCOMES: &Basis = &Basis {
-    evidence: Chance::Request,
+    evidence: Chance::ReadRequest,
     events: Events::OPERATIONS,
     missing: &[ObservationKind::Request],
 };
 const WRITE_OUTCOMES: &Basis = &Basis {
-    evidence: Chance::Request,
-    events: Events::OPERATIONS,
-    missing: &[ObservationKind::Request],
-};
-const DELETE_OUTCOMES: &Basis = &Basis {
-    evidence: Chance::Request,
+    evidence: Chance::WriteRequest,
     events: Events::OPERATIONS,
     missing: &[ObservationKind::Request],
 };
@@ -156,7 +151,7 @@ const WRITE_TIMES: &Basis = &Basis {
     ],
 };
 const DELETE_TIMES: &Basis = &Basis {
-    evidence: Chance::AcknowledgedWrite,
+    evidence: Chance::AcknowledgedDelete,
     events: Events::OPERATIONS,
     missing: &[ObservationKind::Request, ObservationKind::DeleteLatency],
 };

@@ -59,11 +59,15 @@ pub(crate) const SURVIVAL: &Basis = &Basis {
         ObservationKind::FinalContents,
     ],
 };
-/// Whether the last read of a key found the acknowledged writes.
+/// Whether the last read of a key found the acknowledged writes. A later write can hide a loss from that read too.
 pub(crate) const LAST_READS: &Basis = &Basis {
     evidence: Chance::ReadAfterWrite,
     events: Events::OPERATIONS_AND_ARRIVALS,
-    missing: &[ObservationKind::ReadFreshness, ObservationKind::LastRead],
+    missing: &[
+        ObservationKind::ReadFreshness,
+        ObservationKind::LastRead,
+        ObservationKind::WriteSurvival,
+    ],
 };
 /// Whether any read missed a write.
 const LATER_READS: &Basis = &Basis {

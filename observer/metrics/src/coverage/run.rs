@@ -2,18 +2,20 @@
 
 use super::ChanceCounter;
 use super::hidden_losses::HiddenLosses;
+use super::load_periods::{LoadPeriods, RequestClass};
 use super::timeouts::Timeouts;
 use crate::judge::ConflictModel;
-use crate::measured::StoreTraits;
 use crate::metric::{Metric, ObservedEvent, RunContext};
-use crate::phases::Window;
+use crate::multi_key::{Finding, ReadAnomaly};
+use crate::observe::RunFacts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::{
-    DetailLevel, Event, MachineChange, Operation, OperationStatus, Purpose,
+    DetailLevel, Event, MachineChange, Operation, OperationKind, OperationStatus, Outcome, Purpose,
 };
 use tidemark_core::id::{NodeId, OperationId, Role};
 use tidemark_core::message::Method;
+use tidemark_stats::lookup::grown;
 use tidemark_verdict::{
     Chance, Coverage, Incident, MissingObservations, MissingValue, ObservationKind, ReasonKind,
 };
@@ -22,6 +24,11 @@ use tidemark_verdict::{
 #[derive(Default)]
 pub(crate) struct RunCoverage {
     counter: ChanceCounter,
+    load: LoadPeriods,
+    /// The factor by which the run stretched the plan's times.
+    time_scale: f64,
+    /// Whether a write of each key has failed, by the judge's number for the key.
+    has_failed_write: Vec<bool>,
     timeouts: Timeouts,
     hidden_losses: HiddenLosses,
     /// The nodes that did not answer a final read.
@@ -83,6 +90,7 @@ impl Metric for RunCoverage {
             |key: usize| contents_are_unknown || !run.holdings.versions(keys[key]).is_empty();
         let mut coverage = self.counter.coverage(is_stored);
         coverage.other_phases = other_phases(run);
+        self.mark_barely_met_faults(&mut coverage, run);
         // A lean run that ignores what replicas store would count lost keys as stored. None of its goals needs these chances.
         if run
             .selection
@@ -103,10 +111,12 @@ impl Metric for RunCoverage {
 }
 
 impl RunCoverage {
-    pub(crate) fn new(store: Option<StoreTraits>, windows: &[Window]) -> Self {
+    pub(crate) fn new(facts: &RunFacts) -> Self {
         Self {
-            timeouts: Timeouts::new(windows),
-            hidden_losses: HiddenLosses::new(store),
+            load: LoadPeriods::new(facts.is_closed_loop),
+            time_scale: facts.time_scale.clamp(1.0, MAX_TIME_SCALE),
+            timeouts: Timeouts::new(&facts.windows),
+            hidden_losses: HiddenLosses::new(facts.store),
             ..Self::default()
         }
     }
@@ -132,6 +142,85 @@ impl RunCoverage {
                 self.counter.count_checked_write(operation, key);
             }
             self.counter.note_write(operation, key);
+            self.count_chances_of_anomalies(seen, operation, key);
+        }
+        if let Some((request, _)) = seen.request() {
+            self.load.add(request);
+        }
+        self.count_multi_key_chances(seen);
+    }
+
+    /// Counts the chances for the anomalies that only some reads of a single key can show.
+    fn count_chances_of_anomalies(
+        &mut self,
+        seen: &ObservedEvent<'_>,
+        operation: &Operation,
+        key: usize,
+    ) {
+        let has_failed_write = grown(&mut self.has_failed_write, key);
+        let was_sent = operation.attempts > 0;
+        *has_failed_write |= operation.kind != OperationKind::Get
+            && operation.outcome == Outcome::Failed
+            && was_sent;
+        if *has_failed_write && seen.answered_read().is_some() {
+            self.counter
+                .count_chance(Chance::ReadAfterFailedWrite, operation);
+        }
+        if seen.could_miss_cause {
+            self.counter
+                .count_chance(Chance::ReadOfKnownCause, operation);
+        }
+    }
+
+    /// Counts the chances that a read or write of several keys gives as a whole, once its last part has returned.
+    fn count_multi_key_chances(&mut self, seen: &ObservedEvent<'_>) {
+        let Some(whole) = seen.whole else { return };
+        let request = &whole.summary;
+        let is_read = request.kind == OperationKind::Get;
+        let could_have = |anomaly| {
+            let finding = seen
+                .multi_key_verdict
+                .map(|verdict| verdict.finding(anomaly));
+            !matches!(finding, None | Some(Finding::NoChance | Finding::Unknown))
+        };
+        for (kind, is_given) in [
+            (Chance::MultiKeyRequest, request.attempts > 0),
+            (Chance::AnsweredMultiKeyRead, is_read && request.is_served()),
+            (
+                Chance::AcknowledgedMultiKeyWrite,
+                !is_read && request.is_served(),
+            ),
+            (
+                Chance::ReadOfMultiKeyWrite,
+                could_have(ReadAnomaly::Fractured),
+            ),
+            (
+                Chance::ReadOfDependentWrite,
+                could_have(ReadAnomaly::NonSnapshot),
+            ),
+        ] {
+            if is_given {
+                self.counter.count_chance(kind, request);
+            }
+        }
+    }
+
+    /// Marks the chances under each fault of which the load met too little. Faults may share a name, and then one of them must be met.
+    fn mark_barely_met_faults(&self, coverage: &mut Coverage, run: &RunContext<'_>) {
+        let faults_end = run.healed.unwrap_or(run.end);
+        for (kind, chances) in &mut coverage.chances {
+            let Some(class) = RequestClass::of(*kind) else {
+                continue;
+            };
+            for (name, count) in chances.faults.iter().filter(|(_, count)| **count > 0) {
+                let mut spans = run.faults.iter().filter(|span| span.name == *name);
+                if spans.all(|span| {
+                    self.load
+                        .barely_meet(class, span, faults_end, self.time_scale)
+                }) {
+                    chances.barely_met.insert(name.clone(), *count);
+                }
+            }
         }
     }
 
@@ -283,3 +372,6 @@ fn lacking_node(run: &RunContext<'_>) -> Option<MissingObservations> {
     let missing = MissingObservations::new(ObservationKind::WriteSurvival, writes, cause, remedy);
     (writes > 0).then(|| missing.because(ReasonKind::NotSettled))
 }
+
+/// The largest factor by which the times in the rule for lasting faults are stretched.
+const MAX_TIME_SCALE: f64 = 1e6;

@@ -28,7 +28,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
 };
 
 const BASIS: &Basis = &Basis {
-    evidence: Chance::ReadAfterWrite,
+    evidence: Chance::ReadOfKnownCause,
     events: Events::OPERATIONS,
     missing: &[ObservationKind::ReadFreshness],
 };

@@ -35,7 +35,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
 };
 
 const BASIS: &Basis = &Basis {
-    evidence: Chance::ReturnedValue,
+    evidence: Chance::ReadAfterFailedWrite,
     events: Events::OPERATIONS,
     missing: &[],
 };

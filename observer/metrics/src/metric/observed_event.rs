@@ -27,6 +27,8 @@ pub(crate) struct ObservedEvent<'a> {
     pub(crate) verdict: Option<&'a Verdict>,
     /// If the event is a successful, measured read: whether it showed an effect before its cause. A lean run may not check that.
     pub(crate) causality: Option<CausalityResult>,
+    /// True if `causality` is known, and the read could have shown an effect before its cause.
+    pub(crate) could_miss_cause: bool,
     /// If the event is the return of the last part of a measured multi-key operation: that operation.
     pub(crate) whole: Option<&'a WholeOperation>,
     /// If `whole` is an answered read: whether its keys fit together. A lean run may not check that.

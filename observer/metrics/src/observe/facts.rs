@@ -44,6 +44,8 @@ pub struct RunFacts {
     pub load_start: Option<Duration>,
     /// When the load ends, if it can run out before the plan's duration, as a trace does. The measured time ends with it.
     pub load_end: Option<Duration>,
+    /// True if each client waits for its answer before it sends the next request.
+    pub is_closed_loop: bool,
     /// The length of a bin in the timeline, in the run's time, if the plan sets one.
     pub time_step: Option<Duration>,
     /// The kind of store; `None` if the run has no plan.

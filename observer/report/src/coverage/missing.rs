@@ -1,6 +1,5 @@
 //! The missing observations that the figures of a run reveal by themselves. The metrics have noted those that only events show.
 
-use crate::main_figures::no_chance_of;
 use tidemark_metrics::measured::{FaultFigures, Figures};
 use tidemark_metrics::multi_key::ReadAnomaly;
 use tidemark_verdict::{MissingObservations, ObservationKind};
@@ -9,7 +8,7 @@ pub(super) fn of_figures(figures: &Figures) -> Vec<MissingObservations> {
     let mut all = unconverged_writes(figures);
     all.extend(open_divergences(figures));
     all.extend(unjudged_reads(figures));
-    all.extend(untested_multi_key_reads(figures));
+    all.extend(unjudged_multi_key_reads(figures));
     all.extend(unread_writes(figures));
     all.extend(undetected_crashes(figures));
     all.extend(load_without_writes(figures));
@@ -97,22 +96,15 @@ fn unjudged_reads(figures: &Figures) -> Option<MissingObservations> {
     ))
 }
 
-/// The multi-key reads that could not be judged, or all of them if none could have had the anomaly.
-fn untested_multi_key_reads(figures: &Figures) -> Vec<MissingObservations> {
+fn unjudged_multi_key_reads(figures: &Figures) -> Vec<MissingObservations> {
     let Some(multi_key) = &figures.multi_key else {
         return Vec::new();
     };
     let mut all = Vec::new();
     for details in &multi_key.anomalies {
-        let (kind, give_chances) = match details.anomaly {
-            ReadAnomaly::Fractured => (
-                ObservationKind::ReadAtomicity,
-                "raise `workload.keys_per_write`, or lower `workload.keys`",
-            ),
-            ReadAnomaly::NonSnapshot => (
-                ObservationKind::CausalSnapshot,
-                "let clients write during the load",
-            ),
+        let kind = match details.anomaly {
+            ReadAnomaly::Fractured => ObservationKind::ReadAtomicity,
+            ReadAnomaly::NonSnapshot => ObservationKind::CausalSnapshot,
         };
         let unjudged = details.unjudged + multi_key.incomplete;
         if unjudged > 0 {
@@ -120,13 +112,6 @@ fn untested_multi_key_reads(figures: &Figures) -> Vec<MissingObservations> {
             let remedy =
                 "let only recorded clients write, or use more seeds in place of a long run";
             all.push(MissingObservations::new(kind, unjudged, cause, remedy));
-        }
-        if details.chances == 0 {
-            all.push(MissingObservations::uncounted(
-                kind,
-                no_chance_of(details.anomaly),
-                give_chances,
-            ));
         }
     }
     all
@@ -177,6 +162,7 @@ fn load_without_writes(figures: &Figures) -> Vec<MissingObservations> {
     }
     let kinds = [
         ObservationKind::ReadFreshness,
+        ObservationKind::CausalSnapshot,
         ObservationKind::ConvergenceAfterLoad,
         ObservationKind::ConvergenceAfterPartition,
     ];

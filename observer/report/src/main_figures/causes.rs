@@ -127,7 +127,7 @@ pub(crate) const fn anomaly_cause(cause: AnomalyCause) -> &'static str {
 }
 
 /// Says why no read of a run could have had this anomaly.
-pub(crate) const fn no_chance_of(anomaly: ReadAnomaly) -> &'static str {
+pub(super) const fn no_chance_of(anomaly: ReadAnomaly) -> &'static str {
     match anomaly {
         ReadAnomaly::Fractured => "no read returned a write that also wrote another of its keys",
         ReadAnomaly::NonSnapshot => "no multi-key read returned a write that depends on another",

@@ -1,0 +1,79 @@
+//! The chances that a goal or a limit on a figure had to break.
+
+use tidemark_metrics::definition::{FAULTS, FigureDefinition, THE_FAULT};
+use tidemark_stats::rate::FEW;
+use tidemark_verdict::{Chance, Chances, Coverage, NotJudgedReason, ReasonKind};
+
+/// The chances that a goal or a limit on `figure` had to break. `observations` is the number of observations behind the figure, which
+/// serves as the count if `coverage` has none that fits the figure.
+#[must_use]
+pub fn chances_of(
+    figure: &FigureDefinition<'_>,
+    observations: u64,
+    coverage: &Coverage,
+) -> Chances {
+    let kind = figure.chance();
+    let mut chances = coverage.of(kind).without_barely_met();
+    let rarity = too_few(kind, &chances);
+    if let Some(phase) = figure.phase() {
+        chances = in_phase(phase, &chances, coverage);
+    }
+
+    // Chances are counted for the whole run and for a few kinds only. Any other figure counts its own observations.
+    let is_of_part = figure.phase().or(figure.site()).is_some() || figure.is_of_side();
+    let has_own_count =
+        kind == Chance::Event || is_of_part || !coverage.chances.contains_key(&kind);
+    if has_own_count && chances.count > 0 && observations > 0 {
+        chances.count = observations;
+        "observations".clone_into(&mut chances.unit);
+        for under_fault in chances.faults.values_mut() {
+            *under_fault = observations.min(*under_fault);
+        }
+    }
+    if let Some(reason) = rarity {
+        chances.withdraw(None, reason);
+    }
+    chances
+}
+
+/// The chances for a figure of one phase, given the `own` chances of the figure for the whole run.
+///
+/// The faults in that phase need the figure's own chances. For the other faults, it is enough that they had any effect.
+fn in_phase(phase: &str, own: &Chances, coverage: &Coverage) -> Chances {
+    // A fault of the plan may be called "faults", and then the name means only that one.
+    let means_all_faults = [FAULTS, THE_FAULT].contains(&phase) && !own.faults.contains_key(phase);
+    let mut chances = coverage.of(Chance::Event);
+    for fault in own.faults.keys() {
+        let other_phases = coverage.other_phases.get(fault);
+        let is_in_phase = means_all_faults
+            || fault == phase
+            || other_phases.is_some_and(|phases| phases.contains(phase));
+        if is_in_phase && let Some(gap) = own.gap_under(fault) {
+            chances.withdraw(Some(fault), gap);
+        }
+    }
+    chances
+}
+
+/// Says why chances of a rare kind are too few. A share needs [`FEW`] observations that could have counted towards it, however many
+/// others it has.
+fn too_few(kind: Chance, chances: &Chances) -> Option<NotJudgedReason> {
+    let remedy = kind.remedy_if_rare().filter(|_| chances.count < FEW)?;
+    let unit = &chances.unit;
+    let reason = match chances.count {
+        0 => NotJudgedReason::new(
+            ReasonKind::NoOpportunity,
+            format!("there were no {unit}"),
+            remedy,
+        ),
+        count => NotJudgedReason::new(
+            ReasonKind::TooUncertain,
+            format!("there were too few {unit}: only {count} of the {FEW} that it takes"),
+            format!(
+                "{remedy}, or use about {} times as many seeds",
+                (3 * FEW / 2).div_ceil(count)
+            ),
+        ),
+    };
+    Some(reason)
+}
