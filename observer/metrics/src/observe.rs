@@ -205,7 +205,7 @@ impl RunObserver {
             parts: PartCollector::default(),
             multi_key: MultiKeyOperations::default(),
             plain: PlainMetrics::new(facts.detail, selection),
-            over_time: OverTime::new(facts.time_step, time_scale, &facts.windows),
+            over_time: OverTime::new(&facts),
             windows: WindowObservers::new(&facts.windows),
             waiting_hints: 0,
             coverage: RunCoverage::new(&facts),

@@ -26,7 +26,7 @@ use tidemark_stats::rate::{DistributionSummary, IntervalMethod, Rate};
 pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
     let mut rows = Rows::default();
     for phase in figures.spans() {
-        rows.phase(phase);
+        rows.phase(phase, goodput(figures, phase));
     }
     rows.phase = WHOLE.to_owned();
     rows.freshness(figures);
@@ -60,7 +60,7 @@ pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
     rows.detection(figures);
     rows.reads(figures);
     rows.failures(figures);
-    for rate in &figures.rates {
+    for rate in figures.rates.iter().filter(|rate| rate.metric != GOODPUT) {
         rows.phase.clone_from(&rate.phase);
 
         // Other stores do not report their hints, so a 0 would be false.
@@ -72,6 +72,18 @@ pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
         rows.clear_left_out(selection);
     }
     rows.rows
+}
+
+/// The goodput in one span of time. Earlier releases stored none, and took it from the successful operations that began in the span.
+fn goodput(figures: &Figures, phase: &PhaseFigures) -> Option<f64> {
+    let mut rates = figures.rates.iter();
+    match rates.find(|rate| rate.metric == GOODPUT && rate.phase == phase.name) {
+        Some(stored) => stored.value,
+        None => {
+            let length_s = phase.until_s - phase.from_s;
+            (length_s > 0.0).then(|| phase.ok as f64 / length_s)
+        }
+    }
 }
 
 /// The rate of an event that never happened: 0, or `None` if no time was measured.
@@ -115,11 +127,9 @@ impl Rows {
     }
 
     /// Appends the main figures of one phase, and makes that phase the current one.
-    fn phase(&mut self, phase: &PhaseFigures) {
+    fn phase(&mut self, phase: &PhaseFigures, goodput: Option<f64>) {
         self.phase.clone_from(&phase.name);
-        let length = phase.until_s - phase.from_s;
-        let goodput = (length > 0.0).then(|| phase.ok as f64 / length);
-        self.value("goodput", goodput, phase.operations);
+        self.value(GOODPUT, goodput, phase.operations);
         self.rate("availability", &phase.availability);
         self.rate("reads_available", &phase.reads_available);
         self.rate("writes_available", &phase.writes_available);
@@ -465,3 +475,5 @@ impl Rows {
         });
     }
 }
+
+const GOODPUT: &str = "goodput";

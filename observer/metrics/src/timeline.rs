@@ -154,7 +154,7 @@ pub const FILE: &str = "timeline.json";
 pub const FORMAT: u32 = 1;
 /// The maximum number of bins into which a plan may divide its load.
 pub const MAX_BINS: usize = 2_000;
-/// The figures about operations. An operation counts in the bin in which it began.
+/// The figures about operations. An operation counts in the bin in which it began, but for throughput in that in which it ended.
 pub const OF_LOAD: [&str; 9] = [
     "stale",
     "availability",

@@ -231,6 +231,12 @@ pub fn deletes(workload: &StrategyChoice) -> bool {
         || of(workload).is_ok_and(|built| built.script().is_some_and(has_step))
 }
 
+/// Whether a workload scans ranges of keys.
+#[must_use]
+pub fn has_scans(workload: &StrategyChoice) -> bool {
+    workload.options.get("scan").and_then(Value::as_f64) > Some(0.0)
+}
+
 /// Whether a workload has reads or writes of several keys.
 #[must_use]
 pub fn has_several_keys(workload: &StrategyChoice) -> bool {

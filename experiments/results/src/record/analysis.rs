@@ -17,7 +17,7 @@ use tidemark_metrics::hlog;
 use tidemark_metrics::measured::Figures;
 use tidemark_metrics::observe::{RunFacts, RunResults, observe_files};
 use tidemark_metrics::rows::rows;
-use tidemark_plan::workload::{ObjectKind, trace_of};
+use tidemark_plan::workload::{ObjectKind, has_scans, trace_of};
 use tidemark_report::explain::{StaleReadTrace, completed_scenes};
 use tidemark_report::pages::counterexample::Counterexample;
 use tidemark_report::timeline::Timeline;
@@ -192,6 +192,7 @@ impl RunFolder {
                 .or(simulated_start),
             load_end: trace_span.map(|span| span.end).or(closed_loop_end),
             is_closed_loop: plan.client.is_closed_loop(),
+            has_scans: has_scans(&plan.workload),
             time_step: record
                 .plan
                 .time_step

@@ -46,12 +46,12 @@ pub(super) fn define(catalog: &mut Catalog) {
 const RATES: [Figure<'static>; 4] = [
     Figure::new("goodput", "goodput", PerSecond, HigherIsBetter, LOAD)
         .with_subject(Subject::Throughput)
-        .means("reads and writes that succeeded before their client gave up; the read before a write counts too"),
+        .means("operations that succeeded before their client gave up; the same as the served load"),
     Figure::new("offered_load", "offered load", PerSecond, Neutral, LOAD)
-        .means("operations that the workload asked for; a write and the read before it count as one, but a scan once for each key"),
+        .means("operations that the workload asked for; a scan counts as one, and so does a write with the read before it"),
     Figure::new("served_load", "served load", PerSecond, HigherIsBetter, LOAD)
         .with_subject(Subject::Throughput)
-        .means("the part of the offered load that succeeded"),
+        .means("the part of the offered load that succeeded, at the time of its last answer"),
     Figure::new("attempts_per_second", "attempts per second", PerSecond, Neutral, LOAD)
         .means("requests that clients sent, with retries, at the time when their operation began"),
 ];

@@ -6,8 +6,9 @@
 //! - its *phase*, or the settling time if the load has ended;
 //! - every *window* that contains it, which is a span of time that the plan has named.
 //!
-//! This file collects the observations. `report.rs` turns them into figures.
+//! This file collects the observations, and `load.rs` those of the rates of requests. `report.rs` turns them into figures.
 
+mod load;
 mod report;
 mod series;
 
@@ -15,19 +16,22 @@ use super::ObservedEvent;
 use super::availability::is_valid;
 use crate::judge::Verdict;
 use crate::multi_key::{MultiKeyVerdict, ReadAnomaly};
-use crate::phases::Window;
+use crate::observe::RunFacts;
+use crate::phases::{Phases, Window};
 use crate::timeline::MAX_BINS;
 use bytes::Bytes;
+use load::OpenScans;
 use series::{Counts, Series};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::{Event, Operation, OperationKind, Outcome, Purpose};
+use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_core::time::nanoseconds;
 use tidemark_stats::lookup::grown;
 use tidemark_stats::spread::Distribution;
 
 /// The counts of every series, by bin of time, by phase and by window.
+#[derive(Clone)]
 pub(crate) struct OverTime {
     /// The length of a bin.
     step_ns: u64,
@@ -46,6 +50,8 @@ pub(crate) struct OverTime {
     /// True if the history has a message that no fault touched. Such messages are recorded only if all messages are.
     has_all_fates: bool,
     has_multi_key_reads: bool,
+    /// `None` if the workload has no scans.
+    open_scans: Option<OpenScans>,
 }
 
 /// Quantities that have a value at every instant. Their figures are means over time.
@@ -56,12 +62,14 @@ pub(crate) struct Levels {
 }
 
 /// A span of time that the plan has named, and what was counted in it.
+#[derive(Clone)]
 struct WindowCounts {
     window: Window,
     counts: Counts,
 }
 
 /// A counter or timing that a strategy reports.
+#[derive(Clone)]
 struct CustomSeries {
     series: Series,
     /// For a timing, all times since the warm-up ended. Empty for a counter.
@@ -69,15 +77,16 @@ struct CustomSeries {
 }
 
 impl OverTime {
-    /// Starts without observations. `step` is the length of a bin if the plan sets one.
-    pub(crate) fn new(step: Option<Duration>, time_scale: f64, windows: &[Window]) -> Self {
-        let scale = if time_scale > 0.0 {
-            time_scale.min(MAX_TIME_SCALE)
+    /// Starts without observations.
+    pub(crate) fn new(facts: &RunFacts) -> Self {
+        let step = facts.time_step;
+        let scale = if facts.time_scale > 0.0 {
+            facts.time_scale.min(MAX_TIME_SCALE)
         } else {
             1.0
         };
         let default_step = DEFAULT_STEP.mul_f64(scale);
-        let windows = windows.iter().map(|window| WindowCounts {
+        let windows = facts.windows.iter().map(|window| WindowCounts {
             window: window.clone(),
             counts: Counts::default(),
         });
@@ -97,6 +106,7 @@ impl OverTime {
             levels_since: Duration::ZERO,
             has_all_fates: false,
             has_multi_key_reads: false,
+            open_scans: facts.has_scans.then(OpenScans::default),
         }
     }
 
@@ -109,7 +119,7 @@ impl OverTime {
                     (Series::Messages, Some(1)),
                     (Series::Bytes, Some(message.size.into())),
                 ];
-                self.add(seen, message.at, &traffic);
+                self.add(seen.phases, message.at, &traffic);
             }
             Event::Upkeep(upkeep) => {
                 if let MaintenanceKind::Counted | MaintenanceKind::Timed = upkeep.kind {
@@ -145,7 +155,10 @@ impl OverTime {
         // The time is added in pieces, each of which lies in one bin, one phase and the same windows. `bin` may double the step, so it is
         // called before the piece is measured.
         let mut from = since.max(seen.phases.started());
-        while from < now && seen.phases.place(from).is_some() && self.bin(seen, from).is_some() {
+        while from < now
+            && seen.phases.place(from).is_some()
+            && self.bin(seen.phases, from).is_some()
+        {
             let until = self.next_boundary(seen, from).min(now);
             let length_us = (until.as_micros() - from.as_micros()) as u64;
             let weighted = |level: u64| Some(level.saturating_mul(length_us));
@@ -153,7 +166,7 @@ impl OverTime {
                 (Series::DivergedKeys, weighted(previous.diverged_keys)),
                 (Series::WaitingHints, weighted(previous.waiting_hints)),
             ];
-            self.add(seen, from, &observations);
+            self.add(seen.phases, from, &observations);
             from = until;
         }
     }
@@ -186,7 +199,7 @@ impl OverTime {
             ),
             (Series::Siblings, Some(has_siblings.into())),
         ];
-        self.add(seen, operation.invoked, &findings);
+        self.add(seen.phases, operation.invoked, &findings);
         if let Some(staleness) = judgement.and_then(|judgement| judgement.staleness) {
             self.add_time(
                 seen,
@@ -209,7 +222,7 @@ impl OverTime {
             (Series::Fractured, count(ReadAnomaly::Fractured)),
             (Series::NonSnapshot, count(ReadAnomaly::NonSnapshot)),
         ];
-        self.add(seen, read.invoked, &anomalies);
+        self.add(seen.phases, read.invoked, &anomalies);
     }
 
     /// Adds an operation that has returned to the series of outcomes, load and latency.
@@ -220,18 +233,10 @@ impl OverTime {
             (Series::Availability, Some(served)),
             (Series::ReadsAvailable, is_read.then_some(served)),
             (Series::WritesAvailable, (!is_read).then_some(served)),
-            (Series::Goodput, Some(served)),
         ];
-        self.add(seen, operation.invoked, &outcomes);
+        self.add(seen.phases, operation.invoked, &outcomes);
 
-        // A write and the read before it are offered as one operation, at the time when that read was due.
-        let is_offered = operation.purpose == Purpose::Load;
-        let load = [
-            (Series::OfferedLoad, is_offered.then_some(1)),
-            (Series::ServedLoad, is_offered.then_some(served)),
-            (Series::Attempts, Some(operation.attempts.into())),
-        ];
-        self.add(seen, operation.intended, &load);
+        self.add_to_load(seen, operation);
 
         if operation.outcome == Outcome::Ok {
             let latency = operation.returned.saturating_sub(operation.intended);
@@ -257,11 +262,11 @@ impl OverTime {
         let series = custom.series;
 
         if event.kind == MaintenanceKind::Counted {
-            self.add(seen, event.at, &[(series, Some(event.count))]);
+            self.add(seen.phases, event.at, &[(series, Some(event.count))]);
         } else if seen.phases.place(event.at).is_some() {
             let time_ns = event.count;
             custom.times.add(time_ns);
-            for counts in self.spans_at(seen, event.at) {
+            for counts in self.spans_at(seen.phases, event.at) {
                 counts.add_timing(series, time_ns);
             }
             self.add_time(seen, event.at, series, time_ns);
@@ -269,32 +274,23 @@ impl OverTime {
     }
 
     /// Adds observations to the bin, the phase and the windows that contain `at`. Observations during the warm-up are ignored.
-    fn add(
-        &mut self,
-        seen: &ObservedEvent<'_>,
-        at: Duration,
-        observations: &[(Series, Option<u64>)],
-    ) {
-        if seen.phases.place(at).is_none() {
+    fn add(&mut self, phases: &Phases, at: Duration, observations: &[(Series, Option<u64>)]) {
+        if phases.place(at).is_none() {
             return;
         }
-        for counts in self.spans_at(seen, at) {
+        for counts in self.spans_at(phases, at) {
             counts.add_all(observations);
         }
-        if let Some(bin) = self.bin(seen, at) {
+        if let Some(bin) = self.bin(phases, at) {
             bin.add_all(observations);
         }
     }
 
     /// The counts of the windows that contain `at`, and those of its phase or of the settling time.
-    fn spans_at(
-        &mut self,
-        seen: &ObservedEvent<'_>,
-        at: Duration,
-    ) -> impl Iterator<Item = &mut Counts> {
+    fn spans_at(&mut self, phases: &Phases, at: Duration) -> impl Iterator<Item = &mut Counts> {
         // `place` assigns the time after the load to the last phase, but the rates of that phase must not include it.
-        let is_settling = seen.phases.is_after_load(at);
-        let phase = match seen.phases.place(at) {
+        let is_settling = phases.is_after_load(at);
+        let phase = match phases.place(at) {
             Some(place) if !is_settling => grown(&mut self.phases, place.phase),
             Some(_) | None => &mut self.settling,
         };
@@ -307,15 +303,15 @@ impl OverTime {
 
     /// Adds a duration of `ns` nanoseconds to the histogram of the bin that contains `at`.
     fn add_time(&mut self, seen: &ObservedEvent<'_>, at: Duration, series: Series, ns: u64) {
-        if let Some(bin) = self.bin(seen, at) {
+        if let Some(bin) = self.bin(seen.phases, at) {
             bin.add_to_histogram(series, ns);
         }
     }
 
     /// The bin that contains `at`. If the load has outgrown the bins, they are first merged in pairs. `None` for a time long after the load.
-    fn bin(&mut self, seen: &ObservedEvent<'_>, at: Duration) -> Option<&mut Counts> {
+    fn bin(&mut self, phases: &Phases, at: Duration) -> Option<&mut Counts> {
         // Only the load decides the step. A long settling time must not make the bins of the load coarse.
-        let load_ns = nanoseconds(seen.phases.healed().map_or(at, |healed| healed.min(at)));
+        let load_ns = nanoseconds(phases.healed().map_or(at, |healed| healed.min(at)));
         while load_ns >= self.step_ns.saturating_mul(self.max_bins as u64)
             && self.step_ns < MAX_STEP_NS
         {

@@ -46,6 +46,8 @@ pub struct RunFacts {
     pub load_end: Option<Duration>,
     /// True if each client waits for its answer before it sends the next request.
     pub is_closed_loop: bool,
+    /// True if the workload has scans. The reads of one client that have the same intended start then belong to one scan.
+    pub has_scans: bool,
     /// The length of a bin in the timeline, in the run's time, if the plan sets one.
     pub time_step: Option<Duration>,
     /// The kind of store; `None` if the run has no plan.

@@ -77,7 +77,7 @@ pub(super) fn rates(figures: &Figures) -> Markup {
     html! {
         @if !shown.is_empty() {
             (tables::table(heads, rows))
-            p.note { "The loads are in operations per second. Here, a write and the read before it count as one operation, but as two attempts." }
+            p.note { "The loads are in operations per second. Here, a scan counts as one operation. So do a write and the read before it, but they are two attempts." }
         }
         @if !timings.is_empty() { (wordy(HEADS.into_iter().take(EXAMPLES), timings)) }
     }
@@ -85,7 +85,11 @@ pub(super) fn rates(figures: &Figures) -> Markup {
 
 /// The rates that are measured for each phase. Of a strategy's own figures, only the counts are included.
 fn rates_with_phases(figures: &Figures) -> Vec<FigureDefinition<'_>> {
-    let of_whole_run = figures.rates.iter().filter(|rate| rate.phase == WHOLE);
+    // The goodput would only repeat the served load.
+    let of_whole_run = figures
+        .rates
+        .iter()
+        .filter(|rate| rate.phase == WHOLE && rate.metric != "goodput");
     let definitions = of_whole_run.filter_map(|rate| FigureDefinition::named(&rate.metric));
     definitions
         .filter(|figure| {

@@ -100,7 +100,6 @@ impl Series {
                 | Self::ReadsAvailable
                 | Self::WritesAvailable
                 | Self::Siblings
-                | Self::Goodput
                 | Self::Fractured
                 | Self::NonSnapshot
         )

@@ -1,0 +1,88 @@
+//! The rates of the load: what the workload asked for, and what the store served.
+//!
+//! Whatever the workload asks for once counts once. It is *offered* at the time when it was due, and *served* at the time when its last
+//! answer arrived. So a backlog that the store works off later raises neither the throughput of the load nor that of a phase.
+
+use super::OverTime;
+use super::series::Series;
+use crate::metric::ObservedEvent;
+use crate::phases::Phases;
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_core::event::{Operation, OperationKind, Purpose};
+use tidemark_core::id::NodeId;
+
+/// One thing that the workload asked for, with all the operations that the history has for it.
+#[derive(Clone, Copy)]
+pub(super) struct WorkloadRequest {
+    due: Duration,
+    /// When the last of its operations returned.
+    returned: Duration,
+    is_served: bool,
+    /// How often the request was sent.
+    attempts: u32,
+}
+
+/// The scans that may get more answers, by their start and their client. The history has a scan as one read of each key, all with the same
+/// intended start, and does not say how many there are.
+pub(super) type OpenScans = BTreeMap<(Duration, NodeId), WorkloadRequest>;
+
+impl OverTime {
+    /// Adds an operation that has returned to the rates of the load.
+    pub(super) fn add_to_load(&mut self, seen: &ObservedEvent<'_>, operation: &Operation) {
+        // The read before a write is sent, but only the write was asked for.
+        if operation.purpose != Purpose::Load {
+            let attempts = (Series::Attempts, Some(operation.attempts.into()));
+            return self.add(seen.phases, operation.intended, &[attempts]);
+        }
+        let request = WorkloadRequest {
+            due: operation.intended,
+            returned: operation.returned,
+            is_served: operation.is_served(),
+            attempts: operation.attempts,
+        };
+        let is_read = operation.kind == OperationKind::Get;
+        let Some(scans) = self.open_scans.as_mut().filter(|_| is_read) else {
+            return self.add_request(seen.phases, request);
+        };
+
+        let scan = scans
+            .entry((request.due, operation.id.issuer()))
+            .or_insert(request);
+        scan.returned = request.returned;
+        scan.is_served &= request.is_served;
+        scan.attempts = scan.attempts.max(request.attempts);
+
+        // A scan is taken to be over once it has had no answer for as long as metrics remember anything.
+        let is_over = |scan: &WorkloadRequest| scan.returned + seen.memory < request.returned;
+        while let Some(oldest) = self.open_scans.as_mut().and_then(BTreeMap::first_entry)
+            && is_over(oldest.get())
+        {
+            let scan = oldest.remove();
+            self.add_request(seen.phases, scan);
+        }
+    }
+
+    /// The counts as they are if no scan gets another answer.
+    pub(crate) fn with_open_scans(&self, phases: &Phases) -> Cow<'_, Self> {
+        let mut counts = Cow::Borrowed(self);
+        for scan in self.open_scans.iter().flat_map(BTreeMap::values) {
+            counts.to_mut().add_request(phases, *scan);
+        }
+        counts
+    }
+
+    fn add_request(&mut self, phases: &Phases, request: WorkloadRequest) {
+        let sent = [
+            (Series::OfferedLoad, Some(1)),
+            (Series::Attempts, Some(request.attempts.into())),
+        ];
+        self.add(phases, request.due, &sent);
+        if !phases.is_after_load(request.returned) {
+            let served = Some(request.is_served.into());
+            let done = [(Series::ServedLoad, served), (Series::Goodput, served)];
+            self.add(phases, request.returned, &done);
+        }
+    }
+}
