@@ -3,10 +3,12 @@
 //! A node is *meant to serve* once it has been asked several times outside partitions and machine faults. If it then serves no reads or no
 //! writes, or nothing for a while after its last restart, it is listed without chances.
 
+mod blocked_clients;
 mod hidden_losses;
 mod load_periods;
 mod read_evidence;
 pub(crate) mod run;
+mod scope;
 mod timeouts;
 
 use crate::replica_contents::restarted;

@@ -64,7 +64,7 @@ pub fn status(checked: &mut OracleResult, coverage: &Coverage, data: GoalRuns) -
     if by_interval == Verdict::Fails {
         return Status::broken(measurement(measured));
     }
-    let missing = MissingEvidence::of(figure, measured, coverage, data.runs);
+    let missing = MissingEvidence::of(figure, measured, coverage, data.runs).beyond_limit_of(goal);
     if let Some(evidence) = missing.breach(goal) {
         return Status::broken(evidence);
     }

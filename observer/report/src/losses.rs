@@ -30,7 +30,9 @@ pub(crate) fn hidden(figures: &Figures) -> Option<String> {
             .map_or_else(|| "writes".to_owned(), |count| counted(count, "writes"));
         let verb = match missing.value {
             MissingValue::Lost => "leaves",
-            MissingValue::Unknown | MissingValue::AtLeast(_) => "may leave",
+            MissingValue::Unknown | MissingValue::AtLeast(_) | MissingValue::AtMost(_) => {
+                "may leave"
+            }
         };
         return Some(format!(
             "That {verb} out the loss of {writes}: {}.",

@@ -238,7 +238,7 @@ impl Coverage {
     /// Converts the times of a run that was stretched by this factor back to the plan's time, in which sweeps report figures.
     pub fn undo_time_scale(&mut self, time_scale: f64) {
         for missing in &mut self.missing {
-            if let MissingValue::AtLeast(time) = &mut missing.value {
+            if let MissingValue::AtLeast(time) | MissingValue::AtMost(time) = &mut missing.value {
                 *time = time.div_f64(time_scale);
             }
         }

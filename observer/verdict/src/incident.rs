@@ -312,5 +312,5 @@ impl Overload {
     }
 }
 
-/// Messages that are late by less than this are assumed to cause no timeout.
-const SHORTEST_TIMEOUT_MS: f64 = 100.0;
+/// A delay of less than this many milliseconds is assumed to cause no timeout.
+pub const SHORTEST_TIMEOUT_MS: f64 = 100.0;

@@ -132,6 +132,9 @@ pub enum ObservationKind {
     ReadAtomicity,
     /// Whether a read of several keys was a causal snapshot.
     CausalSnapshot,
+    /// Whether an operation would have succeeded, and how long it would have taken, if a client in a closed loop had not been kept from
+    /// sending it. The count is of all operations, so a figure of only some operations lacks only its share of them.
+    UnsentRequest,
 }
 
 /// What is known about the values of missing observations.
@@ -140,8 +143,10 @@ pub enum ObservationKind {
 pub enum MissingValue {
     /// They could have been anything.
     Unknown,
-    /// They are times of at least this length, such as the latencies of operations that timed out.
+    /// Each of them is a time of at least this length, such as the latency of an operation that timed out.
     AtLeast(Duration),
+    /// Each of them is a time of at most this length, such as the latency of an operation that would have waited for the end of a stall.
+    AtMost(Duration),
     /// They are writes that a read has proved to be lost.
     Lost,
 }

@@ -86,7 +86,7 @@ const ANSWERED_READS: &Basis = &Basis {
 const OUTCOMES: &Basis = &Basis {
     evidence: Chance::MultiKeyRequest,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::Request],
+    missing: &[ObservationKind::Request, ObservationKind::UnsentRequest],
 };
 const READ_TIMES: &Basis = &Basis {
     evidence: Chance::AnsweredMultiKeyRead,
@@ -94,6 +94,7 @@ const READ_TIMES: &Basis = &Basis {
     missing: &[
         ObservationKind::Request,
         ObservationKind::MultiKeyReadLatency,
+        ObservationKind::UnsentRequest,
     ],
 };
 const WRITE_TIMES: &Basis = &Basis {
@@ -102,6 +103,7 @@ const WRITE_TIMES: &Basis = &Basis {
     missing: &[
         ObservationKind::Request,
         ObservationKind::MultiKeyWriteLatency,
+        ObservationKind::UnsentRequest,
     ],
 };
 

@@ -81,14 +81,14 @@ const SIDES: [Figure<'static>; 6] = [
 #[rustfmt::skip]
 const LATENCIES: [Figure<'static>; 9] = [
     Figure::new(READ_LATENCY, "read latency", Milliseconds, LowerIsBetter, READ_TIMES).per_site().means(OF_SUCCESSES),
-    Figure::new("latency_get_failed", "failed read latency", Milliseconds, SizeOf(FAILURE), READ_OUTCOMES),
-    Figure::new("latency_get_unknown", "unknown read latency", Milliseconds, SizeOf(FAILURE), READ_OUTCOMES),
+    Figure::new("latency_get_failed", "failed read latency", Milliseconds, SizeOf(FAILURE), FAILED_READ_TIMES),
+    Figure::new("latency_get_unknown", "unknown read latency", Milliseconds, SizeOf(FAILURE), FAILED_READ_TIMES),
     Figure::new(WRITE_LATENCY, "write latency", Milliseconds, LowerIsBetter, WRITE_TIMES).per_site().means(OF_SUCCESSES),
-    Figure::new("latency_put_failed", "failed write latency", Milliseconds, SizeOf(FAILURE), WRITE_OUTCOMES),
-    Figure::new("latency_put_unknown", "unknown write latency", Milliseconds, SizeOf(FAILURE), WRITE_OUTCOMES),
+    Figure::new("latency_put_failed", "failed write latency", Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
+    Figure::new("latency_put_unknown", "unknown write latency", Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
     Figure::new("latency_delete_ok", "delete latency", Milliseconds, LowerIsBetter, DELETE_TIMES).means(OF_SUCCESSES),
-    Figure::new("latency_delete_failed", "failed delete latency", Milliseconds, SizeOf(FAILURE), WRITE_OUTCOMES),
-    Figure::new("latency_delete_unknown", "unknown delete latency", Milliseconds, SizeOf(FAILURE), WRITE_OUTCOMES),
+    Figure::new("latency_delete_failed", "failed delete latency", Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
+    Figure::new("latency_delete_unknown", "unknown delete latency", Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
 ];
 
 const OF_SUCCESSES: &str =
@@ -110,17 +110,17 @@ pub(crate) const LOAD: &Basis = &Basis {
 const OUTCOMES: &Basis = &Basis {
     evidence: Chance::Request,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::Request],
+    missing: &[ObservationKind::Request, ObservationKind::UnsentRequest],
 };
 const READ_OUTCOMES: &Basis = &Basis {
     evidence: Chance::ReadRequest,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::Request],
+    missing: &[ObservationKind::Request, ObservationKind::UnsentRequest],
 };
 const WRITE_OUTCOMES: &Basis = &Basis {
     evidence: Chance::WriteRequest,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::Request],
+    missing: &[ObservationKind::Request, ObservationKind::UnsentRequest],
 };
 /// Why requests failed. With fewer events, the same failures have less certain causes.
 const FAILURES: &Basis = &Basis {
@@ -130,7 +130,7 @@ const FAILURES: &Basis = &Basis {
         exact: DetailLevel::All,
         metric: Some(OptionalMetric::Failures),
     },
-    missing: &[ObservationKind::Request],
+    missing: &[ObservationKind::Request, ObservationKind::UnsentRequest],
 };
 const READ_TIMES: &Basis = &Basis {
     evidence: Chance::AnsweredRead,
@@ -139,6 +139,7 @@ const READ_TIMES: &Basis = &Basis {
         ObservationKind::Request,
         ObservationKind::ReadLatency,
         ObservationKind::MultiKeyReadLatency,
+        ObservationKind::UnsentRequest,
     ],
 };
 const WRITE_TIMES: &Basis = &Basis {
@@ -148,10 +149,25 @@ const WRITE_TIMES: &Basis = &Basis {
         ObservationKind::Request,
         ObservationKind::WriteLatency,
         ObservationKind::MultiKeyWriteLatency,
+        ObservationKind::UnsentRequest,
     ],
 };
 const DELETE_TIMES: &Basis = &Basis {
     evidence: Chance::AcknowledgedDelete,
     events: Events::OPERATIONS,
-    missing: &[ObservationKind::Request, ObservationKind::DeleteLatency],
+    missing: &[
+        ObservationKind::Request,
+        ObservationKind::DeleteLatency,
+        ObservationKind::UnsentRequest,
+    ],
+};
+const FAILED_READ_TIMES: &Basis = &Basis {
+    evidence: Chance::ReadRequest,
+    events: Events::OPERATIONS,
+    missing: &[ObservationKind::Request],
+};
+const FAILED_WRITE_TIMES: &Basis = &Basis {
+    evidence: Chance::WriteRequest,
+    events: Events::OPERATIONS,
+    missing: &[ObservationKind::Request],
 };

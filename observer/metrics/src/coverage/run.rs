@@ -1,13 +1,17 @@
 //! The coverage of a run: its chances, the observations that its figures lack, and the incidents that only its operations show.
 
 use super::ChanceCounter;
+use super::blocked_clients::BlockedClients;
 use super::hidden_losses::HiddenLosses;
 use super::load_periods::{LoadPeriods, RequestClass};
+use super::scope::RunParts;
 use super::timeouts::Timeouts;
 use crate::judge::ConflictModel;
 use crate::metric::{Metric, ObservedEvent, RunContext};
 use crate::multi_key::{Finding, ReadAnomaly};
 use crate::observe::RunFacts;
+use crate::phases::Window;
+use crate::site::Sites;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::{
@@ -29,7 +33,11 @@ pub(crate) struct RunCoverage {
     time_scale: f64,
     /// Whether a write of each key has failed, by the judge's number for the key.
     has_failed_write: Vec<bool>,
+    windows: Vec<Window>,
+    sites: Sites,
     timeouts: Timeouts,
+    /// `None` unless the clients form a closed loop.
+    blocked_clients: Option<BlockedClients>,
     hidden_losses: HiddenLosses,
     /// The nodes that did not answer a final read.
     unread_nodes: BTreeSet<NodeId>,
@@ -105,7 +113,15 @@ impl Metric for RunCoverage {
         coverage.missing.extend(lacking_node(run));
         coverage.missing.extend(self.unchecked_keys(run));
         coverage.missing.extend(self.open_outages());
-        coverage.missing.extend(self.timeouts.missing(run));
+        let parts = RunParts {
+            phases: run.course,
+            windows: &self.windows,
+            sites: &self.sites,
+        };
+        coverage.missing.extend(self.timeouts.missing(parts, run));
+        if let Some(blocked_clients) = &self.blocked_clients {
+            coverage.missing.extend(blocked_clients.missing(parts, run));
+        }
         (coverage, self.incidents())
     }
 }
@@ -115,7 +131,9 @@ impl RunCoverage {
         Self {
             load: LoadPeriods::new(facts.is_closed_loop),
             time_scale: facts.time_scale.clamp(1.0, MAX_TIME_SCALE),
-            timeouts: Timeouts::new(&facts.windows),
+            windows: facts.windows.clone(),
+            sites: Sites::new(&facts.sites),
+            blocked_clients: facts.is_closed_loop.then(BlockedClients::default),
             hidden_losses: HiddenLosses::new(facts.store),
             ..Self::default()
         }
@@ -133,7 +151,6 @@ impl RunCoverage {
         if operation.purpose == Purpose::Preload {
             self.note_initial_write(seen, operation);
         }
-        self.timeouts.observe(seen);
 
         self.counter.keeps_siblings = seen.judge.view() == ConflictModel::Siblings;
         self.counter.count_request(operation, seen.key);
@@ -146,6 +163,15 @@ impl RunCoverage {
         }
         if let Some((request, _)) = seen.request() {
             self.load.add(request);
+            let parts = RunParts {
+                phases: seen.phases,
+                windows: &self.windows,
+                sites: &self.sites,
+            };
+            self.timeouts.add(request, parts);
+            if let Some(blocked_clients) = &mut self.blocked_clients {
+                blocked_clients.add(request, parts);
+            }
         }
         self.count_multi_key_chances(seen);
     }

@@ -2,19 +2,23 @@
 //! cannot.
 //!
 //! - Each missing observation may move a share by one part of its observations, and a count by one.
-//! - The missing values of a distribution are taken to be its largest. They push a percentile up, and leave a mean and a maximum unbounded.
+//! - The missing values of a distribution are taken to be its largest. They push a percentile up, and leave a mean and a maximum unbounded,
+//!   unless they are known to be at most a certain time.
 
 use super::remedy::DataSource;
 use crate::uncertainty::measurement;
 use std::collections::BTreeMap;
-use tidemark_metrics::definition::{FigureDefinition, Subject, Unit};
+use tidemark_metrics::definition::{FigureDefinition, FigureName, Subject, Unit};
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::oracle::{Oracle, Verdict};
 use tidemark_stats::interval::wilson;
 use tidemark_stats::words::counted;
 use tidemark_sweep::RunSummary;
 use tidemark_sweep::goal::{WorstCase, pass_without_interval, worst_case};
-use tidemark_verdict::{Coverage, MissingObservations, MissingValue, NotJudgedReason, ReasonKind};
+use tidemark_verdict::{
+    Coverage, MissingObservations, MissingValue, NotJudgedReason, ObservationKind, ReasonKind,
+    SHORTEST_TIMEOUT_MS,
+};
 
 /// A figure, and the observations that it lacks.
 pub struct MissingEvidence<'a> {
@@ -34,12 +38,24 @@ impl<'a> MissingEvidence<'a> {
         coverage: &Coverage,
         runs: &'a BTreeMap<u64, RunSummary>,
     ) -> Self {
-        Self {
+        let mut evidence = Self {
             missing: figure.missing_observations(coverage),
             figure,
             measured,
             runs,
+        };
+        evidence.keep_own_unsent_requests();
+        evidence
+    }
+
+    /// Leaves out the missing times that are known to be within the goal's limit.
+    #[must_use]
+    pub(super) fn beyond_limit_of(mut self, goal: &Oracle) -> Self {
+        if self.is_of_distribution() {
+            self.missing
+                .retain(|missing| longest_ms(missing).is_none_or(|ms| Some(ms) > goal.at_most));
         }
+        self
     }
 
     /// How many observations are missing; `None` if that is unknown.
@@ -61,7 +77,7 @@ impl<'a> MissingEvidence<'a> {
                 let rise = worst
                     .zip(self.measured.value)
                     .map(|(worst, seen)| worst - seen);
-                rise.unwrap_or(f64::INFINITY)
+                rise.unwrap_or(f64::INFINITY).min(self.bounded_rise())
             }
             None => f64::INFINITY,
         }
@@ -96,7 +112,10 @@ impl<'a> MissingEvidence<'a> {
         reason.cause = format!("{count} could change the result: {}", reason.cause);
         // Waiting for longer ends only some timeouts, and any that is left leaves a mean without a bound.
         let is_mean = self.is_of_distribution() && self.figure.percentile().is_none();
-        if is_mean && self.figure.subject() == Subject::Latency {
+        if is_mean
+            && self.figure.subject() == Subject::Latency
+            && largest.kind != ObservationKind::UnsentRequest
+        {
             "use a percentile such as p50 or p90 in place of the mean"
                 .clone_into(&mut reason.remedy);
         }
@@ -111,7 +130,7 @@ impl<'a> MissingEvidence<'a> {
             MissingValue::AtLeast(time) => time.as_secs_f64() * 1e3 > limit,
             // The other figures of losses are about one way of losing a write, which is not known.
             MissingValue::Lost => self.figure.name == "lost_writes",
-            MissingValue::Unknown => false,
+            MissingValue::Unknown | MissingValue::AtMost(_) => false,
         };
         let certain: Vec<_> = self.missing.iter().filter(is_beyond_limit).collect();
         let count: u64 = certain.iter().filter_map(|missing| missing.count).sum();
@@ -148,6 +167,9 @@ impl<'a> MissingEvidence<'a> {
 
         // Large values cannot break a lower bound.
         let limit = goal.at_most?;
+        if goal.judge(&self.shifted(self.bounded_rise())) == Verdict::Holds {
+            return None;
+        }
         let worst = self.worst_case(count);
         if let Some(WorstCase { estimate, .. }) = &worst
             && (goal.judge(estimate) == Verdict::Holds
@@ -223,6 +245,60 @@ impl<'a> MissingEvidence<'a> {
         sum / count
     }
 
+    /// The most by which the missing times can raise a figure of a distribution. Infinite unless each of them has an upper bound.
+    fn bounded_rise(&self) -> f64 {
+        let value = self.measured.value.unwrap_or(0.0);
+        let mut largest_excess = 0.0_f64;
+        let mut total_excess = 0.0;
+        let mut observations = self.measured.count;
+        for missing in &self.missing {
+            let Some((count, longest)) = missing.count.zip(longest_ms(missing)) else {
+                return f64::INFINITY;
+            };
+            let excess = (longest - value).max(0.0);
+            largest_excess = largest_excess.max(excess);
+            total_excess += count as f64 * excess;
+            observations += count;
+        }
+        match self.figure.percentile() {
+            Some(_) => largest_excess,
+            None => total_excess / observations.max(1) as f64,
+        }
+    }
+
+    /// Of the requests that blocked clients did not send, keeps only those that could have changed this figure.
+    fn keep_own_unsent_requests(&mut self) {
+        let is_unsent =
+            |missing: &MissingObservations| missing.kind == ObservationKind::UnsentRequest;
+        if !self.missing.iter().any(is_unsent) {
+            return;
+        }
+        if !self.is_of_distribution() {
+            self.missing
+                .retain(|missing| longest_ms(missing).is_none_or(|ms| ms >= SHORTEST_TIMEOUT_MS));
+        }
+
+        // They would have been a mix of reads, writes and so on, like the requests that were sent.
+        let observations = |name| {
+            let figure = FigureDefinition::named(name);
+            figure.map_or(0, |figure| {
+                self.runs.values().map(|run| run.value(&figure).1).sum()
+            })
+        };
+        let own: u64 = observations(FigureName::parse(self.figure.name).figure);
+        let all = observations("availability");
+        // The requests to one side of a partition are no sample of all requests: the blocked ones may all be there.
+        if own == 0 || all == 0 || self.figure.is_of_side() {
+            return;
+        }
+        for missing in self.missing.iter_mut().filter(|missing| is_unsent(missing)) {
+            let share = own as f64 / all as f64;
+            missing.count = missing
+                .count
+                .map(|count| (count as f64 * share).ceil() as u64);
+        }
+    }
+
     fn worst_case(&self, count: u64) -> Option<WorstCase> {
         worst_case(&self.figure, self.measured.count, count, self.runs)
     }
@@ -253,6 +329,14 @@ impl<'a> MissingEvidence<'a> {
             high: moved(self.measured.high),
             ..self.measured.clone()
         }
+    }
+}
+
+/// The most milliseconds that each of these missing times can be; `None` if nothing bounds them.
+fn longest_ms(missing: &MissingObservations) -> Option<f64> {
+    match missing.value {
+        MissingValue::AtMost(time) => Some(time.as_secs_f64() * 1e3),
+        MissingValue::Unknown | MissingValue::AtLeast(_) | MissingValue::Lost => None,
     }
 }
 

@@ -1,0 +1,185 @@
+//! The requests that the clients of a closed loop did not send, because they were waiting for a store that had stalled.
+//!
+//! A client that waits for 2 s records one slow or failed request. In that time, it would normally have sent many, and they would have met
+//! the same stall. Those requests are missing from the figures of availability and latency.
+//!
+//! A store that is merely saturated also keeps its clients waiting, but all the time. So a wait counts as a *stall* only if it is far
+//! longer than the waits outside of faults, or if it is longer than nearly all of those and ends in a failure.
+//!
+//! Reference: G. Tene, “How NOT to measure latency” (2013), which calls this coordinated omission.
+
+use super::scope::{RunParts, Scope};
+use crate::metric::RunContext;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tidemark_core::event::Operation;
+use tidemark_core::id::NodeId;
+use tidemark_core::time::nanoseconds;
+use tidemark_stats::spread::{Distribution, MS};
+use tidemark_verdict::{MissingObservations, MissingValue, ObservationKind};
+
+/// Follows how long the clients of a closed loop wait.
+#[derive(Clone, Default)]
+pub(super) struct BlockedClients {
+    /// The latest wait of each client, which may get longer.
+    latest: BTreeMap<NodeId, Wait>,
+    /// The pace of the successful waits that no fault overlapped, and of all successful waits.
+    calm: Pace,
+    overall: Pace,
+    /// All waits, because it is known only at the end which of them were stalls.
+    groups: BTreeMap<WaitGroup, WaitingTime>,
+    waits: u64,
+    /// The number of operations in those waits.
+    operations: u64,
+}
+
+/// A client's wait for one request of the workload, with everything that belongs to it: retries, the read before a write, or the reads of
+/// a scan. All these operations have the same intended start.
+#[derive(Clone, Copy)]
+struct Wait {
+    from: Duration,
+    until: Duration,
+    has_failed: bool,
+}
+
+/// How quickly clients get through their requests.
+#[derive(Clone, Default)]
+struct Pace {
+    waits: Distribution,
+    /// The sum of the times from the start of each of those waits to the start of its client's next one.
+    cycles: Duration,
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct WaitGroup {
+    scope: Scope,
+    has_failed: bool,
+    /// Waits whose lengths differ by at most a quarter have the same magnitude.
+    magnitude: u16,
+}
+
+#[derive(Clone, Default)]
+struct WaitingTime {
+    /// The parts of the group's waits that lie in its scope, added up.
+    total: Duration,
+    longest_wait: Duration,
+}
+
+impl BlockedClients {
+    /// Adds a request of the measured load that has returned.
+    pub(super) fn add(&mut self, request: &Operation, parts: RunParts<'_>) {
+        self.operations += 1;
+        let client = request.id.issuer();
+        let new = Wait {
+            from: request.intended,
+            until: request.returned,
+            has_failed: !request.is_served(),
+        };
+        let latest = self.latest.entry(client).or_insert(new);
+        if latest.from == new.from {
+            latest.until = new.until;
+            latest.has_failed |= new.has_failed;
+            return;
+        }
+
+        let ended = std::mem::replace(latest, new);
+        self.count(client, ended, parts);
+        // Failures say nothing about the usual pace: a refusal can be much quicker than an answer.
+        if !ended.has_failed {
+            self.overall.add(ended, new.from);
+            let mut faults = parts.phases.spans().iter();
+            if !faults.any(|fault| fault.from <= ended.until && ended.from <= fault.until) {
+                self.calm.add(ended, new.from);
+            }
+        }
+    }
+
+    /// Reports the operations that clients would have sent during their stalls, at their usual pace.
+    pub(super) fn missing(
+        &self,
+        parts: RunParts<'_>,
+        run: &RunContext<'_>,
+    ) -> Vec<MissingObservations> {
+        let mut ended = self.clone();
+        for (client, wait) in &self.latest {
+            ended.count(*client, *wait, parts);
+        }
+        let pace = if self.calm.waits.count() >= FEWEST_CALM_WAITS {
+            &self.calm
+        } else {
+            &self.overall
+        };
+        let Some(usual) = pace.waits.spread(MS) else {
+            return Vec::new();
+        };
+        let operations_per_wait = ended.operations as f64 / ended.waits as f64;
+        let operations_per_s = operations_per_wait * usual.count as f64 / pace.cycles.as_secs_f64();
+
+        let mut all = Vec::new();
+        for (group, time) in &ended.groups {
+            let wait_ms = time.longest_wait.as_secs_f64() * 1e3;
+            let factor = if group.has_failed { 1.0 } else { STALL_FACTOR };
+            if wait_ms <= factor * usual.p99 {
+                continue;
+            }
+            // The client would have spent the usual part of each wait on that request anyway.
+            let blocked_s = time.total.as_secs_f64() * (1.0 - usual.mean / wait_ms);
+            let unsent = (blocked_s * operations_per_s).round() as u64;
+            if unsent == 0 {
+                continue;
+            }
+            // If the request was answered at last, the stall was over by then, and later requests would have waited for less.
+            let value = if group.has_failed {
+                MissingValue::Unknown
+            } else {
+                MissingValue::AtMost(time.longest_wait)
+            };
+            let missing =
+                MissingObservations::new(ObservationKind::UnsentRequest, unsent, CAUSE, REMEDY);
+            all.push(group.scope.limit(missing.with_value(value), parts, run));
+        }
+        all
+    }
+
+    /// Adds a wait that has ended to its groups, in pieces that each lie in one scope.
+    fn count(&mut self, client: NodeId, wait: Wait, parts: RunParts<'_>) {
+        self.waits += 1;
+        let length = wait.until.saturating_sub(wait.from);
+        let mut from = wait.from;
+        // After the load, the client would not have sent anything.
+        while from < wait.until
+            && !parts.phases.is_after_load(from)
+            && let Some(scope) = Scope::of(client, from, parts)
+        {
+            let until = parts
+                .next_boundary(from)
+                .map_or(wait.until, |boundary| boundary.min(wait.until));
+            let group = WaitGroup {
+                scope,
+                has_failed: wait.has_failed,
+                magnitude: crate::timeline::bucket(nanoseconds(length)) / BUCKETS_PER_MAGNITUDE,
+            };
+            let time = self.groups.entry(group).or_default();
+            time.total += until - from;
+            time.longest_wait = time.longest_wait.max(length);
+            from = until;
+        }
+    }
+}
+
+impl Pace {
+    /// Adds a wait after which its client began the next one at the time `next`.
+    fn add(&mut self, wait: Wait, next: Duration) {
+        self.waits.add_time(wait.until.saturating_sub(wait.from));
+        self.cycles += next.saturating_sub(wait.from);
+    }
+}
+
+/// A successful wait is a stall if it is this many times as long as the usual p99. Of exponentially distributed waits, one in a million is.
+const STALL_FACTOR: f64 = 3.0;
+/// With fewer waits outside of faults, those during faults count towards the usual pace too.
+const FEWEST_CALM_WAITS: u64 = 30;
+/// How many of the timeline's buckets form one magnitude, so that each doubling of a wait has four.
+const BUCKETS_PER_MAGNITUDE: u16 = 16;
+const CAUSE: &str = "the figure leaves out the requests that clients of the closed loop did not send while the store kept them waiting";
+const REMEDY: &str = "judge this goal with an open loop: set `client.rate` in place of `client.arrivals` and `client.think`";

@@ -1,0 +1,79 @@
+//! The part of a run to which a missing observation belongs: its phase, its named spans of time, and the site of its client.
+
+use crate::definition::{FAULTS, THE_FAULT};
+use crate::metric::RunContext;
+use crate::phases::{Phases, Window};
+use crate::site::Sites;
+use std::time::Duration;
+use tidemark_core::id::NodeId;
+use tidemark_verdict::MissingObservations;
+
+/// A part of a run. Observations with the same scope are missing from the same figures.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Scope {
+    /// The index of the phase.
+    phase: usize,
+    /// The indices of the windows, which are the spans of time that the plan has named.
+    windows: Vec<usize>,
+    /// The index of the client's site.
+    site: Option<usize>,
+}
+
+impl Scope {
+    /// The scope of an operation that `client` begins at the time `at`. `None` during the warm-up.
+    pub(super) fn of(client: NodeId, at: Duration, parts: RunParts<'_>) -> Option<Self> {
+        let windows = parts.windows.iter().enumerate();
+        let containing = windows.filter(|(_, window)| window.span.contains(&at));
+        Some(Self {
+            phase: parts.phases.place(at)?.phase,
+            windows: containing.map(|(index, _)| index).collect(),
+            site: parts.sites.of(client),
+        })
+    }
+
+    /// Limits missing observations to this scope. Its phases and windows get the names that can follow `during` in the name of a figure.
+    pub(super) fn limit(
+        &self,
+        missing: MissingObservations,
+        parts: RunParts<'_>,
+        run: &RunContext<'_>,
+    ) -> MissingObservations {
+        let mut names = Vec::new();
+        if let Some(phase) = run.phases.get(self.phase) {
+            names.push(phase.name.clone());
+            for alias in [FAULTS, THE_FAULT] {
+                // A fault of the plan may have that very name, and then the name means only its own phase.
+                let is_taken = run.phases.iter().any(|other| other.name == alias);
+                if phase.fault && !is_taken {
+                    names.push(alias.to_owned());
+                }
+            }
+        }
+        for index in &self.windows {
+            names.push(parts.windows[*index].name.clone());
+        }
+        let mut missing = missing.in_phases(names);
+        missing.site = self.site.map(|index| parts.sites.names()[index].clone());
+        missing
+    }
+}
+
+/// What divides a run into parts that have figures of their own.
+#[derive(Clone, Copy)]
+pub(super) struct RunParts<'a> {
+    pub(super) phases: &'a Phases,
+    pub(super) windows: &'a [Window],
+    pub(super) sites: &'a Sites,
+}
+
+impl RunParts<'_> {
+    /// The first time after `at` at which a phase or a window begins or ends.
+    pub(super) fn next_boundary(&self, at: Duration) -> Option<Duration> {
+        let windows = self.windows.iter();
+        let edges = windows.flat_map(|window| [window.span.start, window.span.end]);
+        edges
+            .chain(self.phases.next_cut(at))
+            .filter(|edge| *edge > at)
+            .min()
+    }
+}
