@@ -4,11 +4,13 @@ use std::sync::{Arc, LazyLock};
 use tidemark_core::event::{DetailLevel, FaultSpan};
 use tidemark_core::id::NodeId;
 use tidemark_metrics::cause::{ClusterLayout, LinkLookup, QuorumSizes, ReplicaLookup};
+use tidemark_metrics::collections::Collection;
 use tidemark_metrics::measured::StoreTraits;
 use tidemark_network::Network;
 use tidemark_plan::Plan;
 use tidemark_replica::config::partitioner_of;
 use tidemark_replica::partitioner::MemberList;
+use tidemark_replica::replication::log::CollectionKind;
 use tidemark_replica::replication::quorum::{CoordinatorPolicy, ReadSet};
 use tidemark_store::system::OWN;
 
@@ -21,6 +23,19 @@ pub fn store_traits(plan: &Plan) -> StoreTraits {
         is_protocol: plan.replication.is_protocol(),
         heals_itself: remove_after.is_some_and(|after| !after.is_null()),
     }
+}
+
+/// The collections of a plan's replicated log; empty if it has no log.
+pub(crate) fn collections(plan: &Plan) -> Vec<Collection> {
+    let all = plan.log().into_iter().flat_map(|log| log.collections);
+    all.map(|collection| Collection {
+        appends: match collection.kind {
+            CollectionKind::Log | CollectionKind::Topic => true,
+            CollectionKind::Kv | CollectionKind::Object => false,
+        },
+        prefix: collection.prefix,
+    })
+    .collect()
 }
 
 /// Identifies a plan's store and replication strategy, regardless of the strategy's options.

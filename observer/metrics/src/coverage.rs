@@ -33,7 +33,7 @@ pub fn of_events(events: &[Event]) -> Coverage {
             let next_number = key_numbers.len();
             let key = *key_numbers.entry(&operation.key).or_insert(next_number);
             counter.count_request(operation, Some(key));
-            counter.count_checked_write(operation, key);
+            counter.count_checked_write(operation, key, false);
             counter.note_write(operation, key);
         }
     }
@@ -48,9 +48,6 @@ struct ChanceCounter {
     tally: Tally,
     /// The newest acknowledged write of each key, by the key's number.
     keys: Vec<Option<NewestWrite>>,
-    /// True if the store keeps concurrent writes as siblings. A write then replaces only what its client has read, and so cannot hide that
-    /// an earlier write was lost.
-    keeps_siblings: bool,
     /// How all nodes together have served reads and writes, at [`READS`] and [`WRITES`].
     service: [Service; 2],
 }
@@ -193,10 +190,11 @@ impl ChanceCounter {
         });
     }
 
-    /// Counts the newest write of a key as checked if this operation has found it, or is a write that cannot hide its loss.
-    fn count_checked_write(&mut self, operation: &Operation, key: usize) {
+    /// Counts the newest write of a key as checked if this operation has found it, or is a write that cannot hide its loss. `keeps_earlier`
+    /// says whether a write of this key leaves the earlier ones that its client has not read, as siblings or as earlier records.
+    fn count_checked_write(&mut self, operation: &Operation, key: usize, keeps_earlier: bool) {
         let hides_no_loss = is_acknowledged_write(operation)
-            && (self.keeps_siblings || operation.key.starts_with(SET_PREFIX.as_bytes()));
+            && (keeps_earlier || operation.key.starts_with(SET_PREFIX.as_bytes()));
         if let Some(write) = &mut self.keys[key]
             && (hides_no_loss || operation.versions.contains(&write.id))
         {

@@ -10,9 +10,11 @@
 //! - [`measured`] holds the values of one run, as `metrics.json` stores them.
 //! - [`lean`] works out from the definitions what a lean run must compute.
 
+mod appends;
 pub mod catalog;
 pub mod cause;
 pub mod chains;
+pub mod collections;
 #[doc(hidden)]
 pub mod compat;
 pub mod coverage;

@@ -15,6 +15,7 @@ pub use crate::phases::Window;
 pub use facts::RunFacts;
 pub use live::{EventCallback, OnlineObserver};
 
+use crate::appends::AppendedRecords;
 use crate::cause::Attribution;
 use crate::chains::DependencyTracker;
 use crate::coverage::run::RunCoverage;
@@ -161,6 +162,7 @@ pub struct RunObserver {
     sessions: Option<Sessions>,
     stale_reads: StaleReads,
     holdings: ReplicaContents,
+    appended: AppendedRecords,
     messages: InFlightMessages,
     events: u64,
     operations: u64,
@@ -216,6 +218,7 @@ impl RunObserver {
             arrivals: runs(OptionalMetric::Freshness).then(|| Arrivals::new(ages.clone())),
             freshness: runs(OptionalMetric::Freshness).then(|| freshness::Freshness::new(ages)),
             sessions: runs(OptionalMetric::Sessions).then(Sessions::default),
+            appended: AppendedRecords::new(&facts.collections),
             phases: Phases::new(facts.load_start, facts.load_end),
             facts,
             availability: Availability::default(),
@@ -265,6 +268,7 @@ impl RunObserver {
         self.phases.observe(event);
         let verdict = self.judge.observe(event);
         self.holdings.observe(event, &self.judge);
+        self.appended.observe(event, &self.holdings);
 
         let mut place = None;
         let mut key = None;

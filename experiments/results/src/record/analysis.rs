@@ -4,7 +4,7 @@ use super::RunFolder;
 use super::replay::{Replay, RunEvents};
 use super::simulated::OnlineResults;
 use super::verdict::with_pending_promises;
-use crate::layout::{layout, store_traits};
+use crate::layout::{collections, layout, store_traits};
 use crate::prediction::{PredictionRecord, compare};
 use crate::ring::sides;
 use anyhow::Context as _;
@@ -193,6 +193,7 @@ impl RunFolder {
             load_end: trace_span.map(|span| span.end).or(closed_loop_end),
             is_closed_loop: plan.client.is_closed_loop(),
             has_scans: has_scans(&plan.workload),
+            collections: collections(plan),
             time_step: record
                 .plan
                 .time_step

@@ -22,7 +22,7 @@ pub(super) fn define(catalog: &mut Catalog) {
 #[rustfmt::skip]
 const ANOMALIES: [Figure<'static>; 5] = [
     Figure::new("lost_writes", "lost acknowledged writes", Share, LowerIsBetter, SURVIVAL)
-        .means("writes that no node holds at the end, and that no later write replaced"),
+        .means("writes that no node holds at the end, and that no later write replaced; an append replaces nothing"),
     Figure::new("lost_with_storage", "writes lost with a node's storage", Share, LowerIsBetter, SURVIVAL),
     Figure::new("lost_updates", "lost updates", Share, LowerIsBetter, LATER_READS),
     Figure::new("writes_stale", "writes that a read missed", Count, LowerIsBetter, LATER_READS),

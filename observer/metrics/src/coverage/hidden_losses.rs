@@ -184,7 +184,7 @@ struct FinalOutcome {
 impl FinalOutcome {
     fn of(key: &Bytes, run: &RunContext<'_>) -> Self {
         let held = run.holdings.versions(key);
-        let (lost, _) = run.judge.lost(key, &held);
+        let (lost, _) = run.lost_writes(key);
         let lost = lost.iter().map(|lost| lost.write).collect();
         Self { held, lost }
     }

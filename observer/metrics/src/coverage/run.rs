@@ -6,6 +6,7 @@ use super::hidden_losses::HiddenLosses;
 use super::load_periods::{LoadPeriods, RequestClass};
 use super::scope::RunParts;
 use super::timeouts::Timeouts;
+use crate::collections::{Collection, appends};
 use crate::judge::ConflictModel;
 use crate::metric::{Metric, ObservedEvent, RunContext};
 use crate::multi_key::{Finding, ReadAnomaly};
@@ -35,6 +36,7 @@ pub(crate) struct RunCoverage {
     has_failed_write: Vec<bool>,
     windows: Vec<Window>,
     sites: Sites,
+    collections: Vec<Collection>,
     timeouts: Timeouts,
     /// `None` unless the clients form a closed loop.
     blocked_clients: Option<BlockedClients>,
@@ -132,6 +134,7 @@ impl RunCoverage {
             load: LoadPeriods::new(facts.is_closed_loop),
             time_scale: facts.time_scale.clamp(1.0, MAX_TIME_SCALE),
             windows: facts.windows.clone(),
+            collections: facts.collections.clone(),
             sites: Sites::new(&facts.sites),
             blocked_clients: facts.is_closed_loop.then(BlockedClients::default),
             hidden_losses: HiddenLosses::new(facts.store),
@@ -152,11 +155,13 @@ impl RunCoverage {
             self.note_initial_write(seen, operation);
         }
 
-        self.counter.keeps_siblings = seen.judge.view() == ConflictModel::Siblings;
         self.counter.count_request(operation, seen.key);
         if let Some(key) = seen.key {
             if !self.hidden_losses.may_be_behind(seen, operation) {
-                self.counter.count_checked_write(operation, key);
+                let keeps_earlier = seen.judge.view() == ConflictModel::Siblings
+                    || appends(&operation.key, &self.collections);
+                self.counter
+                    .count_checked_write(operation, key, keeps_earlier);
             }
             self.counter.note_write(operation, key);
             self.count_chances_of_anomalies(seen, operation, key);

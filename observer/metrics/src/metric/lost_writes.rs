@@ -4,6 +4,8 @@
 //! the view that fits the store. A delete is lost only if what it deleted is held. Writes are often lost together, so the share's
 //! interval resamples blocks of the time in which writes began. Writes beyond the judge's horizon count in the first block.
 //!
+//! An append supersedes nothing, so it is lost unless a node holds its [record](crate::appends).
+//!
 //! A write was *lost with a node's storage* if the last copy of it, or of what superseded it, was on a node that restarted without
 //! it: wiped, or crashed before it was on disk. Any other was *overwritten unseen* if a write that had not seen it took its place.
 
@@ -57,7 +59,7 @@ impl Metric for LostWrites {
         for key in run.judge.keys() {
             let held = run.holdings.versions(key);
             let gone = run.holdings.gone(key);
-            let (lost, forgotten) = run.judge.lost(key, &held);
+            let (lost, forgotten) = run.lost_writes(key);
             // It is unknown when forgotten writes began, so they count in the first block.
             for _ in 0..forgotten {
                 mark(0, !gone.is_empty(), !held.is_empty());
@@ -67,9 +69,10 @@ impl Metric for LostWrites {
             let is_set = is_foreign && key.starts_with(SET_PREFIX.as_bytes());
             for mut lost in lost {
                 lost.overwritten &= !is_set;
-                let went_with_storage = gone
-                    .iter()
-                    .any(|last| includes(run.judge, *last, lost.write));
+                let went_with_storage = run.appended.was_stored(key, lost.write)
+                    || gone
+                        .iter()
+                        .any(|last| includes(run.judge, *last, lost.write));
                 mark(run.block(lost.begun), went_with_storage, lost.overwritten);
                 let name = format!("{} of {}", lost.write, String::from_utf8_lossy(key));
                 if lost.overwritten && !went_with_storage && overwritten_examples.len() < EXAMPLES {

@@ -64,12 +64,15 @@ pub(crate) mod window;
 
 pub(crate) use observed_event::ObservedEvent;
 
+use crate::appends::AppendedRecords;
 use crate::definition::FigureDefinition;
-use crate::judge::StalenessJudge;
+use crate::judge::{LostWrite, StalenessJudge};
 use crate::lean::{FigureSelection, LEFT_OUT, OptionalMetric};
 use crate::measured::{MaybeMeasured, NamedValue, Value};
 use crate::phases::{Phase, Phases};
 use crate::replica_contents::{FinalReads, ReplicaContents};
+use bytes::Bytes;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, FaultSpan};
 use tidemark_core::message::Method;
@@ -392,6 +395,7 @@ pub(crate) struct RunContext<'a> {
     pub(crate) end: Duration,
     pub(crate) judge: &'a StalenessJudge,
     pub(crate) holdings: &'a ReplicaContents,
+    pub(crate) appended: &'a AppendedRecords,
 }
 
 impl RunContext<'_> {
@@ -425,6 +429,20 @@ impl RunContext<'_> {
                 format!("it needs events = {name:?}, which only Tidemark's own nodes report")
             }
         })
+    }
+
+    /// The acknowledged writes of a key that are lost at the end, and the number of further ones that are too old to be named.
+    pub(crate) fn lost_writes(&self, key: &Bytes) -> (Vec<LostWrite>, u64) {
+        let held = self.holdings.versions(key);
+        let (mut lost, forgotten) = self.judge.lost(key, &held);
+        // The judge takes a later append for an overwrite, so it finds only the lost records after the newest one that is held. If it
+        // has lost writes that it cannot name, the nodes hold nothing of the key, and it has counted every record.
+        if forgotten == 0 {
+            let named: BTreeSet<_> = lost.iter().map(|lost| lost.write).collect();
+            let records = self.appended.lost(key, &held).into_iter();
+            lost.splice(..0, records.filter(|record| !named.contains(&record.write)));
+        }
+        (lost, forgotten)
     }
 
     /// Why it is not known what each node holds at the end; `None` if it is known.

@@ -1,6 +1,7 @@
 //! What the figures need to know about a run besides its events.
 
 use crate::cause::ClusterLayout;
+use crate::collections::Collection;
 use crate::judge::ConflictModel;
 use crate::lean::{FigureSelection, OptionalMetric};
 use crate::measured::StoreTraits;
@@ -48,6 +49,8 @@ pub struct RunFacts {
     pub is_closed_loop: bool,
     /// True if the workload has scans. The reads of one client that have the same intended start then belong to one scan.
     pub has_scans: bool,
+    /// The collections of the plan's replicated log.
+    pub collections: Vec<Collection>,
     /// The length of a bin in the timeline, in the run's time, if the plan sets one.
     pub time_step: Option<Duration>,
     /// The kind of store; `None` if the run has no plan.

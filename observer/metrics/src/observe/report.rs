@@ -28,6 +28,7 @@ impl RunObserver {
             end: self.end,
             judge: &self.judge,
             holdings: &self.holdings,
+            appended: &self.appended,
         };
         let whole = Phase {
             name: WHOLE.to_owned(),
