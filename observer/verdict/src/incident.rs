@@ -108,6 +108,11 @@ pub enum Incident {
         /// The type of message, as the plan names it.
         method: String,
     },
+    /// The plan has collections whose keys no operation used.
+    UntouchedCollections {
+        /// The prefix of each such collection.
+        prefixes: Vec<String>,
+    },
 }
 
 /// How a machine fell behind.
@@ -163,6 +168,8 @@ impl Incident {
             }
             // The name may be right: a sweep can share one table of service times among protocols with different messages.
             Self::UnusedServiceTime { .. } => (false, false),
+            // A claim is about the keys that the load uses. A preset may define collections for other purposes.
+            Self::UntouchedCollections { .. } => (false, false),
         };
         match status {
             Status::Held { .. } => may_hide_violation,
@@ -247,6 +254,22 @@ impl Incident {
                 ),
                 "check the name in `sim.service_by_method`",
             ),
+            Self::UntouchedCollections { prefixes } => {
+                let names = Vec::from_iter(prefixes.iter().map(|prefix| format!("“{prefix}”")));
+                let noun = if names.len() == 1 {
+                    "collection"
+                } else {
+                    "collections"
+                };
+                (
+                    ReasonKind::NoOpportunity,
+                    format!(
+                        "no operation touched the {noun} {}, so the results cover only other keys",
+                        names.join(", ")
+                    ),
+                    "let the load use keys with that prefix",
+                )
+            }
             Self::IdleFault { fault } => (
                 ReasonKind::IdleFault,
                 format!("the fault “{fault}” hit no messages and no machines"),

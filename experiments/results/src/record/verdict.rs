@@ -227,6 +227,7 @@ pub(super) fn of_cell(runs: &[Verdict]) -> Verdict {
                 let is_in_run = |run: &Verdict| run.incidents().any(|other| other == incident);
                 !kept.contains(incident) && runs.iter().all(is_in_run)
             }
+            Incident::UntouchedCollections { .. } => false,
             _ => kept
                 .iter()
                 .all(|earlier| discriminant(earlier) != discriminant(incident)),
@@ -235,7 +236,22 @@ pub(super) fn of_cell(runs: &[Verdict]) -> Verdict {
             kept.push(incident.clone());
         }
     }
+    kept.extend(collections_untouched_by_all(runs));
     Verdict::new(kept).covering(coverage)
+}
+
+/// The incident that names the collections which none of these runs touched, if there are any.
+fn collections_untouched_by_all(runs: &[Verdict]) -> Option<Incident> {
+    let untouched = |run: &Verdict| {
+        let prefixes = run.incidents().find_map(|incident| match incident {
+            Incident::UntouchedCollections { prefixes } => Some(prefixes.clone()),
+            _ => None,
+        });
+        prefixes.unwrap_or_default()
+    };
+    let mut prefixes = untouched(runs.first()?);
+    prefixes.retain(|prefix| runs.iter().all(|run| untouched(run).contains(prefix)));
+    (!prefixes.is_empty()).then_some(Incident::UntouchedCollections { prefixes })
 }
 
 const VERDICT: &str = "verdict.json";

@@ -6,7 +6,7 @@ use super::hidden_losses::HiddenLosses;
 use super::load_periods::{LoadPeriods, RequestClass};
 use super::scope::RunParts;
 use super::timeouts::Timeouts;
-use crate::collections::{Collection, appends};
+use crate::collections::{Collection, appends, collection_of};
 use crate::judge::ConflictModel;
 use crate::metric::{Metric, ObservedEvent, RunContext};
 use crate::multi_key::{Finding, ReadAnomaly};
@@ -37,6 +37,8 @@ pub(crate) struct RunCoverage {
     windows: Vec<Window>,
     sites: Sites,
     collections: Vec<Collection>,
+    /// The prefixes of the collections whose keys no operation has used so far.
+    untouched_collections: Vec<String>,
     timeouts: Timeouts,
     /// `None` unless the clients form a closed loop.
     blocked_clients: Option<BlockedClients>,
@@ -135,6 +137,11 @@ impl RunCoverage {
             time_scale: facts.time_scale.clamp(1.0, MAX_TIME_SCALE),
             windows: facts.windows.clone(),
             collections: facts.collections.clone(),
+            untouched_collections: facts
+                .collections
+                .iter()
+                .map(|collection| collection.prefix.clone())
+                .collect(),
             sites: Sites::new(&facts.sites),
             blocked_clients: facts.is_closed_loop.then(BlockedClients::default),
             hidden_losses: HiddenLosses::new(facts.store),
@@ -153,6 +160,10 @@ impl RunCoverage {
         }
         if operation.purpose == Purpose::Preload {
             self.note_initial_write(seen, operation);
+        }
+        if let Some(touched) = collection_of(&operation.key, &self.collections) {
+            self.untouched_collections
+                .retain(|prefix| *prefix != touched.prefix);
         }
 
         self.counter.count_request(operation, seen.key);
@@ -301,6 +312,11 @@ impl RunCoverage {
         if self.cut_off_operations > 0 && self.cut_off_operations == self.failures {
             incidents.push(Incident::OpenOperations {
                 operations: self.cut_off_operations,
+            });
+        }
+        if !self.untouched_collections.is_empty() {
+            incidents.push(Incident::UntouchedCollections {
+                prefixes: self.untouched_collections.clone(),
             });
         }
         incidents
