@@ -422,6 +422,9 @@ pub struct UnjudgedReads {
     pub count: u64,
     /// The ID of the first read that was not judged.
     pub first: String,
+    /// How many of the reads were not judged because it is unknown what a delete without a context removed.
+    #[serde(default)]
+    pub after_blind_deletes: u64,
 }
 
 /// A kind of operation, key or event that the figures leave out, and how often it occurred.

@@ -74,7 +74,7 @@ impl StalenessJudge {
     }
 
     /// True if the operation is a delete that may have removed whatever its coordinator found.
-    fn is_blind_delete(&self, id: OperationId) -> bool {
+    pub(crate) fn is_blind_delete(&self, id: OperationId) -> bool {
         self.answers
             .get_write(id)
             .is_some_and(|write| self.writes_of(write.key).is_blind_delete(write.own_index()))

@@ -79,8 +79,12 @@ impl Metric for Staleness {
                 let unjudged = self.unjudged.get_or_insert_with(|| UnjudgedReads {
                     count: 0,
                     first: read.id.to_string(),
+                    after_blind_deletes: 0,
                 });
                 unjudged.count += 1;
+                if let Some(UnjudgedReason::UnknownReplacement { newer, .. }) = reason {
+                    unjudged.after_blind_deletes += u64::from(seen.judge.is_blind_delete(newer));
+                }
             }
             Some(Verdict::Judged(judgement)) => {
                 let reads = self.phases.at(place.phase);

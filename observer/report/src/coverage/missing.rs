@@ -88,11 +88,17 @@ fn open_divergences(figures: &Figures) -> Vec<MissingObservations> {
 
 fn unjudged_reads(figures: &Figures) -> Option<MissingObservations> {
     let reads = figures.unjudged_reads.as_ref()?;
+    let mut cause = format!("reads such as {} could not be judged", reads.first);
+    let mut remedy = "let only recorded clients write, and keep the values as they were written";
+    if 2 * reads.after_blind_deletes > reads.count {
+        cause += ", because it is unknown what a delete without a context removed if it was sent more than once";
+        remedy = GIVE_DELETES_A_CONTEXT;
+    }
     Some(MissingObservations::new(
         ObservationKind::ReadFreshness,
         reads.count,
-        format!("reads such as {} could not be judged", reads.first),
-        "let only recorded clients write, and keep the values as they were written",
+        cause,
+        remedy,
     ))
 }
 
@@ -200,5 +206,7 @@ fn contradicts_arrivals(figures: &Figures) -> bool {
     stale as f64 > 3.0 * expected + 20.0
 }
 
+const GIVE_DELETES_A_CONTEXT: &str =
+    "set client.retries = 0, or give deletes a context with client.update = \"read-first\"";
 const LET_REPLICAS_CONVERGE: &str =
     "raise `settle`, the quiet time after the load, or add the background repair `anti-entropy`";
