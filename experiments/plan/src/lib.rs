@@ -18,6 +18,7 @@ pub mod delay;
 pub mod describe;
 mod draft;
 mod durability;
+mod episodes;
 mod errors;
 mod figure_scope;
 pub mod files;

@@ -5,7 +5,8 @@
 //! a difference of logarithms. Sides without a common seed have more degrees of freedom together than each alone, as in Welch's test.
 //!
 //! A single run has its own interval, from blocks of time. It only counts if the other side ran with the same seed: a seed also
-//! decides where keys are placed, and a single run cannot tell how much that matters.
+//! decides where keys are placed, and a single run cannot tell how much that matters. Nor does it count if chance
+//! decided large episodes of either run, such as bursts of loss.
 //!
 //! Reference: G. Y. Zou, A. Donner, “Construction of confidence limits about effect measures: a general approach”, Statistics
 //! in Medicine 27 (2008), for this method of variance estimates recovery (MOVER).
@@ -66,7 +67,9 @@ impl<'a> Contrast<'a> {
         };
 
         // With one run on each side, the seeds give no interval, so use the runs' own.
-        if let ([[first], [second]], true) = (&runs[..], is_paired && self.takes_single_runs) {
+        if let ([[first], [second]], true) = (&runs[..], is_paired && self.takes_single_runs)
+            && !(first.has_random_episodes || second.has_random_episodes)
+        {
             (case.sampling, baseline.sampling) = (first.interval(figure), second.interval(figure));
             link = UNCORRELATED;
         }

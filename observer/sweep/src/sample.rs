@@ -43,6 +43,9 @@ pub struct RunSummary {
     /// Whether each client waited for its answer before it sent the next request.
     #[doc(hidden)]
     pub is_closed_loop: bool,
+    /// Whether chance decided a few large episodes of the run, such as bursts of loss. Its own intervals then do not show how much runs vary.
+    #[doc(hidden)]
+    pub has_random_episodes: bool,
     /// For a lean run, the figures that it computed.
     selection: Option<FigureSelection>,
 }

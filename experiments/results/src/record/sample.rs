@@ -59,5 +59,6 @@ impl RunFolder {
 /// Adds to `sample` what a sweep needs to know of the run's plan.
 fn with_plan(mut sample: RunSummary, plan: &Plan) -> RunSummary {
     sample.is_closed_loop = plan.client.is_closed_loop();
+    sample.has_random_episodes = plan.has_random_episodes();
     sample.with_replication(replication_name(plan))
 }
