@@ -30,6 +30,9 @@ pub(super) fn read(
         let read = format::read_with(input, format, options);
         let (reading, format) =
             read.map_err(|error| error_at_line(&path, error.line, error.what))?;
+        if let Some(line) = reading.first_read_of_a_set() {
+            return Err(error_at_line(&path, line, WRITES_ADD_TO_SETS));
+        }
         Ok(HistorySource {
             path,
             reading,
@@ -132,6 +135,8 @@ pub(super) fn error_at_line(path: &Path, line: u64, what: impl Display) -> anyho
     anyhow::anyhow!("{}:{line}: {what}", path.display())
 }
 
+const WRITES_ADD_TO_SETS: &str = "every read returns a set or a list, but every write has a single value, so the keys are not registers; \
+    to check sets, record each write as an operation `add`, and for transactions on lists, use Elle (https://github.com/jepsen-io/elle)";
 /// The files in which a Jepsen or Maelstrom test keeps its history, the best first. A test that was stopped has only its log.
 const HISTORY_FILES: [&str; 5] = [
     "history.edn",

@@ -21,6 +21,7 @@ mod plain_form;
 mod porcupine_kv;
 mod printed;
 mod reading;
+mod sets;
 mod split;
 mod steps;
 
