@@ -38,6 +38,10 @@ pub(super) struct ReplicaLagTracker {
     fastest_answer: Option<Duration>,
     /// True if a read has failed since the last one that was answered.
     has_failed: bool,
+    /// True if one of those reads was refused instead of waiting in vain. Nothing is then known of the replica since that read.
+    was_refused: bool,
+    /// Until when reads have waited in vain, without a refusal since the last answer. A frozen replica shows no write in that time.
+    waited_until: Duration,
     /// When the replica last showed a new heartbeat.
     last_advance: Duration,
     /// When the replica last reported a new replication position.
@@ -96,8 +100,8 @@ impl ReplicaLagTracker {
             // The heartbeat arrived between the previous read, which lacked it, and this one.
             let [at_least, at_most] =
                 [self.last_read, shown_at].map(|at| at.saturating_sub(beat.acknowledged));
-            // If reads failed in between and left the bounds far apart, the upper one would count the outage as lag.
-            if self.has_failed
+            // If reads were refused in between and left the bounds far apart, the upper one would count the outage as lag.
+            if self.was_refused
                 && at_most.saturating_sub(at_least) > (at_most / 10).max(NEGLIGIBLE_LAG)
             {
                 self.record_lower_bound(beat);
@@ -117,6 +121,7 @@ impl ReplicaLagTracker {
         }
         self.last_read = began;
         self.has_failed = false;
+        self.was_refused = false;
     }
 
     /// Estimates when the server produced an answer. The usual round trip is not lag, but a longer one may have been spent waiting for a
@@ -128,8 +133,18 @@ impl ReplicaLagTracker {
         began + round_trip.saturating_sub(usual + NEGLIGIBLE_LAG)
     }
 
-    pub(super) fn on_failed_read(&mut self) {
+    /// Records that a read failed without waiting for the replica, as when the replica is down.
+    pub(super) fn on_refused_read(&mut self) {
         self.has_failed = true;
+        self.was_refused = true;
+    }
+
+    /// Records that a read gave up waiting for its answer at the time `now`. That wait counts as lag, as it would with a longer timeout.
+    pub(super) fn on_timed_out_read(&mut self, now: Duration) {
+        self.has_failed = true;
+        if !self.was_refused {
+            self.waited_until = now;
+        }
     }
 
     /// Records a server's status, and the lag that the store itself reports for it.
@@ -247,6 +262,7 @@ impl ReplicaLagTracker {
         // A failover may have lost the missing heartbeats, so they give no lower bound and count as unknown.
         if self.has_failed_over {
             self.last_read = Duration::ZERO;
+            self.waited_until = Duration::ZERO;
         }
         while let Some(beat) = self.awaited(beats) {
             self.record_lower_bound(beat);
@@ -275,9 +291,12 @@ impl ReplicaLagTracker {
         (lag, (self.lags.len() - lags.len()) as u64)
     }
 
-    /// Moves past a heartbeat whose exact lag cannot be known. The last read that lacked it gives a lower bound, if there was one.
+    /// Moves past a heartbeat whose exact lag cannot be known. The last read that lacked it or waited in vain gives a lower bound.
     fn record_lower_bound(&mut self, beat: Heartbeat) {
-        let at_least = self.last_read.checked_sub(beat.acknowledged);
+        let at_least = self
+            .last_read
+            .max(self.waited_until)
+            .checked_sub(beat.acknowledged);
         self.lags.push(at_least.map(|lag| lag_time(lag, true)));
         self.next_beat += 1;
     }
@@ -348,7 +367,7 @@ mod tests {
             now = now.max(beat.acknowledged);
             match replica(now) {
                 Ok(number) => tracker.on_read(&beats, number, now, None),
-                Err(()) => tracker.on_failed_read(),
+                Err(()) => tracker.on_refused_read(),
             }
             now += Duration::from_micros(100);
             now += (tracker.awaited(&beats))
@@ -402,6 +421,32 @@ mod tests {
         tracker.on_read(beats, Some(16), ms(1_100), Some(ms(2_600) + round_trip));
         let lag = tracker.end(beats).0.unwrap();
         assert_eq!([lag.p50.ms, lag.max.ms], [695.0, 1_495.0]);
+    }
+
+    /// If this fails, a freeze that outlasts the timeout of a read shows less lag than a shorter one.
+    #[test]
+    fn a_wait_counts_even_if_reads_time_out() {
+        let beats = &beats()[..51];
+        let mut tracker = ReplicaLagTracker::default();
+        tracker.on_read(beats, None, ms(900), Some(ms(900)));
+        tracker.on_timed_out_read(ms(3_000));
+        tracker.on_timed_out_read(ms(5_100));
+
+        // If the replica never answers again, the time that was waited is a lower bound.
+        let (lag, unjudged) = tracker.clone().end(beats);
+        let longest = lag.unwrap().max;
+        assert_eq!(
+            (longest.ms, longest.is_lower_bound, unjudged),
+            (4_100.0, true, 9)
+        );
+
+        tracker.on_read(beats, Some(51), ms(5_200), Some(ms(6_005)));
+        let (lag, unjudged) = tracker.end(beats);
+        let longest = lag.unwrap().max;
+        assert_eq!(
+            (longest.ms, longest.is_lower_bound, unjudged),
+            (5_000.0, false, 0)
+        );
     }
 
     /// If this fails, a replica whose link is silent is said to filter writes, or the reverse.

@@ -82,6 +82,7 @@ impl FollowerState {
     ) -> bool {
         let begun = self.clock.elapsed();
         let mut is_answered = false;
+        let mut has_timed_out = false;
         let tries = if locked(trackers).len() > 1 {
             READS_PER_ROUND
         } else {
@@ -94,7 +95,11 @@ impl FollowerState {
             if self.store.survey().is_read_only {
                 *next_read = self.clock.elapsed() + Duration::from_secs(1) / POSITIONS_PER_SECOND;
             }
+            let asked = self.clock.elapsed();
             let heartbeat_read = self.store.look(server, self.clock).await;
+            let now = self.clock.elapsed();
+            // A frozen server causes many different errors, depending on what was waiting for it. But each of them takes a while.
+            has_timed_out |= heartbeat_read.is_err() && now - asked >= SHORTEST_TIMEOUT;
             let beats = self.beats.borrow();
             let mut trackers = locked(trackers);
             if let Ok(heartbeat_read) = &heartbeat_read {
@@ -114,7 +119,11 @@ impl FollowerState {
                 break;
             } else if tries_left == 0 {
                 for tracker in missed {
-                    tracker.on_failed_read();
+                    if has_timed_out {
+                        tracker.on_timed_out_read(now);
+                    } else {
+                        tracker.on_refused_read();
+                    }
                 }
             }
         }
@@ -220,6 +229,8 @@ fn on_read(
 /// The most reads in one round at an address with several servers. Behind a load balancer the connections take turns, and this many
 /// reads use each connection.
 const READS_PER_ROUND: usize = 12;
+/// A read that fails after at least this long has waited for the server in vain. One that fails sooner was refused.
+const SHORTEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause after a failed read, or a failed query for the primary's position.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// How often each server is asked for its status.
