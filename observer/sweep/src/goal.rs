@@ -5,7 +5,7 @@
 
 mod needed_seeds;
 
-pub use needed_seeds::{seeds_to_decide, seeds_to_narrow};
+pub use needed_seeds::{ROOM_TO_MOVE, seeds_to_decide, seeds_to_narrow};
 
 use crate::over_seeds::estimate;
 use crate::pool::PoolingMethod;

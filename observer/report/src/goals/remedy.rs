@@ -7,7 +7,7 @@ use tidemark_metrics::measured::Figures;
 use tidemark_metrics::oracle::{Oracle, RUNNING};
 use tidemark_stats::words::count;
 use tidemark_sweep::RunSummary;
-use tidemark_sweep::goal::seeds_to_decide;
+use tidemark_sweep::goal::{ROOM_TO_MOVE, seeds_to_decide};
 
 /// Where more data for a figure would come from.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -91,12 +91,12 @@ fn growth(goal: &Oracle, measured: &Estimate) -> Option<f64> {
     let fewest_observations = (1..).find(|count| !figure.is_thin(*count))?;
     let mut factor = (2.0 * fewest_observations as f64 / measured.count.max(1) as f64).max(2.0);
 
-    // The width of an interval falls with the square root of the observations. It shall reach only half of the way to the bound.
+    // The width of an interval falls with the square root of the observations. It shall stay well clear of the bound.
     for (bound, end) in [(goal.at_least, measured.low), (goal.at_most, measured.high)] {
         if let (Some(bound), Some(end)) = (bound, end)
             && !goal.forbids_exceptions()
         {
-            let reach = 2.0 * (end - value).abs() / (bound - value).abs();
+            let reach = ROOM_TO_MOVE * (end - value).abs() / (bound - value).abs();
             // The interval of a share of 0% or 100% shrinks faster: with the observations themselves.
             let is_at_edge = measured.low == measured.value || measured.high == measured.value;
             factor = factor.max(if is_at_edge { reach } else { reach * reach });

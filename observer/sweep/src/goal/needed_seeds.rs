@@ -1,7 +1,8 @@
 //! Estimates how many seeds would decide a goal whose interval still includes its bound.
 //!
-//! The estimate aims at an interval half as wide as the distance between the figure and the bound, because the figure will move too. A
-//! few seeds often understate how much seeds differ, so their spread is taken to be larger than it was measured.
+//! The estimate aims at an interval a little narrower than the distance between the figure and the bound, because the figure will move
+//! too. It leaves no more room than that. Advice that falls short costs one more try, with a better estimate, but advice that is sure to
+//! suffice mostly costs many times the seeds that are needed.
 
 use crate::pool::{ENOUGH_RUNS, PoolingMethod};
 use crate::sample::RunSummary;
@@ -72,12 +73,12 @@ pub fn seeds_to_narrow(difference: &Estimate, bound: f64) -> Option<u64> {
         let percentile = FigureDefinition::named(&difference.metric)?.percentile();
         let share_above = 1.0 - percentile.unwrap_or(0.0);
         let above_per_seed = share_above * difference.count as f64 / seeds;
-        return rounded_up((4.0 * UNSEEN_EVENTS / above_per_seed).max(at_least));
+        return rounded_up((2.0 * UNSEEN_EVENTS / above_per_seed).max(at_least));
     };
     let half_width = (end - value).abs();
     let deviation = match difference.seeds as usize {
-        0 | 1 => half_width,
-        count => half_width * seeds.sqrt() / student(count - 1) * caution(count),
+        0 | 1 => half_width / 2.0,
+        count => half_width * seeds.sqrt() / student(count - 1),
     };
     let sample = SeedSample {
         deviation,
@@ -106,7 +107,7 @@ fn needs_no_interval(
 
 /// What the seeds so far tell about a mean that is compared with a bound.
 struct SeedSample {
-    /// A cautious estimate of the standard deviation between seeds.
+    /// The standard deviation between seeds.
     deviation: f64,
     /// The distance between the mean and the bound.
     distance: f64,
@@ -131,12 +132,12 @@ impl SeedSample {
         let events_per_unit = exposure / runs.len().max(1) as f64;
         let mut deviation = deviation(&values);
         if let ([value], Some(low), Some(high)) = (&values[..], measured.low, measured.high) {
-            // The interval of one run leaves out how seeds differ, so its half-width is taken for one deviation instead of two.
-            deviation = (high - value).max(value - low);
+            // The 95% interval of one run reaches about two deviations to each side.
+            deviation = (high - value).max(value - low) / 2.0;
         }
         if figure.unit == Unit::Share {
             let share = measured.value.unwrap_or_default();
-            deviation = deviation.max(deviation_of_bursts(share, events_per_unit));
+            deviation = deviation.max(binomial_deviation(share, events_per_unit));
         }
         Self {
             deviation,
@@ -172,18 +173,18 @@ impl SeedSample {
         let share_above = all_above as f64 / all as f64;
         let events_per_unit = all as f64 / runs.len() as f64;
         Self {
-            deviation: deviation(&shares).max(deviation_of_bursts(share_above, events_per_unit)),
+            deviation: deviation(&shares).max(binomial_deviation(share_above, events_per_unit)),
             distance: (share_above - (1.0 - percentile)).abs(),
             events_per_unit,
         }
     }
 
-    /// The fewest seeds with which the interval would reach at most halfway from the mean to the bound. `seeds_so_far` is the number of
+    /// The fewest seeds with which the interval would stay well clear of the bound. `seeds_so_far` is the number of
     /// seeds in this sample.
     fn seeds_needed(&self, seeds_so_far: f64) -> Option<f64> {
         // A mean of few seeds may lie at the bound just by chance. The true one is then probably further away.
         let standard_error = self.deviation / seeds_so_far.sqrt();
-        let distance = self.distance.max(standard_error / 2.0);
+        let distance = self.distance.max(standard_error);
         let is_enough = |seeds: &usize| {
             let count = *seeds as f64;
             let sampling = student(seeds - 1) * self.deviation / count.sqrt();
@@ -193,13 +194,13 @@ impl SeedSample {
             } else {
                 0.0
             };
-            sampling.max(unseen) <= distance / 2.0
+            ROOM_TO_MOVE * sampling.max(unseen) <= distance
         };
         (2..=MAX_SEEDS).find(is_enough).map(|seeds| seeds as f64)
     }
 }
 
-/// The standard deviation of the seeds' values, enlarged for how few they are; 0 for a single one.
+/// The standard deviation of the seeds' values; 0 for a single one.
 fn deviation(values: &[f64]) -> f64 {
     if values.len() < 2 {
         return 0.0;
@@ -207,18 +208,12 @@ fn deviation(values: &[f64]) -> f64 {
     let count = values.len() as f64;
     let mean = values.iter().sum::<f64>() / count;
     let squares: f64 = values.iter().map(|value| (value - mean).powi(2)).sum();
-    (squares / (count - 1.0)).sqrt() * caution(values.len())
+    (squares / (count - 1.0)).sqrt()
 }
 
-/// The factor by which the true standard deviation may plausibly exceed the one measured with this many seeds: 3 for two seeds, and
-/// 1.5 for five. That is about the upper end of the deviation's 80% interval.
-fn caution(seeds: usize) -> f64 {
-    1.0 + 2.0 / (seeds - 1) as f64
-}
-
-/// The standard deviation of a share of this many observations, if its events come in bursts of three.
-fn deviation_of_bursts(share: f64, observations: f64) -> f64 {
-    (3.0 * share * (1.0 - share) / observations.max(1.0)).sqrt()
+/// The standard deviation of a share of this many independent observations. Seeds that differ by less do so by chance.
+fn binomial_deviation(share: f64, observations: f64) -> f64 {
+    (share * (1.0 - share) / observations.max(1.0)).sqrt()
 }
 
 /// Rounds up to a number that does not pretend to be exact. `None` if it is beyond [`MAX_SEEDS`].
@@ -232,6 +227,8 @@ fn rounded_up(seeds: f64) -> Option<u64> {
     (seeds <= MAX_SEEDS as f64).then(|| ((seeds / step).ceil() * step) as u64)
 }
 
+/// How many times its half-width an interval should be away from the bound.
+pub const ROOM_TO_MOVE: f64 = 1.3;
 /// The minimum number of seeds to recommend. With fewer, Student's interval is too wide to be of use.
 const MIN_SEEDS: f64 = 5.0;
 /// The maximum number of seeds to recommend. If a goal needs more, it is better to move its bound.
@@ -259,9 +256,9 @@ mod tests {
         numbers.map(run).collect()
     }
 
-    /// If this fails, people who run as many seeds as they were told mostly still get no verdict.
+    /// If this fails, people are told to run many times the seeds that would do, or still get no verdict after following the advice.
     #[test]
-    fn the_estimated_seeds_mostly_decide_the_goal() {
+    fn the_estimated_seeds_are_near_those_that_suffice() {
         let figure = FigureDefinition::named("stale").unwrap();
         let goal = Oracle {
             metric: "stale".to_owned(),
@@ -270,21 +267,27 @@ mod tests {
             ..Oracle::default()
         };
         let mut advised = 0;
-        let mut decided = 0;
+        let mut within_factor_of_3 = 0;
+        let mut decided_in_two_tries = 0;
         for trial in 0..100 {
-            let mean = [0.04, 0.062][trial as usize % 2];
+            let mean = [0.04, 0.062, 0.044, 0.057][trial as usize % 4];
             let first = trial * 10_000;
-            let few = seeds(mean, first..first + 3);
-            let measured = estimate(&figure, &few);
-            if goal.judge(&measured) == Verdict::Unknown
-                && let Some(count) = seeds_to_decide(&goal, &measured, None, &few)
-            {
-                let more = estimate(&figure, &seeds(mean, first..first + count));
-                advised += 1;
-                decided += u32::from(goal.judge(&more) != Verdict::Unknown);
-            }
+            // The advice after this many seeds, or `None` if they decide the goal.
+            let advice = |count: u64| {
+                let runs = seeds(mean, first..first + count);
+                let measured = estimate(&figure, &runs);
+                let is_open = goal.judge(&measured) == Verdict::Unknown;
+                is_open.then(|| seeds_to_decide(&goal, &measured, None, &runs).unwrap())
+            };
+            let Some(count) = advice(3) else { continue };
+            let enough = (4..).find(|count| advice(*count).is_none()).unwrap();
+            advised += 1;
+            within_factor_of_3 += u32::from(count <= 3 * enough && enough <= 3 * count);
+            decided_in_two_tries += u32::from(advice(count).and_then(advice).is_none());
         }
         assert!(advised >= 50, "{advised}");
-        assert!(100 * decided >= 90 * advised, "{decided} of {advised}");
+        for hits in [within_factor_of_3, decided_in_two_tries] {
+            assert!(100 * hits >= 85 * advised, "{hits} of {advised}");
+        }
     }
 }
