@@ -5,8 +5,8 @@ use tidemark_adapters::SYSTEMS;
 use tidemark_checker::model;
 use tidemark_checker::recording::format;
 use tidemark_core::registry::{Entry, Options, Promise, PromiseConditions};
-use tidemark_metrics::catalog;
 use tidemark_metrics::definition::FigureDefinition;
+use tidemark_metrics::lookup;
 use tidemark_network::rule;
 use tidemark_plan::machine::FaultKind;
 use tidemark_plan::members::MemberChange;
@@ -104,7 +104,7 @@ pub fn text() -> String {
         writeln!(text, "  {name:<34}{about}").expect("memory takes every write");
     }
     text += "\nfurther metric of a run\n";
-    for metric in catalog::singles() {
+    for metric in lookup::singles() {
         writeln!(
             text,
             "  {:<34}{}",
@@ -114,7 +114,7 @@ pub fn text() -> String {
         .expect("memory takes every write");
     }
     text += "\ndistribution of a run; for *, write mean, p50, p90, p99, p999 or max\n";
-    for family in catalog::distributions() {
+    for family in lookup::distributions() {
         writeln!(text, "  {:<34}{}", family.name("*") + " ", family.label())
             .expect("memory takes every write");
     }

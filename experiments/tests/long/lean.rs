@@ -10,7 +10,7 @@ use std::sync::Arc;
 use tempfile::TempDir;
 use tidemark_core::event::DetailLevel;
 use tidemark_harness::backend::RunContext;
-use tidemark_metrics::lean::FigureSelection;
+use tidemark_metrics::measured::FigureSelection;
 use tidemark_metrics::observe::{RunFacts, observe};
 use tidemark_metrics::rows::rows;
 use tidemark_plan::load;

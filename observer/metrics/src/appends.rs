@@ -6,7 +6,6 @@
 
 use crate::collections::{Collection, appends};
 use crate::judge::LostWrite;
-use crate::metric::MAX_TRACKED;
 use crate::replica_contents::ReplicaContents;
 use bytes::Bytes;
 use smallvec::SmallVec;
@@ -20,7 +19,7 @@ use tidemark_stats::lookup::FastMap;
 pub(crate) struct AppendedRecords {
     collections: Vec<Collection>,
     keys: FastMap<Bytes, KeyRecords>,
-    /// The number of acknowledged appends so far. Beyond [`MAX_TRACKED`], keys are no longer followed.
+    /// The number of acknowledged appends so far. Beyond [`MAX_APPENDS`], keys are no longer followed.
     acknowledged: usize,
 }
 
@@ -99,7 +98,7 @@ impl AppendedRecords {
         if !appends(key, &self.collections) {
             return None;
         }
-        if self.acknowledged >= MAX_TRACKED {
+        if self.acknowledged >= MAX_APPENDS {
             self.keys.get_mut(key)?.is_incomplete = true;
             return None;
         }
@@ -125,3 +124,6 @@ impl KeyRecords {
         }
     }
 }
+
+/// The most appends that are followed. It bounds the memory that a long run needs.
+const MAX_APPENDS: usize = 1 << 20;

@@ -1,4 +1,4 @@
-//! The list of all figures, and the search for one by its name.
+//! The definitions of the figures.
 //!
 //! Each figure is defined once. A [plain metric](crate::metric::DEFINITIONS) defines its figures in its own file, and that is where most
 //! new figures belong. The figures of all other metrics are defined in this folder, in the file for their topic.
@@ -12,12 +12,8 @@ pub(crate) mod strategy;
 mod sweeps;
 pub(crate) mod writes;
 
-use crate::definition::{
-    Aggregation, ComparisonStyle, FigureDefinition, FigureName, STATISTICS, Statistic, Visibility,
-};
-use crate::metric::DEFINITIONS;
+use crate::definition::{Aggregation, ComparisonStyle, FigureDefinition, STATISTICS, Statistic};
 use std::collections::BTreeMap;
-use std::sync::LazyLock;
 
 /// A distribution of which a run reports the mean, four percentiles and the maximum.
 #[derive(Clone, Copy, Debug)]
@@ -75,17 +71,18 @@ impl DistributionFigures {
 
 /// The figures that have a fixed name. Names and labels that are put together are leaked, because they are made only once.
 #[derive(Default)]
-struct Catalog {
+pub(crate) struct Catalog {
     /// The figures that are not added as a part of a distribution, in the order of their definitions.
-    singles: Vec<FigureDefinition<'static>>,
-    distributions: Vec<DistributionFigures>,
-    by_name: BTreeMap<&'static str, FigureDefinition<'static>>,
+    pub(crate) singles: Vec<FigureDefinition<'static>>,
+    pub(crate) distributions: Vec<DistributionFigures>,
+    pub(crate) by_name: BTreeMap<&'static str, FigureDefinition<'static>>,
     /// The figures that every sweep computes, in the order of its tables.
-    of_sweeps: Vec<FigureDefinition<'static>>,
+    pub(crate) of_sweeps: Vec<FigureDefinition<'static>>,
 }
 
 impl Catalog {
-    fn new() -> Self {
+    /// Lists the figures of this folder, and then those of the `plain` metrics.
+    pub(crate) fn new(plain: impl Iterator<Item = &'static FigureDefinition<'static>>) -> Self {
         let mut catalog = Self::default();
         requests::define(&mut catalog);
         multi_key::define(&mut catalog);
@@ -98,7 +95,7 @@ impl Catalog {
             let figure = catalog.find(column.name).expect("the figure is defined");
             catalog.add_to_sweeps(column.show(figure));
         }
-        for figure in DEFINITIONS.iter().flat_map(|metric| metric.figures) {
+        for figure in plain {
             match figure.statistic {
                 Some(_) => catalog.add_distribution(*figure),
                 None => catalog.add(*figure),
@@ -150,7 +147,7 @@ impl Catalog {
     }
 
     /// Finds a figure for the whole run and all clients.
-    fn find<'a>(&self, name: &'a str) -> Option<FigureDefinition<'a>> {
+    pub(crate) fn find<'a>(&self, name: &'a str) -> Option<FigureDefinition<'a>> {
         let listed = self.by_name.get(name).copied();
         listed
             .or_else(|| strategy::named(name))
@@ -171,76 +168,6 @@ impl Catalog {
     }
 }
 
-impl<'a> FigureDefinition<'a> {
-    /// Finds a figure by name: any row of a run's `summary.csv`; `fresh_at_` or `fresh_after_` followed by an age such as `50ms`; or a
-    /// figure followed by [`DURING`](crate::definition::DURING) and the name of a phase. Availability, stale reads and latencies can be
-    /// limited to the clients of a site, as in `stale in eu-west-1` and `stale in eu-west-1 during partition-1`.
-    #[must_use]
-    pub fn named(name: &'a str) -> Option<Self> {
-        let FigureName {
-            figure,
-            site,
-            phase,
-        } = FigureName::parse(name);
-        let mut figure = CATALOG.find(figure)?;
-        if site.is_some() && !figure.has_sites || phase.is_some() && !figure.has_phases {
-            return None;
-        }
-        if site.or(phase).is_some() {
-            figure.shown = Visibility::IfAsked;
-        }
-
-        // Runs keep no histograms for sites, so percentiles cannot be pooled over seeds. A maximum needs none.
-        let needs_histogram = figure
-            .percentile()
-            .is_some_and(|percentile| percentile < 1.0);
-        if site.is_some() && needs_histogram {
-            figure.meaning =
-                "latency of the successful operations of the site's clients, averaged over seeds";
-            figure.over_seeds = Aggregation::Mean;
-        }
-        Some(Self {
-            name,
-            site,
-            phase,
-            ..figure
-        })
-    }
-}
-
-impl FigureDefinition<'static> {
-    /// The figures that every sweep computes.
-    pub fn all() -> impl DoubleEndedIterator<Item = &'static Self> {
-        CATALOG.of_sweeps.iter()
-    }
-
-    /// [`FigureDefinition::all`], followed by the other figures that a run can have. Those with an `N` in their name are left out.
-    #[doc(hidden)]
-    pub fn known() -> impl DoubleEndedIterator<Item = &'static Self> {
-        let others = CATALOG.by_name.values();
-        let is_listed = |figure: &&Self| figure.numbering.is_none() && !is_in_every_sweep(figure);
-        Self::all().chain(others.filter(is_listed))
-    }
-}
-
-/// The figures that belong to no distribution, and that a sweep computes only on request. An `N` in a name stands for a number.
-pub fn singles() -> impl Iterator<Item = &'static FigureDefinition<'static>> {
-    let singles = CATALOG.singles.iter();
-    singles.filter(|figure| !is_in_every_sweep(figure))
-}
-
-/// Every distribution that a run can report.
-#[must_use]
-pub fn distributions() -> &'static [DistributionFigures] {
-    &CATALOG.distributions
-}
-
-fn is_in_every_sweep(figure: &FigureDefinition<'_>) -> bool {
-    FigureDefinition::all().any(|other| other.name == figure.name)
-}
-
-static CATALOG: LazyLock<Catalog> = LazyLock::new(Catalog::new);
-
 /// The figures that are also computed for each site, as error messages suggest them.
 pub const OF_SITES: [&str; 6] = [
     "availability",
@@ -256,39 +183,3 @@ pub const T_STAR: &str = "t_star";
 pub const READ_LATENCY: &str = "latency_get_ok";
 /// The distribution of the latencies of successful writes.
 pub const WRITE_LATENCY: &str = "latency_put_ok";
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// If this fails, a goal on the size of a flaw can never be met by a run without that flaw.
-    #[test]
-    fn every_flaw_is_indicated_by_a_figure() {
-        let mut indicators = FigureDefinition::known()
-            .filter_map(FigureDefinition::flaw_indicator)
-            .peekable();
-        assert!(indicators.peek().is_some());
-        for indicator in indicators {
-            let figure = FigureDefinition::named(&indicator.figure);
-            assert!(figure.is_some(), "{indicator:?}");
-        }
-    }
-
-    /// If this fails, the name of a site, a fault or a counter changes how goals on a figure are judged.
-    #[test]
-    fn the_words_of_users_decide_nothing() {
-        let properties = |name| {
-            let figure = FigureDefinition::named(name).unwrap();
-            let kind = (figure.is_total(), figure.counts_bytes(), figure.subject);
-            (kind, figure.direction, figure.basis)
-        };
-        for (plain, misleading) in [
-            ("stale", "stale in availability-zone during lost_mean"),
-            ("messages", "messages during bytes_per_second"),
-            ("counter.votes", "counter.lost_bytes_per_available_mean"),
-            ("timing.vote_p99_ms", "timing.stale_failed_p99_ms"),
-        ] {
-            assert_eq!(properties(plain), properties(misleading));
-        }
-    }
-}

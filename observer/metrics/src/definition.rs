@@ -7,7 +7,7 @@ mod name;
 mod properties;
 mod statistic;
 
-pub(crate) use basis::{Basis, EACH_REPLICA, Events};
+pub(crate) use basis::{Basis, EACH_REPLICA, Events, OptionalMetric};
 pub use name::{DURING, FAULTS, FRESH_AFTER, FRESH_AT, FigureName, IN, THE_FAULT};
 pub use properties::{Aggregation, ComparisonStyle, Subject, Unit, Visibility};
 pub(crate) use properties::{Direction, Flaw, Numbering, Quantity};

@@ -7,38 +7,13 @@
 //! could be estimated from fewer events, but would then differ, so they get no value.
 //! The [definition](FigureDefinition) of each figure says which events and which metric it needs.
 
-use crate::definition::FigureDefinition;
+use crate::definition::{FigureDefinition, OptionalMetric};
+use crate::measured::FigureSelection;
 use crate::metric::MetricDefinition;
 use crate::oracle::Oracle;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use tidemark_core::event::DetailLevel;
 use tidemark_verdict::Chance;
-
-/// The figures that a lean run computes. It is stored in `metrics.json`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct FigureSelection {
-    /// The figures that need more detailed events than these are left out.
-    pub(crate) detail: DetailLevel,
-    pub(crate) metrics: BTreeSet<OptionalMetric>,
-}
-
-/// A metric that a lean run starts only if one of its figures is asked for.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum OptionalMetric {
-    Atomicity,
-    Causes,
-    Failures,
-    /// The share of fresh reads by the age of the write, both from reads and from arrivals at replicas.
-    Freshness,
-    Sessions,
-    /// One of the [plain metrics](crate::metric::DEFINITIONS), by the name of its first figure.
-    Plain(String),
-    /// Whether reads of several keys were fractured, and whether they were causal snapshots.
-    MultiKeyReads,
-}
 
 impl FigureSelection {
     /// Selects the figures with these `names`, those of the `oracles` and goals, and whatever the judgement of a goal depends on.
@@ -87,17 +62,6 @@ impl FigureSelection {
         let required = Requirements::of(name);
         required.detail <= self.detail && required.metric.is_none_or(|metric| self.runs(&metric))
     }
-
-    /// The most detailed events that the selected figures need.
-    #[must_use]
-    pub fn detail(&self) -> DetailLevel {
-        self.detail
-    }
-
-    /// True if the run starts this metric.
-    pub(crate) fn runs(&self, metric: &OptionalMetric) -> bool {
-        self.metrics.contains(metric)
-    }
 }
 
 /// What a run must do to give a figure the value that it has in a full run.
@@ -139,8 +103,6 @@ fn counts_events_as_chances(oracle: &Oracle) -> bool {
 
 /// Every lean run records at least this detail, because its verdict needs to know whether each fault hit anything.
 const BASIC_DETAIL: DetailLevel = DetailLevel::Faults;
-/// Why a figure has no value in a lean run.
-pub const LEFT_OUT: &str = "the plan has figures = \"reported\", and does not ask for it";
 
 #[cfg(test)]
 mod tests {

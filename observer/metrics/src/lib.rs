@@ -5,7 +5,7 @@
 //! Begin with [`observe::observe`], then [`judge`]. These modules are about figures:
 //!
 //! - [`metric`] computes them. A new metric is a file there, which also defines its figures.
-//! - [`catalog`] lists them, and defines those of the metrics with richer results. Each has one line there.
+//! - [`catalog`] defines the figures of the metrics with richer results, one in each line. [`lookup`] finds any figure by its name.
 //! - [`definition`] says which properties a figure has. It changes only for a new kind of property.
 //! - [`measured`] holds the values of one run, as `metrics.json` stores them.
 //! - [`lean`] works out from the definitions what a lean run must compute.
@@ -20,9 +20,11 @@ pub mod compat;
 pub mod coverage;
 pub mod definition;
 pub mod estimate;
+mod facts;
 pub mod hlog;
 pub mod judge;
 pub mod lean;
+pub mod lookup;
 pub mod measured;
 mod messages;
 pub mod metric;

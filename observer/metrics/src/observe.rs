@@ -1,6 +1,5 @@
 //! Computes every figure of a run from its events, for both `tidemark run` and `tidemark observe`.
 
-mod facts;
 mod live;
 mod loss_episodes;
 mod objects;
@@ -10,17 +9,17 @@ mod report;
 mod stale_reads;
 mod windows;
 
+pub use crate::facts::RunFacts;
 pub use crate::metric::sides::Side;
 pub use crate::phases::Window;
-pub use facts::RunFacts;
 pub use live::{EventCallback, OnlineObserver};
 
 use crate::appends::AppendedRecords;
 use crate::cause::Attribution;
 use crate::chains::DependencyTracker;
 use crate::coverage::run::RunCoverage;
+use crate::definition::OptionalMetric;
 use crate::judge::{Lookahead, StalenessJudge};
-use crate::lean::OptionalMetric;
 use crate::measured::Figures;
 use crate::messages::{InFlightMessages, Message};
 use crate::metric::arrivals::Arrivals;
@@ -207,7 +206,8 @@ impl RunObserver {
             parts: PartCollector::default(),
             multi_key: MultiKeyOperations::default(),
             plain: PlainMetrics::new(facts.detail, selection),
-            over_time: OverTime::new(&facts),
+            over_time: OverTime::new(facts.time_step, time_scale, &facts.windows)
+                .with_scans(facts.has_scans),
             windows: WindowObservers::new(&facts.windows),
             waiting_hints: 0,
             coverage: RunCoverage::new(&facts),

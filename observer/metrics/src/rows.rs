@@ -11,9 +11,8 @@ pub use faults::during_faults;
 
 use crate::cause::{FailureCause, FailureReason};
 use crate::definition::{FRESH_AFTER, FRESH_AT, FigureDefinition, FigureName, STATISTICS};
-use crate::lean::FigureSelection;
 use crate::measured::{
-    Figures, IntervalKind, MaybeMeasured, NamedValue, NodeRequests, PhaseFigures,
+    FigureSelection, Figures, IntervalKind, MaybeMeasured, NamedValue, NodeRequests, PhaseFigures,
     ReplicaComparison, SummaryRow, Value, WHOLE,
 };
 use crate::metric::leader_changes::LEADER_CHANGES;

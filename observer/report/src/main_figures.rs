@@ -11,8 +11,7 @@ mod upkeep;
 pub(crate) use causes::{anomaly_cause, failure_cause, stale_read_cause};
 
 use crate::overview::RunOverview;
-use tidemark_metrics::lean::LEFT_OUT;
-use tidemark_metrics::measured::Figures;
+use tidemark_metrics::measured::{Figures, LEFT_OUT};
 use tidemark_metrics::oracle::RUNNING;
 
 /// What a row of the table is about.

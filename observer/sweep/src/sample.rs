@@ -13,8 +13,7 @@ use tidemark_metrics::definition::{
 };
 use tidemark_metrics::hlog;
 use tidemark_metrics::hlog::HlogError;
-use tidemark_metrics::lean::FigureSelection;
-use tidemark_metrics::measured::{Figures, SummaryRow, WHOLE};
+use tidemark_metrics::measured::{FigureSelection, Figures, SummaryRow, WHOLE};
 use tidemark_metrics::rows::{during_faults, rows};
 use tidemark_metrics::timeline::Timeline;
 use tidemark_stats::interval::wilson;

@@ -6,7 +6,7 @@ use tidemark_core::event::DetailLevel;
 use tidemark_harness::administrator::MembershipAdmin;
 use tidemark_harness::run_dir::{HistoryRetention, RunManifest};
 use tidemark_history::manifest::Manifest;
-use tidemark_metrics::lean::FigureSelection;
+use tidemark_metrics::measured::FigureSelection;
 use tidemark_plan::Plan;
 use tidemark_plan::backends::SIM;
 use tidemark_support::exit::{ErrorClass, WithErrorClass as _};

@@ -2,8 +2,8 @@
 
 use super::{escaped, quote, read, table};
 use tidemark::list::{Guarantee, seams};
-use tidemark_metrics::catalog;
 use tidemark_metrics::definition::{FigureDefinition, Unit, Visibility};
+use tidemark_metrics::lookup;
 use tidemark_plan::builtin;
 
 /// If this fails, the manual lists strategies that do not exist, or lacks some.
@@ -68,7 +68,7 @@ fn every_figure_is_listed() {
         text += &table(["name", "label", "unit", "meaning"], rows);
     }
     text += "## Other figures of a run\n\nA sweep has these in `summary.csv`, and elsewhere if the plan asks for them. `N` stands for a number.\n\n";
-    let rows = catalog::singles().map(|it| {
+    let rows = lookup::singles().map(|it| {
         [
             format!("`{}`", it.name),
             it.about(),
@@ -77,7 +77,7 @@ fn every_figure_is_listed() {
     });
     text += &table(["name", "label", "unit"], rows);
     text += "## Distributions\n\nFor `*`, write `mean`, `p50`, `p90`, `p99`, `p999` or `max`: `t_staleness_p50_ms` is “t-staleness p50”.\n\n";
-    let rows = catalog::distributions().iter().map(|it| {
+    let rows = lookup::distributions().iter().map(|it| {
         let pooling = if it.has_histogram {
             "of all runs together"
         } else {

@@ -6,9 +6,8 @@ use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeO
 use crate::definition::Quantity::{Count, Milliseconds, Share};
 use crate::definition::{
     Aggregation, Basis, Events, FRESH_AFTER, FRESH_AT, FigureDefinition as Figure, Flaw,
-    STATISTICS, Statistic, Subject,
+    OptionalMetric, STATISTICS, Statistic, Subject,
 };
-use crate::lean::OptionalMetric;
 use tidemark_core::event::DetailLevel;
 use tidemark_core::registry::former_name;
 use tidemark_history::VariantName;

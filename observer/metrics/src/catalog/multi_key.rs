@@ -3,8 +3,7 @@
 use super::Catalog;
 use crate::definition::Direction::{HigherIsBetter, LowerIsBetter};
 use crate::definition::Quantity::{Milliseconds, Share};
-use crate::definition::{Basis, Events, FigureDefinition as Figure, Subject};
-use crate::lean::OptionalMetric;
+use crate::definition::{Basis, Events, FigureDefinition as Figure, OptionalMetric, Subject};
 use crate::multi_key::ReadAnomaly;
 use tidemark_verdict::{Chance, ObservationKind};
 

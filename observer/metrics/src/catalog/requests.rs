@@ -4,8 +4,9 @@ use super::{Catalog, READ_LATENCY, WRITE_LATENCY};
 use crate::cause::{FailureCause, FailureReason};
 use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
 use crate::definition::Quantity::{Count, Milliseconds, PerSecond, Points, Share};
-use crate::definition::{Basis, Events, FigureDefinition as Figure, Flaw, Numbering, Subject};
-use crate::lean::OptionalMetric;
+use crate::definition::{
+    Basis, Events, FigureDefinition as Figure, Flaw, Numbering, OptionalMetric, Subject,
+};
 use tidemark_core::event::DetailLevel;
 use tidemark_verdict::{Chance, ObservationKind};
 

@@ -1,6 +1,6 @@
 //! What a figure is computed from, and so what a goal on it needs in order to pass. Related figures share one basis.
 
-use crate::lean::OptionalMetric;
+use serde::{Deserialize, Serialize};
 use tidemark_core::event::DetailLevel;
 use tidemark_verdict::{Chance, ObservationKind};
 
@@ -23,6 +23,22 @@ pub(crate) struct Events {
     pub(crate) exact: DetailLevel,
     /// The metric that a lean run must start for the figure. `None` if that metric always runs, or is a plain one.
     pub(crate) metric: Option<OptionalMetric>,
+}
+
+/// A metric that a lean run starts only if one of its figures is asked for.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum OptionalMetric {
+    Atomicity,
+    Causes,
+    Failures,
+    /// The share of fresh reads by the age of the write, both from reads and from arrivals at replicas.
+    Freshness,
+    Sessions,
+    /// One of the [plain metrics](crate::metric::DEFINITIONS), by the name of its first figure.
+    Plain(String),
+    /// Whether reads of several keys were fractured, and whether they were causal snapshots.
+    MultiKeyReads,
 }
 
 impl Basis {

@@ -1,4 +1,4 @@
-//! The parts of a figure's name, such as `stale in eu during cut`. Only this file and the catalog take such a name apart.
+//! The parts of a figure's name, such as `stale in eu during cut`. Code that needs a part asks this file, or the figure's definition.
 
 use std::fmt;
 

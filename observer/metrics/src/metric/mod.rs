@@ -65,10 +65,9 @@ pub(crate) mod window;
 pub(crate) use observed_event::ObservedEvent;
 
 use crate::appends::AppendedRecords;
-use crate::definition::FigureDefinition;
+use crate::definition::{FigureDefinition, OptionalMetric};
 use crate::judge::{LostWrite, StalenessJudge};
-use crate::lean::{FigureSelection, LEFT_OUT, OptionalMetric};
-use crate::measured::{MaybeMeasured, NamedValue, Value};
+use crate::measured::{FigureSelection, LEFT_OUT, MaybeMeasured, NamedValue, Value};
 use crate::phases::{Phase, Phases};
 use crate::replica_contents::{FinalReads, ReplicaContents};
 use bytes::Bytes;

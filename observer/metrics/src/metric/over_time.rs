@@ -16,7 +16,6 @@ use super::ObservedEvent;
 use super::availability::is_valid;
 use crate::judge::Verdict;
 use crate::multi_key::{MultiKeyVerdict, ReadAnomaly};
-use crate::observe::RunFacts;
 use crate::phases::{Phases, Window};
 use crate::timeline::MAX_BINS;
 use bytes::Bytes;
@@ -77,16 +76,15 @@ struct CustomSeries {
 }
 
 impl OverTime {
-    /// Starts without observations.
-    pub(crate) fn new(facts: &RunFacts) -> Self {
-        let step = facts.time_step;
-        let scale = if facts.time_scale > 0.0 {
-            facts.time_scale.min(MAX_TIME_SCALE)
+    /// Starts without observations. `step` is the length of a bin if the plan sets one.
+    pub(crate) fn new(step: Option<Duration>, time_scale: f64, windows: &[Window]) -> Self {
+        let scale = if time_scale > 0.0 {
+            time_scale.min(MAX_TIME_SCALE)
         } else {
             1.0
         };
         let default_step = DEFAULT_STEP.mul_f64(scale);
-        let windows = facts.windows.iter().map(|window| WindowCounts {
+        let windows = windows.iter().map(|window| WindowCounts {
             window: window.clone(),
             counts: Counts::default(),
         });
@@ -106,7 +104,7 @@ impl OverTime {
             levels_since: Duration::ZERO,
             has_all_fates: false,
             has_multi_key_reads: false,
-            open_scans: facts.has_scans.then(OpenScans::default),
+            open_scans: None,
         }
     }
 

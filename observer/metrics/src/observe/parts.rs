@@ -1,10 +1,9 @@
 //! The figures that combine several metrics: freshness, divergence, phases, time bins, and what was left out.
 
 use super::RunObserver;
-use crate::lean::LEFT_OUT;
 use crate::measured::{
-    Divergence, ExcludedCount, Freshness, MaybeMeasured, PhaseFigures, RunFigures, TVisibility,
-    TimeBin,
+    Divergence, ExcludedCount, Freshness, LEFT_OUT, MaybeMeasured, PhaseFigures, RunFigures,
+    TVisibility, TimeBin,
 };
 use crate::metric::availability::{AvailabilityByPhase, AvailabilityResult};
 use crate::metric::exposure::PhaseExposure;

@@ -29,6 +29,14 @@ pub(super) struct WorkloadRequest {
 pub(super) type OpenScans = BTreeMap<(Duration, NodeId), WorkloadRequest>;
 
 impl OverTime {
+    /// If `has_scans` is true, the reads of one client that have the same intended start count as one scan.
+    pub(crate) fn with_scans(self, has_scans: bool) -> Self {
+        Self {
+            open_scans: has_scans.then(OpenScans::default),
+            ..self
+        }
+    }
+
     /// Adds an operation that has returned to the rates of the load.
     pub(super) fn add_to_load(&mut self, seen: &ObservedEvent<'_>, operation: &Operation) {
         // The read before a write is sent, but only the write was asked for.

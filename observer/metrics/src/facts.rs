@@ -2,9 +2,9 @@
 
 use crate::cause::ClusterLayout;
 use crate::collections::Collection;
+use crate::definition::OptionalMetric;
 use crate::judge::ConflictModel;
-use crate::lean::{FigureSelection, OptionalMetric};
-use crate::measured::StoreTraits;
+use crate::measured::{FigureSelection, StoreTraits};
 use crate::metric::sides::Side;
 use crate::oracle::Oracle;
 use crate::phases::Window;
@@ -69,7 +69,7 @@ impl RunFacts {
     }
 
     /// False if the run is lean, and leaves this metric out.
-    pub(super) fn runs(&self, metric: &OptionalMetric) -> bool {
+    pub(crate) fn runs(&self, metric: &OptionalMetric) -> bool {
         let selection = self.selection.as_ref();
         selection.is_none_or(|selection| selection.runs(metric))
     }

@@ -1,0 +1,113 @@
+//! Finds the definition of a figure by its name, and lists all figures.
+
+use crate::catalog::{Catalog, DistributionFigures};
+use crate::definition::{Aggregation, FigureDefinition, FigureName, Visibility};
+use crate::metric::DEFINITIONS;
+use std::sync::LazyLock;
+
+impl<'a> FigureDefinition<'a> {
+    /// Finds a figure by name: any row of a run's `summary.csv`; `fresh_at_` or `fresh_after_` followed by an age such as `50ms`; or a
+    /// figure followed by [`DURING`](crate::definition::DURING) and the name of a phase. Availability, stale reads and latencies can be
+    /// limited to the clients of a site, as in `stale in eu-west-1` and `stale in eu-west-1 during partition-1`.
+    #[must_use]
+    pub fn named(name: &'a str) -> Option<Self> {
+        let FigureName {
+            figure,
+            site,
+            phase,
+        } = FigureName::parse(name);
+        let mut figure = CATALOG.find(figure)?;
+        if site.is_some() && !figure.has_sites || phase.is_some() && !figure.has_phases {
+            return None;
+        }
+        if site.or(phase).is_some() {
+            figure.shown = Visibility::IfAsked;
+        }
+
+        // Runs keep no histograms for sites, so percentiles cannot be pooled over seeds. A maximum needs none.
+        let needs_histogram = figure
+            .percentile()
+            .is_some_and(|percentile| percentile < 1.0);
+        if site.is_some() && needs_histogram {
+            figure.meaning =
+                "latency of the successful operations of the site's clients, averaged over seeds";
+            figure.over_seeds = Aggregation::Mean;
+        }
+        Some(Self {
+            name,
+            site,
+            phase,
+            ..figure
+        })
+    }
+}
+
+impl FigureDefinition<'static> {
+    /// The figures that every sweep computes.
+    pub fn all() -> impl DoubleEndedIterator<Item = &'static Self> {
+        CATALOG.of_sweeps.iter()
+    }
+
+    /// [`FigureDefinition::all`], followed by the other figures that a run can have. Those with an `N` in their name are left out.
+    #[doc(hidden)]
+    pub fn known() -> impl DoubleEndedIterator<Item = &'static Self> {
+        let others = CATALOG.by_name.values();
+        let is_listed = |figure: &&Self| figure.numbering.is_none() && !is_in_every_sweep(figure);
+        Self::all().chain(others.filter(is_listed))
+    }
+}
+
+/// The figures that belong to no distribution, and that a sweep computes only on request. An `N` in a name stands for a number.
+pub fn singles() -> impl Iterator<Item = &'static FigureDefinition<'static>> {
+    let singles = CATALOG.singles.iter();
+    singles.filter(|figure| !is_in_every_sweep(figure))
+}
+
+/// Every distribution that a run can report.
+#[must_use]
+pub fn distributions() -> &'static [DistributionFigures] {
+    &CATALOG.distributions
+}
+
+fn is_in_every_sweep(figure: &FigureDefinition<'_>) -> bool {
+    FigureDefinition::all().any(|other| other.name == figure.name)
+}
+
+static CATALOG: LazyLock<Catalog> =
+    LazyLock::new(|| Catalog::new(DEFINITIONS.iter().flat_map(|metric| metric.figures)));
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, a goal on the size of a flaw can never be met by a run without that flaw.
+    #[test]
+    fn every_flaw_is_indicated_by_a_figure() {
+        let mut indicators = FigureDefinition::known()
+            .filter_map(FigureDefinition::flaw_indicator)
+            .peekable();
+        assert!(indicators.peek().is_some());
+        for indicator in indicators {
+            let figure = FigureDefinition::named(&indicator.figure);
+            assert!(figure.is_some(), "{indicator:?}");
+        }
+    }
+
+    /// If this fails, the name of a site, a fault or a counter changes how goals on a figure are judged.
+    #[test]
+    fn the_words_of_users_decide_nothing() {
+        let properties = |name| {
+            let figure = FigureDefinition::named(name).unwrap();
+            let kind = (figure.is_total(), figure.counts_bytes(), figure.subject);
+            (kind, figure.direction, figure.basis)
+        };
+        for (plain, misleading) in [
+            ("stale", "stale in availability-zone during lost_mean"),
+            ("messages", "messages during bytes_per_second"),
+            ("counter.votes", "counter.lost_bytes_per_available_mean"),
+            ("timing.vote_p99_ms", "timing.stale_failed_p99_ms"),
+        ] {
+            assert_eq!(properties(plain), properties(misleading));
+        }
+    }
+}
