@@ -87,7 +87,9 @@ impl JudgedComparison {
         limits: &[RegressionLimit],
     ) -> anyhow::Result<Self> {
         let results = folders.iter().map(|folder| StoredResult::read(folder));
-        let results = without_sweeps(results.collect::<anyhow::Result<Vec<_>>>()?);
+        let mut results = without_sweeps(results.collect::<anyhow::Result<Vec<_>>>()?);
+        let cells = results.iter_mut().flat_map(|stored| &mut stored.cells);
+        RunSummary::align_goodputs(cells.flat_map(|(_, runs)| runs.values_mut()).collect());
         let mut canonical_folders = BTreeSet::new();
         for folder in folders {
             let is_new = canonical_folders.insert(folder.canonicalize()?);

@@ -52,7 +52,9 @@ fn points_and_named_phases_agree_with_the_history() {
         let served = || all().filter(|it| it["outcome"] == "ok");
         let reads = || served().filter(|it| it["kind"] == "get");
         let sum = match metric {
-            "goodput" => served().count() as f64,
+            "goodput" => between(&operations, "returned_ns", from, until)
+                .filter(|it| it["purpose"] == "load" && it["outcome"] == "ok")
+                .count() as f64,
             "offered_load" => between(&operations, "intended_ns", from, until)
                 .filter(|it| it["purpose"] == "load")
                 .count() as f64,

@@ -304,8 +304,7 @@ fn values(place: &TestFolder, file: &str, columns: &[&str]) -> BTreeMap<Vec<Stri
 }
 
 /// How the names of the figures begin that are counted straight from the history. A better analysis may change others.
-const COUNTED: [&str; 7] = [
-    "goodput",
+const COUNTED: [&str; 6] = [
     "availability",
     "latency_",
     "leg_",

@@ -66,7 +66,10 @@ fn tails_and_throughput_of_a_sweep_agree_with_the_operations() {
         check_tail(&plotted("plots/tail.csv"), &write_latencies_ms(&operations));
 
         let point = &plotted("plots/load.csv")[0];
-        assert_eq!(number(point, "x"), operations.len() as f64 / 4.0);
+        let in_time = operations
+            .iter()
+            .filter(|row| number(row, "returned_ns") < 3e9);
+        assert_eq!(number(point, "x"), in_time.count() as f64 / 4.0);
         let [first, second] = runs.map(|run| {
             let latencies = write_latencies_ms(&run);
             latencies.iter().sum::<f64>() / latencies.len() as f64

@@ -177,6 +177,8 @@ pub const OF_SITES: [&str; 6] = [
     "latency_put_ok_p50_ms",
     "latency_put_ok_p99_ms",
 ];
+/// The successful operations per second. Earlier releases also counted the read before a write.
+pub const GOODPUT: &str = "goodput";
 /// The distribution of t*: how long after a write completes a read sees it.
 pub const T_STAR: &str = "t_star";
 /// The distribution of the latencies of successful reads.

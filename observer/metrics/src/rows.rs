@@ -9,11 +9,12 @@ mod reads;
 
 pub use faults::during_faults;
 
+use crate::catalog::GOODPUT;
 use crate::cause::{FailureCause, FailureReason};
 use crate::definition::{FRESH_AFTER, FRESH_AT, FigureDefinition, FigureName, STATISTICS};
 use crate::measured::{
     FigureSelection, Figures, IntervalKind, MaybeMeasured, NamedValue, NodeRequests, PhaseFigures,
-    ReplicaComparison, SummaryRow, Value, WHOLE,
+    RateFigure, ReplicaComparison, SummaryRow, Value, WHOLE,
 };
 use crate::metric::leader_changes::LEADER_CHANGES;
 use crate::metric::remote_visible::{SPREAD, is_never};
@@ -25,7 +26,7 @@ use tidemark_stats::rate::{DistributionSummary, IntervalMethod, Rate};
 pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
     let mut rows = Rows::default();
     for phase in figures.spans() {
-        rows.phase(phase, goodput(figures, phase));
+        rows.phase(phase, &figures.rates);
     }
     rows.phase = WHOLE.to_owned();
     rows.freshness(figures);
@@ -73,18 +74,6 @@ pub fn rows(figures: &Figures) -> Vec<SummaryRow> {
     rows.rows
 }
 
-/// The goodput in one span of time. Earlier releases stored none, and took it from the successful operations that began in the span.
-fn goodput(figures: &Figures, phase: &PhaseFigures) -> Option<f64> {
-    let mut rates = figures.rates.iter();
-    match rates.find(|rate| rate.metric == GOODPUT && rate.phase == phase.name) {
-        Some(stored) => stored.value,
-        None => {
-            let length_s = phase.until_s - phase.from_s;
-            (length_s > 0.0).then(|| phase.ok as f64 / length_s)
-        }
-    }
-}
-
 /// The rate of an event that never happened: 0, or `None` if no time was measured.
 fn rate_of_nothing(figures: &Figures) -> Option<f64> {
     (figures.whole.until_s > figures.whole.from_s).then_some(0.0)
@@ -126,9 +115,18 @@ impl Rows {
     }
 
     /// Appends the main figures of one phase, and makes that phase the current one.
-    fn phase(&mut self, phase: &PhaseFigures, goodput: Option<f64>) {
+    fn phase(&mut self, phase: &PhaseFigures, rates: &[RateFigure]) {
         self.phase.clone_from(&phase.name);
-        self.value(GOODPUT, goodput, phase.operations);
+        let mut rates = rates.iter();
+        match rates.find(|rate| rate.metric == GOODPUT && rate.phase == phase.name) {
+            Some(goodput) => self.value(GOODPUT, goodput.value, goodput.count),
+            // Earlier releases stored no goodput, and took it from the successful operations that began in the phase.
+            None => {
+                let length_s = phase.until_s - phase.from_s;
+                let goodput = (length_s > 0.0).then(|| phase.ok as f64 / length_s);
+                self.value(GOODPUT, goodput, phase.operations);
+            }
+        }
         self.rate("availability", &phase.availability);
         self.rate("reads_available", &phase.reads_available);
         self.rate("writes_available", &phase.writes_available);
@@ -474,5 +472,3 @@ impl Rows {
         });
     }
 }
-
-const GOODPUT: &str = "goodput";

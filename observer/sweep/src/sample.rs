@@ -1,5 +1,7 @@
 //! The figures and distributions that a sweep keeps of each run or prediction.
 
+mod goodput;
+
 use super::course::RunCourse;
 use super::plot::Distribution;
 use super::steps::CumulativeBuckets;
@@ -7,7 +9,7 @@ use hdrhistogram::Histogram;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tidemark_core::time::nanoseconds;
-use tidemark_metrics::catalog::T_STAR;
+use tidemark_metrics::catalog::{GOODPUT, T_STAR};
 use tidemark_metrics::definition::{
     Aggregation, DURING, FAULTS, FigureDefinition, FigureName, Statistic, THE_FAULT, Unit,
 };
@@ -45,6 +47,8 @@ pub struct RunSummary {
     /// Whether chance decided a few large episodes of the run, such as bursts of loss. Its own intervals then do not show how much runs vary.
     #[doc(hidden)]
     pub has_random_episodes: bool,
+    /// False if the run is of an earlier release, whose goodput also counts the read before a write.
+    has_goodput_of_workload: bool,
     /// For a lean run, the figures that it computed.
     selection: Option<FigureSelection>,
 }
@@ -79,6 +83,7 @@ impl RunSummary {
                 .collect(),
             course: Arc::new(RunCourse::of(figures, scale)),
             selection: figures.selection.clone(),
+            has_goodput_of_workload: figures.rates.iter().any(|rate| rate.metric == GOODPUT),
             length_s: (figures.whole.until_s - figures.whole.from_s) / scale,
             ..Self::of_rows(rows, hlog, scale)?
         })

@@ -1,6 +1,6 @@
 //! The figures of the clients' requests: how many succeeded, how long they took, and why the others failed.
 
-use super::{Catalog, READ_LATENCY, WRITE_LATENCY};
+use super::{Catalog, GOODPUT, READ_LATENCY, WRITE_LATENCY};
 use crate::cause::{FailureCause, FailureReason};
 use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
 use crate::definition::Quantity::{Count, Milliseconds, PerSecond, Points, Share};
@@ -45,7 +45,7 @@ pub(super) fn define(catalog: &mut Catalog) {
 
 #[rustfmt::skip]
 const RATES: [Figure<'static>; 4] = [
-    Figure::new("goodput", "goodput", PerSecond, HigherIsBetter, LOAD)
+    Figure::new(GOODPUT, "goodput", PerSecond, HigherIsBetter, LOAD)
         .with_subject(Subject::Throughput)
         .means("operations that succeeded before their client gave up; the same as the served load"),
     Figure::new("offered_load", "offered load", PerSecond, Neutral, LOAD)

@@ -19,7 +19,7 @@ use crate::multi_key::{MultiKeyVerdict, ReadAnomaly};
 use crate::phases::{Phases, Window};
 use crate::timeline::MAX_BINS;
 use bytes::Bytes;
-use load::OpenScans;
+use load::{OpenScans, WorkloadRequest};
 use series::{Counts, Series};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -51,6 +51,8 @@ pub(crate) struct OverTime {
     has_multi_key_reads: bool,
     /// `None` if the workload has no scans.
     open_scans: Option<OpenScans>,
+    /// The requests that returned at the latest instant, and do not count towards the throughput yet.
+    latest_answers: Vec<WorkloadRequest>,
 }
 
 /// Quantities that have a value at every instant. Their figures are means over time.
@@ -105,6 +107,7 @@ impl OverTime {
             has_all_fates: false,
             has_multi_key_reads: false,
             open_scans: None,
+            latest_answers: Vec::new(),
         }
     }
 

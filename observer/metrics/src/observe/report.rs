@@ -78,7 +78,7 @@ impl RunObserver {
             coverage: Some(coverage),
             service_incidents,
             windows: Vec::new(),
-            rates: self.over_time.with_open_scans(run.course).rates(run),
+            rates: self.over_time.completed(run.course).rates(run),
             run: self.run_figures(whole),
             whole: phase(
                 whole,
@@ -207,7 +207,7 @@ impl RunObserver {
         distributions.extend(window_distributions);
         distributions.extend(self.over_time.distributions(run));
         let log = hlog::write(whole.from, whole.until - whole.from, &distributions);
-        let bins = serde_json::to_string(&self.over_time.with_open_scans(run.course).timeline(run));
+        let bins = serde_json::to_string(&self.over_time.completed(run.course).timeline(run));
 
         let mut files = self.latency.hgrm();
         files.push((timeline::FILE.to_owned(), bins.expect("its keys are text")));

@@ -4,6 +4,7 @@ use super::tables::{self, wordy};
 use crate::terms::linked;
 use maud::{Markup, html};
 use tidemark_history::manifest::Manifest;
+use tidemark_metrics::catalog::GOODPUT;
 use tidemark_metrics::definition::{FigureDefinition, Subject, Unit};
 use tidemark_metrics::measured::{Figures, Value, WHOLE};
 use tidemark_metrics::metric::cost::BETWEEN_NODES;
@@ -89,7 +90,7 @@ fn rates_with_phases(figures: &Figures) -> Vec<FigureDefinition<'_>> {
     let of_whole_run = figures
         .rates
         .iter()
-        .filter(|rate| rate.phase == WHOLE && rate.metric != "goodput");
+        .filter(|rate| rate.phase == WHOLE && rate.metric != GOODPUT);
     let definitions = of_whole_run.filter_map(|rate| FigureDefinition::named(&rate.metric));
     definitions
         .filter(|figure| {

@@ -7,7 +7,6 @@ use super::OverTime;
 use super::series::Series;
 use crate::metric::ObservedEvent;
 use crate::phases::Phases;
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_core::event::{Operation, OperationKind, Purpose};
@@ -72,12 +71,13 @@ impl OverTime {
         }
     }
 
-    /// The counts as they are if no scan gets another answer.
-    pub(crate) fn with_open_scans(&self, phases: &Phases) -> Cow<'_, Self> {
-        let mut counts = Cow::Borrowed(self);
+    /// The counts as they are if the run ends here.
+    pub(crate) fn completed(&self, phases: &Phases) -> Self {
+        let mut counts = self.clone();
         for scan in self.open_scans.iter().flat_map(BTreeMap::values) {
-            counts.to_mut().add_request(phases, *scan);
+            counts.add_request(phases, *scan);
         }
+        counts.add_latest_answers(phases);
         counts
     }
 
@@ -87,10 +87,26 @@ impl OverTime {
             (Series::Attempts, Some(request.attempts.into())),
         ];
         self.add(phases, request.due, &sent);
-        if !phases.is_after_load(request.returned) {
-            let served = Some(request.is_served.into());
-            let done = [(Series::ServedLoad, served), (Series::Goodput, served)];
-            self.add(phases, request.returned, &done);
+
+        // The faults that last to the end are lifted at the same instant as the load ends, and the history has the answers that this
+        // releases before it has that end. So an answer is counted only once the time has moved on.
+        if self
+            .latest_answers
+            .first()
+            .is_some_and(|answer| answer.returned < request.returned)
+        {
+            self.add_latest_answers(phases);
+        }
+        self.latest_answers.push(request);
+    }
+
+    fn add_latest_answers(&mut self, phases: &Phases) {
+        while let Some(request) = self.latest_answers.pop() {
+            if !phases.is_after_load(request.returned) {
+                let served = Some(request.is_served.into());
+                let done = [(Series::ServedLoad, served), (Series::Goodput, served)];
+                self.add(phases, request.returned, &done);
+            }
         }
     }
 }
