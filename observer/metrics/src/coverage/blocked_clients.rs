@@ -4,7 +4,8 @@
 //! the same stall. Those requests are missing from the figures of availability and latency.
 //!
 //! A store that is merely saturated also keeps its clients waiting, but all the time. So a wait counts as a *stall* only if it is far
-//! longer than the waits outside of faults, or if it is longer than nearly all of those and ends in a failure.
+//! longer than the waits outside of faults, or if it is longer than nearly all of those and ends in a failure. Nor is a single
+//! slow answer a stall, if no fault is in force and the other clients go on as usual.
 //!
 //! Reference: G. Tene, “How NOT to measure latency” (2013), which calls this coordinated omission.
 
@@ -23,9 +24,8 @@ use tidemark_verdict::{MissingObservations, MissingValue, ObservationKind};
 pub(super) struct BlockedClients {
     /// The latest wait of each client, which may get longer.
     latest: BTreeMap<NodeId, Wait>,
-    /// The pace of the successful waits that no fault overlapped, and of all successful waits.
-    calm: Pace,
-    overall: Pace,
+    /// The pace of the successful waits, by the number of faults that overlapped them.
+    paces: BTreeMap<usize, Pace>,
     /// All waits, because it is known only at the end which of them were stalls.
     groups: BTreeMap<WaitGroup, WaitingTime>,
     waits: u64,
@@ -40,6 +40,16 @@ struct Wait {
     from: Duration,
     until: Duration,
     has_failed: bool,
+    /// How far all clients had come when this client's previous wait ended, and when this one did.
+    before: Progress,
+    after: Progress,
+}
+
+/// The number of operations that had returned at a time, which counts from the start of the load.
+#[derive(Clone, Copy, Default)]
+struct Progress {
+    operations: u64,
+    elapsed: Duration,
 }
 
 /// How quickly clients get through their requests.
@@ -70,28 +80,45 @@ impl BlockedClients {
     pub(super) fn add(&mut self, request: &Operation, parts: RunParts<'_>) {
         self.operations += 1;
         let client = request.id.issuer();
+        let now = Progress {
+            operations: self.operations,
+            elapsed: request.returned.saturating_sub(parts.phases.started()),
+        };
         let new = Wait {
             from: request.intended,
             until: request.returned,
             has_failed: !request.is_served(),
+            before: Progress::default(),
+            after: now,
         };
         let latest = self.latest.entry(client).or_insert(new);
         if latest.from == new.from {
             latest.until = new.until;
+            latest.after = now;
             latest.has_failed |= new.has_failed;
             return;
         }
 
-        let ended = std::mem::replace(latest, new);
+        let ended = *latest;
+        *latest = Wait {
+            before: ended.after,
+            ..new
+        };
         self.count(client, ended, parts);
         // Failures say nothing about the usual pace: a refusal can be much quicker than an answer.
         if !ended.has_failed {
-            self.overall.add(ended, new.from);
-            let mut faults = parts.phases.spans().iter();
-            if !faults.any(|fault| fault.from <= ended.until && ended.from <= fault.until) {
-                self.calm.add(ended, new.from);
-            }
+            self.paces
+                .entry(ended.faults(parts))
+                .or_default()
+                .add(ended, new.from);
         }
+    }
+
+    /// The pace with as few faults as possible. A plan may have a fault for the whole load, and then no wait is outside of all faults.
+    fn usual_pace(&self) -> Option<&Pace> {
+        let mut paces = self.paces.values();
+        let calmest = paces.find(|pace| pace.waits.count() >= FEWEST_WAITS);
+        calmest.or(self.paces.values().next())
     }
 
     /// Reports the operations that clients would have sent during their stalls, at their usual pace.
@@ -104,14 +131,10 @@ impl BlockedClients {
         for (client, wait) in &self.latest {
             ended.count(*client, *wait, parts);
         }
-        let pace = if self.calm.waits.count() >= FEWEST_CALM_WAITS {
-            &self.calm
-        } else {
-            &self.overall
-        };
-        let Some(usual) = pace.waits.spread(MS) else {
+        let Some(pace) = self.usual_pace() else {
             return Vec::new();
         };
+        let usual = pace.waits.spread(MS).expect("a pace has at least one wait");
         let operations_per_wait = ended.operations as f64 / ended.waits as f64;
         let operations_per_s = operations_per_wait * usual.count as f64 / pace.cycles.as_secs_f64();
 
@@ -144,6 +167,9 @@ impl BlockedClients {
     /// Adds a wait that has ended to its groups, in pieces that each lie in one scope.
     fn count(&mut self, client: NodeId, wait: Wait, parts: RunParts<'_>) {
         self.waits += 1;
+        if !wait.has_failed && wait.faults(parts) == 0 && wait.let_others_go_on() {
+            return;
+        }
         let length = wait.until.saturating_sub(wait.from);
         let mut from = wait.from;
         // After the load, the client would not have sent anything.
@@ -167,6 +193,24 @@ impl BlockedClients {
     }
 }
 
+impl Wait {
+    /// The number of faults that were in force at some time of this wait.
+    fn faults(&self, parts: RunParts<'_>) -> usize {
+        let faults = parts.phases.spans().iter();
+        faults
+            .filter(|fault| fault.from <= self.until && self.from <= fault.until)
+            .count()
+    }
+
+    /// True if, since this client's previous wait, operations have returned at least half as often as in the whole load so far.
+    fn let_others_go_on(&self) -> bool {
+        let Self { before, after, .. } = self;
+        let operations = (after.operations - before.operations) as f64;
+        let length_s = after.elapsed.saturating_sub(before.elapsed).as_secs_f64();
+        2.0 * operations * before.elapsed.as_secs_f64() > before.operations as f64 * length_s
+    }
+}
+
 impl Pace {
     /// Adds a wait after which its client began the next one at the time `next`.
     fn add(&mut self, wait: Wait, next: Duration) {
@@ -177,8 +221,8 @@ impl Pace {
 
 /// A successful wait is a stall if it is this many times as long as the usual p99. Of exponentially distributed waits, one in a million is.
 const STALL_FACTOR: f64 = 3.0;
-/// With fewer waits outside of faults, those during faults count towards the usual pace too.
-const FEWEST_CALM_WAITS: u64 = 30;
+/// How many waits it takes to tell the usual pace.
+const FEWEST_WAITS: u64 = 30;
 /// How many of the timeline's buckets form one magnitude, so that each doubling of a wait has four.
 const BUCKETS_PER_MAGNITUDE: u16 = 16;
 const CAUSE: &str = "the figure leaves out the requests that clients of the closed loop did not send while the store kept them waiting";
