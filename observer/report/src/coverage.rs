@@ -5,7 +5,6 @@ mod missing;
 
 use tidemark_core::event::Milestone;
 use tidemark_metrics::catalog::multi_key::PARTIAL;
-use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::measured::{Figures, MaybeMeasured, Value};
 use tidemark_metrics::metric::lateness::LATENESS;
 use tidemark_verdict::{
@@ -127,8 +126,7 @@ fn add_uncounted_anomaly_chances(figures: &Figures, coverage: &mut Coverage) {
         .iter()
         .flat_map(|multi_key| &multi_key.anomalies);
     for details in all_details {
-        let figure = FigureDefinition::named(details.anomaly.figure());
-        let kind = figure.expect("each anomaly has a figure").chance();
+        let kind = details.anomaly.chance();
         if !coverage.chances.contains_key(&kind) {
             let mut chances = coverage.of(kind);
             chances.count = details.chances;

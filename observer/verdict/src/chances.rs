@@ -88,7 +88,7 @@ impl Chances {
             *count = count.saturating_sub(barely_met);
             if *count == 0 {
                 let cause = format!("the load met too little of the fault “{fault}”");
-                let remedy = "let clients send these requests for at least a quarter of the fault, and begin it well before `duration`";
+                let remedy = "keep the figure's requests coming for a quarter of the fault, and begin it at least 250 ms before `duration`";
                 let obstacle = NotJudgedReason::new(ReasonKind::NoOpportunity, cause, remedy);
                 self.withdraw(Some(&fault), obstacle);
             }

@@ -106,7 +106,9 @@ impl Chance {
             Self::ReadOfDependentWrite | Self::ReadOfKnownCause => {
                 Some("let clients write during the load, or lower `workload.keys`")
             }
-            Self::ReadAfterFailedWrite => Some("add a fault under which the store refuses writes"),
+            Self::ReadAfterFailedWrite => Some(
+                "raise `client.rate` until nodes refuse writes; after a timeout or a lost connection, a write has not failed for certain",
+            ),
             Self::Event
             | Self::Request
             | Self::AnsweredRead
@@ -145,6 +147,9 @@ impl Chance {
 pub struct Coverage {
     /// The chances of each kind. The results of earlier releases have fewer kinds, or only [`Chance::Event`].
     pub chances: BTreeMap<Chance, Chances>,
+    /// For the [rare](Chance::remedy_if_rare) kinds whose figures have phases: the number of chances in each phase that had any.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub chances_by_phase: BTreeMap<Chance, BTreeMap<String, u64>>,
     /// The observations that figures lack. Read them with [`Self::all_missing`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<MissingObservations>,
@@ -253,6 +258,12 @@ impl Coverage {
     pub fn add(&mut self, other: &Self) {
         for (kind, chances) in &other.chances {
             self.chances.entry(*kind).or_default().add(chances);
+        }
+        for (kind, by_phase) in &other.chances_by_phase {
+            let totals = self.chances_by_phase.entry(*kind).or_default();
+            for (phase, count) in by_phase {
+                *totals.entry(phase.clone()).or_default() += count;
+            }
         }
         self.missing.extend(other.all_missing());
         for (fault, phases) in &other.other_phases {

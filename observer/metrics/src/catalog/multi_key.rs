@@ -16,6 +16,15 @@ impl ReadAnomaly {
             Self::NonSnapshot => NON_SNAPSHOT,
         }
     }
+
+    /// The kind of read that could have had this anomaly.
+    #[must_use]
+    pub const fn chance(self) -> Chance {
+        match self {
+            Self::Fractured => ATOMICITY.evidence,
+            Self::NonSnapshot => SNAPSHOTS.evidence,
+        }
+    }
 }
 
 /// True if the report of a sweep shows this figure whenever it has a value.

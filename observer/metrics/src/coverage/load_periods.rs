@@ -1,7 +1,8 @@
 //! When the load was running, and so whether it met a real part of each lasting fault.
 //!
 //! A few requests at the very start of a fault hardly show in any figure. So a lasting fault tests a figure only if requests of the
-//! figure's kind kept coming for a quarter of the fault, or for a whole second.
+//! figure's kind kept coming for a quarter of the fault, or for a whole second. If the fault leaves its mark on the data, later
+//! requests count too for the figures of what reads return.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -13,13 +14,15 @@ use tidemark_verdict::Chance;
 pub(super) struct LoadPeriods {
     /// True if a request also counts for the time in which it was open. A client that waits in a closed loop is still part of the load.
     counts_waiting: bool,
+    /// The factor by which the run stretched the plan's times.
+    time_scale: f64,
     /// Indexed by [`RequestClass`]. The periods are sorted, and separated by pauses.
     periods: [Vec<Range<Duration>>; RequestClass::ALL.len()],
 }
 
 /// The requests that must meet a fault, so that it tests a certain kind of chance.
 #[derive(Clone, Copy)]
-pub(super) enum RequestClass {
+enum RequestClass {
     Any,
     Reads,
     /// Puts and deletes.
@@ -31,9 +34,10 @@ pub(super) enum RequestClass {
 }
 
 impl LoadPeriods {
-    pub(super) fn new(is_closed_loop: bool) -> Self {
+    pub(super) fn new(is_closed_loop: bool, time_scale: f64) -> Self {
         Self {
             counts_waiting: is_closed_loop,
+            time_scale: time_scale.clamp(1.0, MAX_TIME_SCALE),
             ..Self::default()
         }
     }
@@ -52,27 +56,47 @@ impl LoadPeriods {
         }
     }
 
-    /// True if these requests met too little of the fault to test it. `faults_end` is when the plan's `duration` was over, and
-    /// `time_scale` is the factor by which the run stretched the plan's times.
-    pub(super) fn barely_meet(
+    /// True if the load met too little of a fault for this kind of chance to test it. The fault's `occurrences` are in order of time.
+    /// `measured` lasts from the end of the warm-up until all faults ended.
+    pub(super) fn barely_meets(
         &self,
-        class: RequestClass,
-        fault: &FaultSpan,
-        faults_end: Duration,
-        time_scale: f64,
+        kind: Chance,
+        occurrences: &[&FaultSpan],
+        measured: &Range<Duration>,
     ) -> bool {
-        let (from, until) = fault.extent();
+        let (Some(class), Some(first)) = (RequestClass::of(kind), occurrences.first()) else {
+            return false;
+        };
+        let scaled = |time: Duration| time.mul_f64(self.time_scale);
         // A fault that begins this late is short only because the run ends, and the load cannot have met much of it.
-        if faults_end.saturating_sub(from) < LATEST_START.mul_f64(time_scale) {
+        if measured.end.saturating_sub(first.from) < scaled(LATEST_START) {
             return true;
         }
-        let span = from..until.min(faults_end);
-        let length = span.end.saturating_sub(from);
-        if length < SHORTEST_LASTING.mul_f64(time_scale) {
-            return false;
+
+        let lasting = |(from, until): (Duration, Duration)| {
+            let until = until.min(measured.end);
+            (until >= from + scaled(SHORTEST_LASTING)).then_some(from..until)
+        };
+        let each = occurrences
+            .iter()
+            .filter_map(|fault| lasting((fault.from, fault.until)));
+        let mut spans = Vec::from_iter(each);
+        // Many brief occurrences make one lasting fault.
+        if spans.is_empty() {
+            spans.extend(lasting(first.extent()));
         }
-        let enough = ALWAYS_ENOUGH.mul_f64(time_scale);
-        let met = self.running_time(class, &span, enough.min(length / 2));
+
+        let enough = scaled(ALWAYS_ENOUGH);
+        let mut length = Duration::ZERO;
+        let mut met = Duration::ZERO;
+        for span in &spans {
+            length += span.end - span.start;
+            met += self.running_time(class, span, enough.min((span.end - span.start) / 2));
+        }
+        let marks_data = first.fault_type().can_destroy_data() || first.from < measured.start;
+        if marks_data && is_about_returned_values(kind) {
+            met = self.running_time(class, &(first.from..measured.end), enough);
+        }
         met < enough.min(length / 4)
     }
 
@@ -84,8 +108,15 @@ impl LoadPeriods {
         longest_pause: Duration,
     ) -> Duration {
         let periods = &self.periods[class as usize];
+        // The pause after the last period that begins before the span may reach into it.
+        let first = periods
+            .partition_point(|period| period.start < span.start)
+            .saturating_sub(1);
         let mut time = Duration::ZERO;
-        for (index, period) in periods.iter().enumerate() {
+        for (index, period) in periods.iter().enumerate().skip(first) {
+            if period.start >= span.end {
+                break;
+            }
             let end = match periods.get(index + 1) {
                 Some(next) if next.start - period.end <= longest_pause => next.start,
                 Some(_) | None => period.end,
@@ -111,7 +142,7 @@ impl RequestClass {
 
     /// The requests that must meet a fault for this kind of chance. `None` if the chances are not about requests: a write from before a
     /// fault can be lost in it, and replicas can diverge, even if no client is active.
-    pub(super) fn of(kind: Chance) -> Option<Self> {
+    fn of(kind: Chance) -> Option<Self> {
         let class = match kind {
             Chance::Event | Chance::ReadBackWrite | Chance::StoredKey => return None,
             // What a read returns also tests a fault that only the writes before it have met.
@@ -147,6 +178,18 @@ impl RequestClass {
     }
 }
 
+fn is_about_returned_values(kind: Chance) -> bool {
+    matches!(
+        kind,
+        Chance::ReadAfterWrite
+            | Chance::ReturnedValue
+            | Chance::ReadOfMultiKeyWrite
+            | Chance::ReadOfDependentWrite
+            | Chance::ReadOfKnownCause
+            | Chance::ReadAfterFailedWrite
+    )
+}
+
 /// Adds a period to a sorted list, and joins it with those that it nearly touches. Requests return out of order, so it may belong anywhere.
 fn insert(periods: &mut Vec<Range<Duration>>, new: Range<Duration>) {
     let first = periods.partition_point(|period| period.end + NEGLIGIBLE_PAUSE < new.start);
@@ -166,48 +209,85 @@ const LATEST_START: Duration = Duration::from_millis(250);
 const ALWAYS_ENOUGH: Duration = Duration::from_secs(1);
 /// A pause of at most this length counts as part of the load for every lasting fault, so it need not be stored.
 const NEGLIGIBLE_PAUSE: Duration = Duration::from_millis(50);
+/// The largest factor by which those times are stretched.
+const MAX_TIME_SCALE: f64 = 1e6;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    /// True if requests at these times test a fault that is in force in these spans of a load from 1 s to 60 s. All times are in ms.
+    fn tests(requests: &[u64], kind: Chance, fault_kind: &str, spans: &[(u64, u64)]) -> bool {
+        let ms = Duration::from_millis;
+        let mut load = LoadPeriods::new(false, 1.0);
+        // Every second request returns late.
+        let (early, late): (Vec<_>, Vec<_>) = requests.iter().partition(|at| *at % 20 == 0);
+        for at in early.into_iter().chain(late) {
+            insert(
+                &mut load.periods[RequestClass::Any as usize],
+                ms(at)..ms(at),
+            );
+        }
+        let occurrences = Vec::from_iter(spans.iter().map(|(from, until)| FaultSpan {
+            name: "fault".to_owned(),
+            kind: fault_kind.to_owned(),
+            from: ms(*from),
+            until: ms(*until),
+            about: String::new(),
+            series: Some((ms(spans[0].0), ms(spans[spans.len() - 1].1))),
+            targets: Default::default(),
+        }));
+        !load.barely_meets(
+            kind,
+            &Vec::from_iter(&occurrences),
+            &(ms(1_000)..ms(60_000)),
+        )
+    }
+
+    fn every(step: usize, span: Range<u64>) -> Vec<u64> {
+        span.step_by(step).collect()
+    }
+
     /// If this fails, a goal passes with a load that hardly met its fault, or a thin but steady load cannot test a fault.
     #[test]
     fn a_lasting_fault_needs_a_quarter_of_its_time_or_a_second() {
-        let ms = Duration::from_millis;
-        let every = |step, span: Range<u64>| Vec::from_iter(span.step_by(step));
         let with_pause = |until, from| [every(10, 0..until), every(10, from..60_000)].concat();
-        for (requests, fault, is_tested) in [
-            (every(10, 0..3_400), 3_000..5_000, false),
-            (every(10, 0..3_600), 3_000..5_000, true),
-            (every(10, 4_600..9_000), 3_000..5_000, false),
-            (every(10, 0..3_900), 3_000..50_000, false),
-            (every(10, 0..4_100), 3_000..50_000, true),
-            (every(900, 0..9_000), 3_000..5_000, true),
-            (with_pause(3_050, 3_750), 3_000..3_800, false),
-            (with_pause(2_900, 3_200), 3_000..3_050, true),
-            (every(10, 0..60_000), 59_900..60_000, false),
+        let twice = [(2_000, 3_000), (5_000, 6_000)];
+        let briefly = [(2_000, 2_050), (3_000, 3_050), (4_000, 4_050)];
+        for (requests, spans, is_tested) in [
+            (every(10, 0..3_400), &[(3_000, 5_000)][..], false),
+            (every(10, 0..3_600), &[(3_000, 5_000)], true),
+            (every(10, 4_600..9_000), &[(3_000, 5_000)], false),
+            (every(10, 0..3_900), &[(3_000, 50_000)], false),
+            (every(10, 0..4_100), &[(3_000, 50_000)], true),
+            (every(900, 0..9_000), &[(3_000, 5_000)], true),
+            (with_pause(3_050, 3_750), &[(3_000, 3_800)], false),
+            (with_pause(2_900, 3_200), &[(3_000, 3_050)], true),
+            (every(10, 0..60_000), &[(59_900, 60_000)], false),
+            (every(10, 3_200..4_700), &twice, false),
+            (every(10, 3_200..5_700), &twice, true),
+            (every(10, 0..2_100), &briefly, false),
+            (every(10, 0..3_100), &briefly, true),
         ] {
-            let mut load = LoadPeriods::default();
-            // Every second request returns late.
-            let (early, late): (Vec<_>, Vec<_>) = requests.iter().partition(|at| *at % 20 == 0);
-            for at in early.into_iter().chain(late) {
-                insert(
-                    &mut load.periods[RequestClass::Any as usize],
-                    ms(at)..ms(at),
-                );
-            }
-            let span = FaultSpan {
-                name: "cut".to_owned(),
-                kind: "partition".to_owned(),
-                from: ms(fault.start),
-                until: ms(fault.end),
-                about: String::new(),
-                series: None,
-                targets: Default::default(),
-            };
-            let barely = load.barely_meet(RequestClass::Any, &span, ms(60_000), 1.0);
-            assert_eq!(!barely, is_tested, "{fault:?}, until {:?}", requests.last());
+            let found = tests(&requests, Chance::Request, "pause", spans);
+            assert_eq!(found, is_tested, "{spans:?}, until {:?}", requests.last());
+        }
+    }
+
+    /// If this fails, the reads after a wipe do not test what it did to the data, or they pass for a test of availability during it.
+    #[test]
+    fn later_reads_test_a_fault_that_marks_the_data() {
+        let later = every(10, 4_000..9_000);
+        for (kind, fault_kind, span, is_tested) in [
+            (Chance::ReadAfterWrite, "wipe", (2_000, 3_000), true),
+            (Chance::ReadAfterWrite, "partition", (0, 900), true),
+            (Chance::ReadAfterWrite, "partition", (2_000, 3_000), false),
+            (Chance::ReadAfterWrite, "wipe", (8_900, 12_000), false),
+            (Chance::Request, "wipe", (2_000, 3_000), false),
+            (Chance::ReadBackWrite, "partition", (2_000, 3_000), true),
+        ] {
+            let found = tests(&later, kind, fault_kind, &[span]);
+            assert_eq!(found, is_tested, "{kind:?}, {fault_kind}, {span:?}");
         }
     }
 }

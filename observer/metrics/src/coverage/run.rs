@@ -3,8 +3,8 @@
 use super::ChanceCounter;
 use super::blocked_clients::BlockedClients;
 use super::hidden_losses::HiddenLosses;
-use super::load_periods::{LoadPeriods, RequestClass};
-use super::scope::RunParts;
+use super::load_periods::LoadPeriods;
+use super::scope::{RunParts, Scope};
 use super::timeouts::Timeouts;
 use crate::collections::{Collection, appends, collection_of};
 use crate::facts::RunFacts;
@@ -30,8 +30,8 @@ use tidemark_verdict::{
 pub(crate) struct RunCoverage {
     counter: ChanceCounter,
     load: LoadPeriods,
-    /// The factor by which the run stretched the plan's times.
-    time_scale: f64,
+    /// The chances for the anomalies of multi-key reads in each part of the run, because those figures have phases.
+    multi_key_chances: BTreeMap<Chance, BTreeMap<Scope, u64>>,
     /// Whether a write of each key has failed, by the judge's number for the key.
     has_failed_write: Vec<bool>,
     windows: Vec<Window>,
@@ -122,6 +122,14 @@ impl Metric for RunCoverage {
             windows: &self.windows,
             sites: &self.sites,
         };
+        for (kind, by_scope) in &self.multi_key_chances {
+            let by_phase = coverage.chances_by_phase.entry(*kind).or_default();
+            for (scope, count) in by_scope {
+                for name in scope.phase_names(parts, run) {
+                    *by_phase.entry(name).or_default() += count;
+                }
+            }
+        }
         coverage.missing.extend(self.timeouts.missing(parts, run));
         if let Some(blocked_clients) = &self.blocked_clients {
             coverage.missing.extend(blocked_clients.missing(parts, run));
@@ -133,8 +141,7 @@ impl Metric for RunCoverage {
 impl RunCoverage {
     pub(crate) fn new(facts: &RunFacts) -> Self {
         Self {
-            load: LoadPeriods::new(facts.is_closed_loop),
-            time_scale: facts.time_scale.clamp(1.0, MAX_TIME_SCALE),
+            load: LoadPeriods::new(facts.is_closed_loop, facts.time_scale),
             windows: facts.windows.clone(),
             collections: facts.collections.clone(),
             untouched_collections: facts
@@ -219,12 +226,6 @@ impl RunCoverage {
         let Some(whole) = seen.whole else { return };
         let request = &whole.summary;
         let is_read = request.kind == OperationKind::Get;
-        let could_have = |anomaly| {
-            let finding = seen
-                .multi_key_verdict
-                .map(|verdict| verdict.finding(anomaly));
-            !matches!(finding, None | Some(Finding::NoChance | Finding::Unknown))
-        };
         for (kind, is_given) in [
             (Chance::MultiKeyRequest, request.attempts > 0),
             (Chance::AnsweredMultiKeyRead, is_read && request.is_served()),
@@ -232,34 +233,41 @@ impl RunCoverage {
                 Chance::AcknowledgedMultiKeyWrite,
                 !is_read && request.is_served(),
             ),
-            (
-                Chance::ReadOfMultiKeyWrite,
-                could_have(ReadAnomaly::Fractured),
-            ),
-            (
-                Chance::ReadOfDependentWrite,
-                could_have(ReadAnomaly::NonSnapshot),
-            ),
         ] {
             if is_given {
                 self.counter.count_chance(kind, request);
             }
         }
+
+        let Some(verdict) = seen.multi_key_verdict else {
+            return;
+        };
+        let parts = RunParts {
+            phases: seen.phases,
+            windows: &self.windows,
+            sites: &self.sites,
+        };
+        for anomaly in ReadAnomaly::ALL {
+            let by_scope = self.multi_key_chances.entry(anomaly.chance()).or_default();
+            if !matches!(
+                verdict.finding(anomaly),
+                Finding::NoChance | Finding::Unknown
+            ) && let Some(scope) = Scope::of(request.id.issuer(), request.invoked, parts)
+            {
+                *by_scope.entry(scope).or_default() += 1;
+                self.counter.count_chance(anomaly.chance(), request);
+            }
+        }
     }
 
-    /// Marks the chances under each fault of which the load met too little. Faults may share a name, and then one of them must be met.
+    /// Marks the chances under each fault of which the load met too little.
     fn mark_barely_met_faults(&self, coverage: &mut Coverage, run: &RunContext<'_>) {
-        let faults_end = run.healed.unwrap_or(run.end);
+        let measured = run.course.started()..run.healed.unwrap_or(run.end);
         for (kind, chances) in &mut coverage.chances {
-            let Some(class) = RequestClass::of(*kind) else {
-                continue;
-            };
             for (name, count) in chances.faults.iter().filter(|(_, count)| **count > 0) {
-                let mut spans = run.faults.iter().filter(|span| span.name == *name);
-                if spans.all(|span| {
-                    self.load
-                        .barely_meet(class, span, faults_end, self.time_scale)
-                }) {
+                let occurrences =
+                    Vec::from_iter(run.faults.iter().filter(|span| span.name == *name));
+                if self.load.barely_meets(*kind, &occurrences, &measured) {
                     chances.barely_met.insert(name.clone(), *count);
                 }
             }
@@ -419,6 +427,3 @@ fn lacking_node(run: &RunContext<'_>) -> Option<MissingObservations> {
     let missing = MissingObservations::new(ObservationKind::WriteSurvival, writes, cause, remedy);
     (writes > 0).then(|| missing.because(ReasonKind::NotSettled))
 }
-
-/// The largest factor by which the times in the rule for lasting faults are stretched.
-const MAX_TIME_SCALE: f64 = 1e6;

@@ -1,4 +1,4 @@
-//! The part of a run to which a missing observation belongs: its phase, its named spans of time, and the site of its client.
+//! The part of a run to which an operation belongs: its phase, its named spans of time, and the site of its client.
 
 use crate::definition::{FAULTS, THE_FAULT};
 use crate::metric::RunContext;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_verdict::MissingObservations;
 
-/// A part of a run. Observations with the same scope are missing from the same figures.
+/// A part of a run. Operations with the same scope count for the same figures.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Scope {
     /// The index of the phase.
@@ -31,13 +31,20 @@ impl Scope {
         })
     }
 
-    /// Limits missing observations to this scope. Its phases and windows get the names that can follow `during` in the name of a figure.
+    /// Limits missing observations to this scope.
     pub(super) fn limit(
         &self,
         missing: MissingObservations,
         parts: RunParts<'_>,
         run: &RunContext<'_>,
     ) -> MissingObservations {
+        let mut missing = missing.in_phases(self.phase_names(parts, run));
+        missing.site = self.site.map(|index| parts.sites.names()[index].clone());
+        missing
+    }
+
+    /// The names of the phases and windows that contain this scope, as they can follow `during` in the name of a figure.
+    pub(super) fn phase_names(&self, parts: RunParts<'_>, run: &RunContext<'_>) -> Vec<String> {
         let mut names = Vec::new();
         if let Some(phase) = run.phases.get(self.phase) {
             names.push(phase.name.clone());
@@ -52,9 +59,7 @@ impl Scope {
         for index in &self.windows {
             names.push(parts.windows[*index].name.clone());
         }
-        let mut missing = missing.in_phases(names);
-        missing.site = self.site.map(|index| parts.sites.names()[index].clone());
-        missing
+        names
     }
 }
 

@@ -14,9 +14,12 @@ pub fn chances_of(
 ) -> Chances {
     let kind = figure.chance();
     let mut chances = coverage.of(kind).without_barely_met();
-    let rarity = too_few(kind, &chances);
+    let mut rare_chances = chances.count;
     if let Some(phase) = figure.phase() {
         chances = in_phase(phase, &chances, coverage);
+        if let Some(by_phase) = coverage.chances_by_phase.get(&kind) {
+            rare_chances = by_phase.get(phase).copied().unwrap_or_default();
+        }
     }
 
     // Chances are counted for the whole run and for a few kinds only. Any other figure counts its own observations.
@@ -30,7 +33,7 @@ pub fn chances_of(
             *under_fault = observations.min(*under_fault);
         }
     }
-    if let Some(reason) = rarity {
+    if let Some(reason) = too_few(kind, rare_chances) {
         chances.withdraw(None, reason);
     }
     chances
@@ -57,10 +60,10 @@ fn in_phase(phase: &str, own: &Chances, coverage: &Coverage) -> Chances {
 
 /// Says why chances of a rare kind are too few. A share needs [`FEW`] observations that could have counted towards it, however many
 /// others it has.
-fn too_few(kind: Chance, chances: &Chances) -> Option<NotJudgedReason> {
-    let remedy = kind.remedy_if_rare().filter(|_| chances.count < FEW)?;
-    let unit = &chances.unit;
-    let reason = match chances.count {
+fn too_few(kind: Chance, count: u64) -> Option<NotJudgedReason> {
+    let remedy = kind.remedy_if_rare().filter(|_| count < FEW)?;
+    let unit = kind.unit();
+    let reason = match count {
         0 => NotJudgedReason::new(
             ReasonKind::NoOpportunity,
             format!("there were no {unit}"),
