@@ -378,7 +378,7 @@ fn strict_with_fault(fault: &str) -> Workbench {
 
 /// Runs the plan, which must end with this code, and returns all output with single spaces.
 #[track_caller]
-fn run(bench: &Workbench, options: &str, code: i32) -> String {
+pub(crate) fn run(bench: &Workbench, options: &str, code: i32) -> String {
     let mut command = tidemark();
     command.args(["run", "plan.toml"]).current_dir(&bench.0);
     let output = command
@@ -392,7 +392,7 @@ fn run(bench: &Workbench, options: &str, code: i32) -> String {
 
 /// Like [`run`], but returns the first claim of `verdict.json`.
 #[track_caller]
-fn judge(bench: &Workbench, options: &str, code: i32) -> Value {
+pub(crate) fn judge(bench: &Workbench, options: &str, code: i32) -> Value {
     run(bench, options, code);
     let verdict = std::fs::read(bench.0.path().join("results/latest/verdict.json")).unwrap();
     serde_json::from_slice::<Value>(&verdict).unwrap()["claims"][0].take()

@@ -8,6 +8,7 @@ mod endings;
 mod fractured_reads;
 mod fuzz;
 mod goals;
+mod goals_and_features;
 mod healing;
 mod large_input;
 mod lean;

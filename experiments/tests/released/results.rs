@@ -59,6 +59,32 @@ fn a_run_is_observed_again_with_the_same_figures() {
     }
 }
 
+/// If this fails, `compare` reports a fall of the goodput, only because an old run counted the read before each write too.
+#[test]
+fn the_goodput_of_an_old_run_is_compared_as_it_is_counted_today() {
+    let place = TestFolder::with("81925dc1/sim");
+    let run = place.only("sim/small");
+    place.said(&format!("run {run} --out again"));
+    let goodput = |run: &str| {
+        let summary = values(&place, &format!("{run}/summary.csv"), &["phase"]);
+        summary[&["whole", "goodput"].map(String::from)[..]]
+    };
+    assert_ne!(goodput(&run), goodput("again/latest"));
+
+    let compared = place.said(&format!("compare {run} again/latest --json"));
+    let compared: Value = serde_json::from_str(&compared).unwrap();
+    let [old, new] = [0, 1].map(|side| {
+        let mut figures = compared["cells"][0]["figures"][side]
+            .as_array()
+            .unwrap()
+            .iter();
+        figures
+            .find(|figure| figure["metric"] == "goodput")
+            .unwrap()
+    });
+    assert_eq!(old["value"], new["value"]);
+}
+
 /// If this fails, the keys of an old history are read with an escape that their release did not write.
 #[test]
 fn a_cluster_by_hand_keeps_its_keys_and_its_stale_read() {

@@ -5,6 +5,7 @@ mod bulk_load;
 mod closed_loop;
 mod counts;
 mod determinism;
+mod every_figure;
 mod failures;
 mod found;
 mod key_sets;

@@ -295,6 +295,47 @@ fn an_element_that_a_set_has_twice_is_named() {
     );
 }
 
+/// If this fails, a correct history of sets is called invalid, or a register's read of a value that nobody wrote is excused.
+#[test]
+fn writes_that_add_to_sets_are_refused() {
+    let operations = |second_read| {
+        history(&[
+            ["write", "1", "1"],
+            ["read", "nil", "#{1}"],
+            ["read", "nil", second_read],
+        ])
+    };
+    let transactions = history(&[
+        ["txn", "[[:w :a 1] [:w :b 1]]", "[[:w :a 1] [:w :b 1]]"],
+        [
+            "txn",
+            "[[:r :a nil] [:r :b nil]]",
+            "[[:r :a #{1}] [:r :b #{}]]",
+        ],
+    ]);
+    let causal = ["--consistency-models", "causal"];
+    for (text, options, code) in [
+        (transactions, &causal[..], 254),
+        (operations("[1]"), &causal, 254),
+        (operations("[1]"), &[], 254),
+        (operations("1"), &[], 1),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("history.edn");
+        std::fs::write(&file, &text).unwrap();
+        let output = tidemark_testing::tidemark()
+            .arg("check")
+            .arg(file)
+            .args(options)
+            .output()
+            .unwrap();
+        assert_eq!(output.status.code(), Some(code), "{text}");
+        let names_the_cause =
+            String::from_utf8_lossy(&output.stderr).contains("the keys are not registers");
+        assert_eq!(names_the_cause, code == 254, "{text}");
+    }
+}
+
 /// An operation in `jsonl` that takes no time.
 fn line((process, function, value): (u8, &str, &str), at: u8) -> String {
     format!(
