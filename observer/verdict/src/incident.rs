@@ -267,7 +267,7 @@ impl Incident {
                         "no operation touched the {noun} {}, so the results cover only other keys",
                         names.join(", ")
                     ),
-                    "let the load use keys with that prefix",
+                    "to test a collection, let the load use keys with its prefix",
                 )
             }
             Self::IdleFault { fault } => (
