@@ -91,7 +91,9 @@ impl LoadPeriods {
         let mut met = Duration::ZERO;
         for span in &spans {
             length += span.end - span.start;
-            met += self.running_time(class, span, enough.min((span.end - span.start) / 2));
+            let longest_pause =
+                ((span.end - span.start) / 2).clamp(scaled(NEGLIGIBLE_PAUSE), enough);
+            met += self.running_time(class, span, longest_pause);
         }
         let marks_data = first.fault_type().can_destroy_data() || first.from < measured.start;
         if marks_data && is_about_returned_values(kind) {
@@ -207,8 +209,9 @@ const SHORTEST_LASTING: Duration = Duration::from_millis(100);
 const LATEST_START: Duration = Duration::from_millis(250);
 /// Meeting this much of a fault is enough, however long the fault is. It is also the longest pause that counts as part of the load.
 const ALWAYS_ENOUGH: Duration = Duration::from_secs(1);
-/// A pause of at most this length counts as part of the load for every lasting fault, so it need not be stored.
-const NEGLIGIBLE_PAUSE: Duration = Duration::from_millis(50);
+/// A pause of at most this length counts as part of the load for every lasting fault, so it need not be stored. With a shorter one,
+/// the usual gaps between random arrivals would decide whether a short fault was met.
+const NEGLIGIBLE_PAUSE: Duration = Duration::from_millis(250);
 /// The largest factor by which those times are stretched.
 const MAX_TIME_SCALE: f64 = 1e6;
 
@@ -263,6 +266,7 @@ mod tests {
             (every(900, 0..9_000), &[(3_000, 5_000)], true),
             (with_pause(3_050, 3_750), &[(3_000, 3_800)], false),
             (with_pause(2_900, 3_200), &[(3_000, 3_050)], true),
+            (with_pause(3_020, 3_150), &[(3_000, 3_100)], true),
             (every(10, 0..60_000), &[(59_900, 60_000)], false),
             (every(10, 3_200..4_700), &twice, false),
             (every(10, 3_200..5_700), &twice, true),
