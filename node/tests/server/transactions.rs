@@ -59,6 +59,42 @@ async fn a_transaction_beyond_a_limit_is_discarded() {
     assert_eq!(redis.ask("EXISTS 0 9999").await, ":2");
 }
 
+/// If this fails, a transaction that Redis would run as a whole takes effect in part.
+#[tokio::test]
+async fn an_option_that_only_redis_has_discards_the_transaction() {
+    let redis = RedisCluster::start(1, json!({})).await;
+    for command in [
+        "EXPIRE a 60 NX",
+        "PEXPIRE a 60 gt",
+        "SET b 1 EXAT 4000000000",
+        "SELECT 1",
+        "SCAN 0 TYPE hash",
+    ] {
+        let replies = redis.exec(&format!("INCR a, {command}")).await;
+        assert!(
+            replies.starts_with("-ERR ") && replies.contains("-EXECABORT"),
+            "{replies}"
+        );
+        assert_eq!(redis.ask("EXISTS a b").await, ":0");
+    }
+    // Redis does not have this option either.
+    assert_eq!(
+        redis.exec("INCR a, EXPIRE a 60 SOON").await,
+        "*2 :1 -ERR Unsupported option SOON"
+    );
+}
+
+/// If this fails, a transaction runs without the guard that its client asked for, or one refused `WATCH` spoils the whole connection.
+#[tokio::test]
+async fn a_refused_watch_discards_the_next_transaction() {
+    let redis = RedisCluster::start(1, json!({})).await;
+    let replies = redis
+        .ask("WATCH a, GET a, MULTI, SET a 7, EXEC, MULTI, INCR a, EXEC")
+        .await;
+    let end = "$-1 +OK +QUEUED -EXECABORT Transaction discarded because of: the WATCH before it was refused +OK +QUEUED *1 :1";
+    assert!(replies.ends_with(end), "{replies}");
+}
+
 /// Three nodes with Raft, of which n2 speaks the Redis protocol.
 struct RedisCluster {
     cluster: Cluster,

@@ -239,10 +239,8 @@ fn scan_pattern(words: CommandArguments<'_>) -> Result<Bytes, Error> {
     let pattern = ScanArguments::parse(words, 2)?.pattern;
     let length = pattern.len();
     if length > MAX_PATTERN_BYTES {
-        return Err(format!(
-            "ERR the pattern has {length} bytes; the limit is {MAX_PATTERN_BYTES}"
-        )
-        .into());
+        let text = format!("ERR the pattern has {length} bytes; the limit is {MAX_PATTERN_BYTES}");
+        return Err(Error::from(text).for_missing_feature());
     }
     Ok(pattern)
 }

@@ -23,7 +23,11 @@ pub(super) enum Frame {
 
 /// An error reply. Its first word is its code.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Error(pub(super) Cow<'static, str>);
+pub(super) struct Error {
+    text: Cow<'static, str>,
+    /// True if Redis would have run the command. A transaction must not go on without such a command, because its client counts on it.
+    pub(super) is_missing_feature: bool,
+}
 
 /// The version of the protocol that a connection speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,7 +89,7 @@ impl Frame {
                 out.put_u8(b'+');
                 write_line(text.as_bytes(), out);
             }
-            (Self::Error(Error(text)), _) => {
+            (Self::Error(Error { text, .. }), _) => {
                 out.put_u8(b'-');
                 // Errors quote the client's input, so line breaks in it must not end the reply early.
                 write_line(text.replace(['\r', '\n'], " ").as_bytes(), out);
@@ -138,7 +142,23 @@ impl Error {
         Self::of("WRONGTYPE Operation against a key holding the wrong kind of value");
 
     pub(super) const fn of(text: &'static str) -> Self {
-        Self(Cow::Borrowed(text))
+        Self {
+            text: Cow::Borrowed(text),
+            is_missing_feature: false,
+        }
+    }
+
+    /// Marks the error as one for something that Redis has and Tidemark lacks.
+    pub(super) fn for_missing_feature(self) -> Self {
+        Self {
+            is_missing_feature: true,
+            ..self
+        }
+    }
+
+    /// The error for an option that Redis has and Tidemark lacks.
+    pub(super) fn missing_option(option: &str) -> Self {
+        Self::from(format!("ERR Unsupported option {option}")).for_missing_feature()
     }
 
     /// The reply to an `EXEC` that has run none of its commands.
@@ -154,7 +174,10 @@ impl Error {
 
 impl From<String> for Error {
     fn from(text: String) -> Self {
-        Self(Cow::Owned(text))
+        Self {
+            text: Cow::Owned(text),
+            is_missing_feature: false,
+        }
     }
 }
 

@@ -219,6 +219,12 @@ fn sum_of_replies(requests: Vec<StoreRequest>) -> Action {
 
 /// Parses `EXPIRE` or `PEXPIRE key time`. `unit_ms` is the unit of the time in milliseconds.
 fn expire(words: CommandArguments<'_>, unit_ms: i64) -> Result<Action, Error> {
+    if ["nx", "xx", "gt", "lt"]
+        .iter()
+        .any(|option| words.is(3, option))
+    {
+        return Err(Error::missing_option(&words.quoted(3)));
+    }
     if words.len() > 3 {
         return Err(format!("ERR Unsupported option {}", words.quoted(3)).into());
     }

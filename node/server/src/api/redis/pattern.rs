@@ -29,6 +29,8 @@ impl ScanArguments {
             } else if has_value && words.is(index, "count") && words.integer(index + 1)? > 0 {
                 arguments.count =
                     Some(u32::try_from(words.integer(index + 1)?).unwrap_or(u32::MAX));
+            } else if has_value && words.is(index, "type") && words.is(0, "scan") {
+                return Err(Error::missing_option(&words.quoted(index)));
             } else {
                 return Err(Error::SYNTAX);
             }

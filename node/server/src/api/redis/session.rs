@@ -22,7 +22,8 @@ pub(super) const COMMANDS: &[Command] = &[
     }),
     command("select", 2, |words| match words.integer(1)? {
         0 => Ok(Action::Reply(Frame::OK)),
-        _ => Err(Error::of("ERR DB index is out of range")),
+        1..DATABASES_OF_REDIS => Err(NO_SUCH_DATABASE.for_missing_feature()),
+        _ => Err(NO_SUCH_DATABASE),
     }),
     command("hello", -1, hello),
     command("client", -2, client),
@@ -325,6 +326,9 @@ fn unknown_subcommand(words: CommandArguments<'_>, choices: &str) -> Error {
 /// The version of Redis whose commands the front end follows.
 const REDIS_VERSION: &str = "7.0.0";
 const MAX_NAME_BYTES: usize = 1 << 10;
+/// How many databases Redis has by default. Tidemark has only the first.
+const DATABASES_OF_REDIS: i64 = 16;
+const NO_SUCH_DATABASE: Error = Error::of("ERR DB index is out of range");
 const NO_WATCH: Error = Error::of(
     "ERR WATCH is not supported; to write a key only if it is unchanged, use CAS key expected new",
 );

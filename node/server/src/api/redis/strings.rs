@@ -105,6 +105,8 @@ fn set(words: CommandArguments<'_>) -> Result<Action, Error> {
         {
             let index = option_indices.next().ok_or(Error::SYNTAX)?;
             expiry_option = Some(ExpiryOption { index, unit_ms });
+        } else if is("exat") || is("pxat") {
+            return Err(Error::missing_option(&words.quoted(index)));
         } else {
             return Err(Error::SYNTAX);
         }

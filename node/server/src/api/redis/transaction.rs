@@ -13,6 +13,8 @@ use tidemark_replica::limits::{MAX_ATOMIC_PARTS, MAX_ATOMIC_REQUEST_BYTES};
 pub(super) struct TransactionQueue {
     /// False if the store cannot run transactions.
     is_supported: bool,
+    /// True if a `WATCH` has been refused since the last transaction. A client may send the transaction before it reads that reply.
+    lacks_watch: bool,
     state: TransactionState,
 }
 
@@ -39,6 +41,8 @@ enum TransactionState {
     Queueing(QueuedCommands),
     /// A command could not be queued, so `EXEC` will run nothing.
     Failed,
+    /// The `WATCH` that should guard the transaction was refused, so `EXEC` will run nothing.
+    Unguarded,
     /// `MULTI` was refused. Clients send a whole transaction before they read that reply, and then report that it failed. So no part of it
     /// may take effect.
     Refused,
@@ -58,6 +62,7 @@ impl TransactionQueue {
     pub(super) fn new(is_supported: bool) -> Self {
         Self {
             is_supported,
+            lacks_watch: false,
             state: TransactionState::Outside,
         }
     }
@@ -73,6 +78,7 @@ impl TransactionQueue {
             if is("multi") && words.len() == 1 {
                 return Work::reply(self.begin());
             }
+            self.lacks_watch |= is("watch");
         } else if is("exec") {
             return self.end(words);
         } else if is("discard") && words.len() == 1 {
@@ -98,7 +104,11 @@ impl TransactionQueue {
             self.state = TransactionState::Refused;
             return Frame::Error(NEEDS_LOG);
         }
-        self.state = TransactionState::Queueing(QueuedCommands::default());
+        self.state = if std::mem::take(&mut self.lacks_watch) {
+            TransactionState::Unguarded
+        } else {
+            TransactionState::Queueing(QueuedCommands::default())
+        };
         Frame::OK
     }
 
@@ -109,6 +119,9 @@ impl TransactionQueue {
                 "wrong number of arguments for 'exec' command",
             )),
             TransactionState::Queueing(queued) => Work::Transaction(queued.commands),
+            TransactionState::Unguarded => {
+                Work::error(Error::discarded("the WATCH before it was refused"))
+            }
             TransactionState::Failed | TransactionState::Refused | TransactionState::Outside => {
                 Work::error(ABORTED)
             }
@@ -191,15 +204,16 @@ impl ParsedCommand {
     }
 
     /// Fails for the mistakes that Redis finds before it queues a command: an unknown command or subcommand, and the wrong number of
-    /// words. Any other mistake becomes the command's reply.
+    /// words. It also fails for what Redis has and Tidemark lacks. Any other mistake becomes the command's reply.
     fn parse(words: CommandArguments<'_>, wall: impl FnOnce() -> Timestamp) -> Result<Self, Error> {
         let parse_arguments = find_parser(words)?;
         let action = match parse_arguments(words) {
             Ok(action) => action,
             Err(error)
-                if COMMANDS_WITH_SUBCOMMANDS
-                    .iter()
-                    .any(|name| words.is(0, name)) =>
+                if error.is_missing_feature
+                    || COMMANDS_WITH_SUBCOMMANDS
+                        .iter()
+                        .any(|name| words.is(0, name)) =>
             {
                 return Err(error);
             }
