@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import copyreg
 import functools
+import inspect
 import json
 import marshal
 import os
@@ -278,10 +279,9 @@ def handle(
     elif kind == "timer":
         call, values = link.timers.pop(arguments[0])
         call(*values)
-    elif kind == "multi_read":
-        node.on_multi_read([new_request(*fields) for fields in arguments])
-    elif kind == "multi_write":
-        node.on_multi_write([new_request(*fields) for fields in arguments])
+    elif kind in ("multi_read", "multi_write"):
+        handler = multi_key_handler(type(node), handler_name(kind))
+        handler(node, [new_request(*fields) for fields in arguments])
     else:
         node.start()
 
@@ -301,6 +301,23 @@ def handle(
 def handler_name(message_type: str) -> str:
     """The name of a message's method. Python finds an interned name faster."""
     return sys.intern(f"on_{message_type}")
+
+
+@functools.lru_cache(maxsize=256)
+def multi_key_handler(protocol: type, name: str) -> Callable[..., None]:
+    """The method for a request of several keys.
+
+    A protocol may use the same name for a message of its own. It then gets the keys one by
+    one, as if it had no such method.
+    """
+    handler: Callable[..., None] = getattr(protocol, name)
+    default: Callable[..., None] = getattr(Protocol, name)
+    signature = inspect.signature(handler)
+    try:
+        arguments = signature.bind("self", []).arguments
+    except TypeError:
+        return default
+    return default if "sender" in arguments else handler
 
 
 def answer(nodes: dict[int, Protocol], question: str) -> str:

@@ -56,6 +56,29 @@ fn ramp_is_read_atomic() {
     assert!(text.contains("✓ a read of several keys sees all"), "{text}");
 }
 
+/// If this fails, a protocol cannot have messages of its own that are named like the handlers for several keys.
+#[test]
+fn a_message_may_be_called_multi_read_or_multi_write() {
+    let _turn = crate::alone();
+    let folder = TempDir::new().unwrap();
+    fs::write(
+        folder.path().join("idea.py"),
+        include_str!("../nodes/multi_message_protocol.py"),
+    )
+    .unwrap();
+    let plan = PLAN.replace(", options = { delay = \"5ms\" }", "");
+    let plan = plan.replace("deletes = 0.1", "keys_per_read = 2, keys_per_write = 2");
+    fs::write(folder.path().join("plan.toml"), plan).unwrap();
+    let arguments = [
+        "run",
+        "plan.toml",
+        "--backend=sim",
+        "--goal=availability >= 100%",
+    ];
+    let (code, text) = tidemark(folder.path(), &arguments);
+    assert_eq!(code, Some(0), "{text}");
+}
+
 fn run(protocol: &str) -> (Option<i32>, String, TempDir) {
     run_plan(protocol, PLAN)
 }
