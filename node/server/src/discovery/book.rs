@@ -119,9 +119,23 @@ impl SharedSettings {
 
     /// Lists the plan keys that have different values in `self` and `other`.
     pub(super) fn differences(&self, other: &Self) -> Vec<SettingDifference> {
-        let [mine, theirs] =
-            [self, other].map(|settings| Value::Object(settings.strategies.clone()));
-        differences("", &mine, &theirs)
+        differences("", &self.without_retention(), &other.without_retention())
+    }
+
+    /// The strategies without the retention of topics. Nodes may differ in that, because the leader alone applies it and logs the result.
+    fn without_retention(&self) -> Value {
+        let mut strategies = Value::Object(self.strategies.clone());
+        let collections = strategies.pointer_mut("/replication/collections");
+        for collection in collections
+            .and_then(Value::as_array_mut)
+            .into_iter()
+            .flatten()
+        {
+            if let Some(options) = collection.as_object_mut() {
+                options.remove("retention");
+            }
+        }
+        strategies
     }
 
     pub(super) fn to_json(&self) -> String {
