@@ -167,6 +167,54 @@ fn a_data_folder_of_another_cluster_is_refused() {
     nodes.start(2, 1);
 }
 
+/// If this fails, the retention of a topic is fixed once a cluster has been founded.
+#[test]
+fn a_restart_changes_the_retention_of_a_topic() {
+    let mut nodes = Nodes::with_five_records();
+    nodes
+        .sets
+        .push("--set=replication.collections[0].retention.records=2".to_owned());
+    nodes.start(1, 1);
+    wait_for("only two records are left", || {
+        let (code, records) = nodes.ask("get topic/a --offset first");
+        (code == Some(0) && records.matches("record-").count() == 2).then_some(())
+    });
+}
+
+/// If this fails, a node whose journal is damaged serves a shortened topic, or cuts the damaged bytes off.
+#[test]
+fn a_node_with_a_damaged_journal_does_not_start() {
+    let mut nodes = Nodes::with_five_records();
+    let journal = nodes.folder.path().join("n1/0.jnl");
+    let mut bytes = fs::read(&journal).unwrap();
+    let record = bytes
+        .windows(8)
+        .position(|window| window == b"record-3")
+        .unwrap();
+    bytes.truncate(record);
+    fs::write(&journal, &bytes).unwrap();
+
+    nodes.spawn(1, 1);
+    nodes.wait_for_log(1, "n1: it is damaged: 0.jnl");
+    assert!(!nodes.running.remove(&1).unwrap().wait().unwrap().success());
+    assert_eq!(fs::read(&journal).unwrap(), bytes);
+}
+
+/// If this fails, an operator searches for a lost leader while the disk is full.
+#[test]
+fn a_full_disk_is_named_by_the_node_and_to_its_clients() {
+    let mut nodes = Nodes::with_five_records();
+    nodes
+        .sets
+        .push(format!("--set=storage.reserve_bytes={}", i64::MAX));
+    nodes.spawn(1, 1);
+    nodes.wait_for_log(1, "the disk of n1 is full");
+    wait_for("a client is told of the disk", || {
+        let (_, said) = nodes.ask("put topic/a more --timeout 20s");
+        said.contains("its disk is full").then_some(())
+    });
+}
+
 /// If this fails, an empty node takes the place of one that still has its keys, or a dead node cannot start on another port.
 #[test]
 fn the_name_of_a_paused_node_is_not_free() {
@@ -254,6 +302,28 @@ impl Nodes {
             folder: tempfile::tempdir().unwrap(),
             runtime: Runtime::new().unwrap(),
         }
+    }
+
+    /// A cluster of n1 alone, which has acknowledged five records of a topic, and has then been killed.
+    fn with_five_records() -> Self {
+        let log = "replication={ kind = 'raft', n = 1, collections = [{ prefix = 'topic/', kind = 'topic' }] }";
+        let mut nodes = Self::new(&[log, "repair=[]", "client.update=blind", "storage.kind=lsm"]);
+        nodes.start(1, 1);
+        wait_for("a write succeeds", || {
+            (nodes.ask("put ready yes").0 == Some(0)).then_some(())
+        });
+        for number in 1..=5 {
+            let (code, said) = nodes.ask(&format!("put topic/a record-{number} --timeout 20s"));
+            assert_eq!(code, Some(0), "{said}");
+        }
+        nodes.kill(1);
+        nodes
+    }
+
+    /// Runs a client's command against n1, and returns its exit code and what it prints.
+    fn ask(&self, line: &str) -> (Option<i32>, String) {
+        let line = format!("{line} --address {}", self.address(1));
+        tidemark(self.folder.path(), &Vec::from_iter(line.split(' ')))
     }
 
     fn address(&self, node: u16) -> String {

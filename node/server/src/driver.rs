@@ -59,6 +59,8 @@ pub(super) struct Driver {
     sleeps_until: Option<Duration>,
     /// An error from a batch that was handled inline. The thread returns it when it next wakes.
     storage_error: Option<StorageError>,
+    /// True if the disk was full after the last batch.
+    was_disk_full: bool,
 }
 
 /// Whether calls to the storage engine can block. Only an engine that never blocks may be used outside the driver's thread.
@@ -134,6 +136,7 @@ impl Driver {
             batch: Vec::new(),
             sleeps_until: None,
             storage_error: None,
+            was_disk_full: false,
         }
     }
 
@@ -284,7 +287,20 @@ impl Driver {
         self.dispatch_outputs();
         self.notify_outbox();
         self.report_if_slow(size, began, handled);
+        self.warn_if_disk_filled();
         Ok(())
+    }
+
+    /// Tells the operator when the disk has become full. Clients may see only its consequences, such as a missing leader.
+    fn warn_if_disk_filled(&mut self) {
+        let is_full = self.replica.storage().is_full();
+        if is_full && !self.was_disk_full {
+            let id = self.reporter.id;
+            eprintln!(
+                "tidemark: the disk of {id} is full, so it stores nothing more; free some space, or lower `storage.reserve_bytes`"
+            );
+        }
+        self.was_disk_full = is_full;
     }
 
     /// Tells the replica of all nodes in the address book, if that has changed.

@@ -64,6 +64,10 @@ impl Storage for FaultyDisk {
         self.engine.is_dirty()
     }
 
+    fn is_full(&self) -> bool {
+        self.conditions.is_disk_full() || self.engine.is_full()
+    }
+
     fn commit(&mut self) -> Result<(), StorageError> {
         self.engine.commit()
     }

@@ -3,7 +3,10 @@
 //! Reference: O'Neil et al., The log-structured merge-tree, Acta Informatica 1996. The engine is fjall. A batch's writes
 //! are staged here, passed to fjall as one atomic batch, and synced on request. Recently read or written values are cached in memory.
 
+mod failure;
 mod keyspace;
+mod manifests;
+mod synced_journals;
 
 use super::{
     Build, CorruptData, CrashSurvival, DiskFull, MULTI_KEY_RECORD, RANGE_RECORD_PREFIX, Storage,
@@ -13,6 +16,7 @@ use crate::durability::{Durability, SyncPolicy, default_interval};
 use crate::storage::sealed;
 use crate::versioning::Versions;
 use bytes::Bytes;
+use failure::FolderError;
 use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 use keyspace::{StagedKeyspace, is_damage, next_readable};
 use schemars::JsonSchema;
@@ -20,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use std::cell::OnceCell;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
+use synced_journals::SyncedJournals;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::{Entry, OptionError, Options, Promise, parse, resolve, schema};
 use tidemark_core::span::Span;
@@ -74,7 +79,7 @@ struct Lsm {
     folder: PathBuf,
     /// How many bytes must stay free on the file system.
     reserve_bytes: u64,
-    /// True if less than the reserve was free after the last batch.
+    /// True if less than the reserve was free at the last check.
     is_full: bool,
     /// The encoded versions of each key, indexed by the key's hash and then the key.
     keys: StagedKeyspace,
@@ -87,24 +92,29 @@ struct Lsm {
     metadata: Keyspace,
     /// The folder's format version.
     format: Bytes,
+    synced_journals: SyncedJournals,
     /// The engine's first fatal error. The engine never recovers from it.
     fatal_error: OnceCell<StorageError>,
     engine: Database,
 }
 
 impl Lsm {
-    /// Opens or creates the data in `folder`. Refuses data that has an unknown format, or that belongs to another node.
+    /// Opens or creates the data in `folder`. Refuses data that is damaged, has an unknown format, or belongs to another node.
     fn open(options: LsmOptions, id: NodeId, folder: &Path) -> Result<Self, OptionError> {
         let durability = Durability::new(options.sync, options.interval)?;
         let refuse = |reason: String| {
             OptionError::new(format!("the data in {}: {reason}", folder.display()))
         };
-        let cannot_open = |error: fjall::Error| refuse(format!("it cannot be opened: {error}"));
+        let cannot_open = |error: fjall::Error| refuse(FolderError::from(error).to_string());
         if let Some(name) = find_false_journal(folder) {
             return Err(refuse(format!(
                 "{name} has the name of a log, but is not a file; remove it"
             )));
         }
+        // These checks come first, because the engine would cut off or delete what is damaged.
+        let synced_journals = manifests::verify(folder)
+            .and_then(|()| SyncedJournals::verify(folder))
+            .map_err(|error| refuse(error.to_string()))?;
         let engine = Database::builder(folder)
             .cache_size(options.cache_bytes)
             .manual_journal_persist(true)
@@ -159,12 +169,16 @@ impl Lsm {
             memtable_bytes,
             metadata,
             format: Bytes::copy_from_slice(format.as_deref().unwrap_or_default()),
+            synced_journals,
             fatal_error: OnceCell::new(),
             engine,
         };
         if lsm.engine.keyspace_exists(TOPIC_KEYSPACE) {
             lsm.open_topic_records().map_err(cannot_open)?;
         }
+        lsm.synced_journals
+            .record()
+            .map_err(|error| cannot_open(error.into()))?;
         lsm.check_free_space()
             .map_err(|StorageError(reason)| refuse(reason))?;
         Ok(lsm)
@@ -223,29 +237,44 @@ impl Lsm {
             return Err(fatal_error.clone());
         }
         let mut batch = self.engine.batch().durability(Some(PersistMode::Buffer));
-        for keyspace in self.keyspaces() {
-            keyspace.move_into_batch(&mut batch);
-        }
+        let bytes = self
+            .keyspaces()
+            .map(|keyspace| keyspace.move_into_batch(&mut batch))
+            .sum();
+        self.synced_journals.expect_batch(batch.len(), bytes);
         let written = batch.commit().and_then(|()| match mode {
             PersistMode::Buffer => Ok(()),
-            PersistMode::SyncData | PersistMode::SyncAll => self.engine.persist(mode),
+            PersistMode::SyncData | PersistMode::SyncAll => {
+                self.engine.persist(mode)?;
+                Ok(self.synced_journals.record()?)
+            }
         });
+        let measured = self.check_free_space();
         written.map_err(|error| self.fail(error))?;
-        self.check_free_space()
+        measured
     }
 
     /// Records a fatal error and returns the first one recorded.
     fn fail(&self, error: fjall::Error) -> StorageError {
-        let describe = || StorageError(format!("{}: {error}", self.folder.display()));
+        let cause = match error {
+            // The engine does not pass on why an earlier write failed.
+            fjall::Error::Poisoned if self.is_full => FolderError::DiskFull,
+            error => error.into(),
+        };
+        let describe = || StorageError(format!("the data in {}: {cause}", self.folder.display()));
         self.fatal_error.get_or_init(describe).clone()
     }
 
     /// Refuses to write a value while the disk is full. A removal (`None`) is always allowed.
-    fn check_room(&self, value: Option<&Bytes>) -> Result<(), DiskFull> {
-        if self.is_full && value.is_some() {
-            return Err(DiskFull);
+    fn check_room(&mut self, value: Option<&Bytes>) -> Result<(), DiskFull> {
+        if !self.is_full || value.is_none() {
+            return Ok(());
         }
-        Ok(())
+        // A node that refuses all writes has no batches, so only this check can notice that space has been freed.
+        match self.check_free_space() {
+            Ok(()) if !self.is_full => Ok(()),
+            Ok(()) | Err(_) => Err(DiskFull),
+        }
     }
 
     /// Unwraps the result of an engine call. On an error, treats the data as absent and makes the next commit fail.
@@ -336,6 +365,10 @@ impl Storage for Lsm {
                 .iter()
                 .any(StagedKeyspace::has_staged_writes)
             || self.fatal_error.get().is_some()
+    }
+
+    fn is_full(&self) -> bool {
+        self.is_full
     }
 
     fn commit(&mut self) -> Result<(), StorageError> {

@@ -57,6 +57,11 @@ pub trait Storage: Send {
     /// Whether there are uncommitted writes.
     fn is_dirty(&self) -> bool;
 
+    /// Whether the disk is known to have no room for any write. Only messages depend on it.
+    fn is_full(&self) -> bool {
+        false
+    }
+
     /// Atomically passes all staged writes to the kernel, where they survive a process crash.
     ///
     /// # Errors

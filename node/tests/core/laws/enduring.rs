@@ -291,7 +291,7 @@ fn a_full_disk_takes_nothing_but_removals() {
 }
 
 /// The engine of n1 in a folder.
-fn open(folder: &Path, options: Value) -> Result<Box<dyn Storage>, String> {
+pub(super) fn open(folder: &Path, options: Value) -> Result<Box<dyn Storage>, String> {
     let lsm = find("storage", storage::ENTRIES, "lsm").expect("it is listed");
     let options = options.as_object().cloned().expect("a table");
     let built = (lsm.build)(&options, NodeId::node(1), Some(folder));
@@ -299,7 +299,7 @@ fn open(folder: &Path, options: Value) -> Result<Box<dyn Storage>, String> {
 }
 
 /// Does something to a keyspace behind the engine's back.
-fn raw(folder: &Path, keyspace: &str, work: impl FnOnce(fjall::Keyspace)) {
+pub(super) fn raw(folder: &Path, keyspace: &str, work: impl FnOnce(fjall::Keyspace)) {
     let database = Database::builder(folder).open().expect("it opens");
     let options = KeyspaceCreateOptions::default;
     work(database.keyspace(keyspace, options).expect("it opens"));

@@ -2,6 +2,7 @@
 
 mod clocks;
 mod collecting;
+mod damaged;
 mod enduring;
 mod healing;
 mod hearing;

@@ -203,6 +203,14 @@ impl ForwardedRequests {
                     StatusCode::DeadlineExceeded,
                     format!("the partition did not answer within {timeout}; {node} was asked last"),
                 ),
+                // An election needs room on disk for the votes.
+                None if context.local_store.storage.is_full() => Refusal::new(
+                    StatusCode::Unavailable,
+                    format!(
+                        "{} found no leader within {timeout}, and its disk is full",
+                        context.id
+                    ),
+                ),
                 None => Refusal::new(
                     StatusCode::Unavailable,
                     format!("{} found no leader within {timeout}", context.id),

@@ -140,10 +140,12 @@ impl StagedKeyspace {
         Ok(())
     }
 
-    /// Moves the staged writes into the engine's batch, and updates the cache with them.
-    pub(super) fn move_into_batch(&mut self, batch: &mut OwnedWriteBatch) {
+    /// Moves the staged writes into the engine's batch, and updates the cache with them. Returns the size of their names and values.
+    pub(super) fn move_into_batch(&mut self, batch: &mut OwnedWriteBatch) -> usize {
+        let mut bytes = 0;
         let recent = self.recent.get_mut();
         for (name, value) in std::mem::take(&mut self.staged) {
+            bytes += name.len() + value.as_ref().map_or(0, Bytes::len);
             match value {
                 Some(value) => {
                     batch.insert(&self.keyspace, &name[..], &value[..]);
@@ -155,6 +157,7 @@ impl StagedKeyspace {
                 }
             }
         }
+        bytes
     }
 }
 

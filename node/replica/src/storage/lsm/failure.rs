@@ -1,0 +1,46 @@
+//! Why a node cannot use its data folder, in words that tell an operator what to do.
+
+use std::io::{self, ErrorKind};
+
+/// Why a data folder cannot be opened, or cannot be used any longer.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum FolderError {
+    /// The folder no longer holds what was written to it. The text says how that was noticed.
+    #[error(
+        "it is damaged: {0}; the node may have lost acknowledged writes, so it stops; keep the folder, and restore it from a copy of its \
+        latest state or put a new node in this one's place with `tidemark cluster replace`"
+    )]
+    Damaged(String),
+    #[error("its disk is full; free some space, and start the node again")]
+    DiskFull,
+    #[error("it cannot be used: {0}")]
+    Other(String),
+}
+
+impl From<io::Error> for FolderError {
+    fn from(error: io::Error) -> Self {
+        match error.kind() {
+            ErrorKind::StorageFull | ErrorKind::QuotaExceeded => Self::DiskFull,
+            // These come from a file that is cut short, or from a length or an offset that is wrong.
+            ErrorKind::UnexpectedEof | ErrorKind::InvalidData | ErrorKind::InvalidInput => {
+                Self::Damaged(error.to_string())
+            }
+            _ => Self::Other(error.to_string()),
+        }
+    }
+}
+
+impl From<fjall::Error> for FolderError {
+    fn from(error: fjall::Error) -> Self {
+        match error {
+            fjall::Error::Io(error) | fjall::Error::Storage(fjall::LsmError::Io(error)) => {
+                error.into()
+            }
+            fjall::Error::Locked => Self::Other("another process has it open".to_owned()),
+            fjall::Error::Poisoned | fjall::Error::KeyspaceDeleted => {
+                Self::Other(error.to_string())
+            }
+            _ => Self::Damaged(error.to_string()),
+        }
+    }
+}

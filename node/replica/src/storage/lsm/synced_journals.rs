@@ -1,0 +1,218 @@
+//! A record of how much of the engine's journals is on disk, by which a node notices that a journal has been damaged.
+//!
+//! The engine takes a journal entry that it cannot decode for a write that a crash tore off, and cuts the file there. It also leaves the
+//! sequence numbers out of its checksums. So after each sync, the length and the checksum of every journal are noted in a file of their own.
+//! Before the engine opens the folder again, each journal must still begin with those bytes. What follows them may be torn.
+
+use super::failure::FolderError;
+use crate::hash::StreamingHasher;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read as _, Seek as _, SeekFrom, Write as _};
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+
+/// Follows the journals of a folder as they grow, and keeps the record of them up to date.
+pub(super) struct SyncedJournals {
+    folder: PathBuf,
+    /// What is known to be on disk, by the journal's number.
+    prefixes: BTreeMap<u64, Prefix>,
+    /// An upper bound of the bytes that the journals have beyond their prefixes. The engine fills a new journal with 64 MiB of zeros, so a
+    /// file's size does not tell.
+    unread_bytes: u64,
+    /// The file with the record, once it has been opened for writing.
+    record_file: Option<File>,
+}
+
+impl SyncedJournals {
+    /// Checks the folder's journals against its record, and changes nothing. A folder of an earlier release has no record, and passes.
+    pub(super) fn verify(folder: &Path) -> Result<Self, FolderError> {
+        let numbers = journal_numbers(folder)?;
+        let mut prefixes = BTreeMap::new();
+        for recorded in read_record(folder)? {
+            let name = journal_name(recorded.number);
+            if !numbers.contains(&recorded.number) {
+                // The engine removes a journal when its writes are in tables. It always has a later one by then.
+                if numbers.last() > Some(&recorded.number) {
+                    continue;
+                }
+                return Err(FolderError::Damaged(format!("{name} is missing")));
+            }
+
+            let mut prefix = Prefix::new();
+            prefix.extend(&read_part(&folder.join(&name), 0, recorded.bytes)?);
+            if prefix.recorded_as(recorded.number) != recorded {
+                return Err(FolderError::Damaged(format!(
+                    "{name} no longer has the {} bytes that were written to it, according to {RECORD_FILE}",
+                    recorded.bytes
+                )));
+            }
+            prefixes.insert(recorded.number, prefix);
+        }
+        Ok(Self {
+            folder: folder.to_owned(),
+            prefixes,
+            // When the engine opens existing journals, it cuts off their zeros, so they can be read to their ends.
+            unread_bytes: if numbers.is_empty() { 0 } else { u64::MAX },
+            record_file: None,
+        })
+    }
+
+    /// Takes note that the engine is given a batch with this many entries, whose names and values have `bytes` bytes.
+    pub(super) fn expect_batch(&mut self, entries: usize, bytes: usize) {
+        let most_bytes = bytes + (entries + 1) * MOST_FRAMING_BYTES;
+        self.unread_bytes = self.unread_bytes.saturating_add(most_bytes as u64);
+    }
+
+    /// Records what the journals hold now. Call it only directly after a sync.
+    ///
+    /// The record itself is not synced, which would double the cost of a write. After a power loss it may be an older one, and so claim
+    /// less than is on disk, but never more.
+    pub(super) fn record(&mut self) -> io::Result<()> {
+        let numbers = journal_numbers(&self.folder)?;
+        let first_growing = self.prefixes.keys().last().copied().unwrap_or(0);
+        let most_bytes = self.unread_bytes.saturating_add(MOST_METADATA_BYTES);
+        self.unread_bytes = 0;
+        for number in numbers.range(first_growing..) {
+            let path = self.folder.join(journal_name(*number));
+            let known_bytes = self.prefixes.get(number).map_or(0, |prefix| prefix.bytes);
+            let tail = match read_part(&path, known_bytes, most_bytes) {
+                // The engine's own thread has just removed the journal.
+                Err(error) if error.kind() == ErrorKind::NotFound => continue,
+                result => result?,
+            };
+            // No batch ends with a zero, so the zeros at the end are unused space.
+            if let Some(last) = tail.iter().rposition(|byte| *byte != 0) {
+                let prefix = self.prefixes.entry(*number).or_insert_with(Prefix::new);
+                prefix.extend(&tail[..=last]);
+            }
+        }
+        self.prefixes.retain(|number, _| numbers.contains(number));
+        self.write_record()
+    }
+
+    fn write_record(&mut self) -> io::Result<()> {
+        let newest = self.prefixes.iter().rev().take(MOST_JOURNALS);
+        let record = Record {
+            format: FORMAT,
+            journals: Vec::from_iter(newest.map(|(number, prefix)| prefix.recorded_as(*number))),
+        };
+        let mut sector = [0; SECTOR_BYTES];
+        postcard::to_slice(&record, &mut sector).expect("the most journals fit into a sector");
+        if self.record_file.is_none() {
+            let path = self.folder.join(RECORD_FILE);
+            self.record_file = File::options().write(true).open(path).ok();
+        }
+        if let Some(file) = &self.record_file {
+            return file.write_all_at(&sector, 0);
+        }
+
+        // The file gets its name only when its content is on disk, so that a power loss cannot leave it empty.
+        let unfinished = self.folder.join(format!("{RECORD_FILE}.new"));
+        let mut file = File::create(&unfinished)?;
+        file.write_all(&sector)?;
+        file.sync_data()?;
+        fs::rename(unfinished, self.folder.join(RECORD_FILE))?;
+        self.record_file = Some(file);
+        Ok(())
+    }
+}
+
+/// The first bytes of a journal.
+struct Prefix {
+    bytes: u64,
+    hasher: StreamingHasher,
+}
+
+impl Prefix {
+    fn new() -> Self {
+        Self {
+            bytes: 0,
+            hasher: StreamingHasher::with_seed(0),
+        }
+    }
+
+    fn extend(&mut self, content: &[u8]) {
+        self.bytes += content.len() as u64;
+        self.hasher.update(content);
+    }
+
+    fn recorded_as(&self, number: u64) -> RecordedJournal {
+        RecordedJournal {
+            number,
+            bytes: self.bytes,
+            checksum: self.hasher.digest(),
+        }
+    }
+}
+
+/// The content of [`RECORD_FILE`], in the encoding of `postcard`. Zeros fill the rest of the sector.
+#[derive(Serialize, Deserialize)]
+struct Record {
+    format: u8,
+    journals: Vec<RecordedJournal>,
+}
+
+#[derive(PartialEq, Serialize, Deserialize)]
+struct RecordedJournal {
+    number: u64,
+    bytes: u64,
+    /// The XXH3 hash of the first `bytes` bytes.
+    checksum: u64,
+}
+
+/// The journals that the folder's record lists; none if it has no record.
+fn read_record(folder: &Path) -> Result<Vec<RecordedJournal>, FolderError> {
+    let sector = match fs::read(folder.join(RECORD_FILE)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        result => result?,
+    };
+    match postcard::from_bytes::<Record>(&sector) {
+        Ok(record) if record.format == FORMAT => Ok(record.journals),
+        Ok(_) | Err(_) => Err(FolderError::Damaged(format!(
+            "{RECORD_FILE} cannot be read as format {FORMAT}"
+        ))),
+    }
+}
+
+/// The numbers of the journals in the folder; none if the folder does not exist yet.
+fn journal_numbers(folder: &Path) -> io::Result<BTreeSet<u64>> {
+    let entries = match fs::read_dir(folder) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(BTreeSet::new()),
+        result => result?,
+    };
+    let mut numbers = BTreeSet::new();
+    for entry in entries {
+        let name = entry?.file_name();
+        let number = name.to_str().and_then(|name| name.strip_suffix(".jnl"));
+        numbers.extend(number.and_then(|number| number.parse::<u64>().ok()));
+    }
+    Ok(numbers)
+}
+
+fn journal_name(number: u64) -> String {
+    format!("{number}.jnl")
+}
+
+/// Up to `most_bytes` bytes of a file, from the offset `start` on.
+fn read_part(path: &Path, start: u64, most_bytes: u64) -> io::Result<Vec<u8>> {
+    let mut file = File::open(path)?;
+    file.seek(SeekFrom::Start(start))?;
+    let mut part = Vec::with_capacity(most_bytes.min(USUAL_PART_BYTES) as usize);
+    file.take(most_bytes).read_to_end(&mut part)?;
+    Ok(part)
+}
+
+const RECORD_FILE: &str = "synced-journals";
+const FORMAT: u8 = 1;
+/// A disk writes a sector as a whole or not at all, so a power loss cannot tear a record of this size.
+const SECTOR_BYTES: usize = 512;
+/// So many journals fit into a sector, at up to 30 bytes each. The engine keeps about eight at most.
+const MOST_JOURNALS: usize = 16;
+/// An upper bound of what the engine writes to a journal besides names and values, for an entry or around a batch.
+const MOST_FRAMING_BYTES: usize = 32;
+/// An upper bound of what the folder's format and owner add to a journal between two syncs. They are written outside of batches.
+const MOST_METADATA_BYTES: u64 = 512;
+/// A part of up to this size is read with one system call.
+const USUAL_PART_BYTES: u64 = 1 << 20;

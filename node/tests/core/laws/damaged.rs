@@ -1,0 +1,250 @@
+//! Laws of a data folder whose files have been damaged: the engine has every synced write, or says that it is damaged.
+
+use crate::laws::enduring::{open, raw};
+use bytes::Bytes;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use tidemark_core::id::NodeId;
+use tidemark_core::wire::StoredVersion;
+use tidemark_replica::random::{self, below};
+use tidemark_replica::storage::{CorruptData, Storage};
+
+/// If this fails, a node can start with fewer or older writes than it has acknowledged, or destroys the evidence of the damage.
+#[test]
+fn a_flipped_bit_or_a_shortened_file_is_harmless_or_reported() {
+    let original = files_of_a_stopped_engine();
+    let names = Vec::from_iter(original.keys().filter(|name| !original[*name].is_empty()));
+    let journal = names.iter().find(|name| name.ends_with(JOURNAL)).unwrap();
+    let mut rng = random::stream(1, "damage", NodeId::node(1));
+    let places = std::env::var("DAMAGED_PLACES").map_or(60, |places| places.parse().unwrap());
+    let mut reports = 0;
+    for trial in 0..places {
+        // The journal is one file of many, but it holds the newest writes.
+        let name = if trial % 3 == 0 {
+            journal
+        } else {
+            &names[below(&mut rng, names.len())]
+        };
+        let mut damaged = original.clone();
+        let content = damaged.get_mut(*name).unwrap();
+        let place = below(&mut rng, content.len());
+        if trial % 4 == 0 {
+            content.truncate(place);
+        } else {
+            content[place] ^= 1 << below(&mut rng, 8);
+        }
+
+        let folder = folder_with(&damaged);
+        let trial = format!("trial {trial}, byte {place} of {}", name.display());
+        let outcome = open(folder.path(), json!({}))
+            .and_then(|mut engine| check_writes(&mut *engine, ROUNDS, &trial));
+        if let Err(message) = outcome {
+            assert!(message.contains("damaged"), "{trial}: {message}");
+            assert!(
+                fs::read(folder.path().join(name)).unwrap() == damaged[*name],
+                "{trial}: the file has changed"
+            );
+            reports += 1;
+        }
+    }
+    assert!(
+        reports > places / 2,
+        "only {reports} of {places} trials damaged anything"
+    );
+}
+
+/// If this fails, a node does not start after a power loss, although it has lost only writes that were never synced.
+#[test]
+fn a_write_that_was_torn_off_the_end_is_no_damage() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut engine = open(folder.path(), json!({})).unwrap();
+    write_round(&mut *engine, 1);
+    engine.sync().unwrap();
+    let synced_bytes = files_in(folder.path())[Path::new(JOURNAL)].len();
+    write_round(&mut *engine, 2);
+    engine.commit().unwrap();
+    drop(engine);
+
+    let whole = files_in(folder.path());
+    for kept_bytes in (synced_bytes..whole[Path::new(JOURNAL)].len()).step_by(997) {
+        let mut torn = whole.clone();
+        torn.get_mut(Path::new(JOURNAL)).unwrap()[kept_bytes..].fill(0);
+        let folder = folder_with(&torn);
+        // The second start checks what the first has recorded.
+        for _ in 0..2 {
+            let mut engine = open(folder.path(), json!({})).unwrap();
+            check_writes(&mut *engine, 1, &format!("{kept_bytes} bytes")).unwrap();
+        }
+    }
+}
+
+/// If this fails, damage goes unnoticed once the engine has begun a new journal, or the removal of an old journal counts as damage.
+#[test]
+fn the_newest_of_several_journals_is_checked() {
+    let folder = tempfile::tempdir().unwrap();
+    let options = json!({ "memtable_bytes": 1 << 20 });
+    let mut engine = open(folder.path(), options.clone()).unwrap();
+    let second_journal = folder.path().join("1.jnl");
+    let zeros = Bytes::from(vec![0; 1 << 20]);
+    let has_second_journal = (0..200).any(|_| {
+        let existed = second_journal.exists();
+        engine.write_record(b"large", Some(zeros.clone())).unwrap();
+        engine.sync().unwrap();
+        existed
+    });
+    assert!(has_second_journal);
+    drop(engine);
+
+    fs::remove_file(folder.path().join(JOURNAL)).unwrap();
+    let files = files_in(folder.path());
+    drop(open(folder.path(), options.clone()).unwrap());
+    let mut shortened = files;
+    shortened.get_mut(Path::new("1.jnl")).unwrap().pop();
+    let error = open(folder_with(&shortened).path(), options).err().unwrap();
+    assert!(error.contains("it is damaged: 1.jnl"), "{error}");
+}
+
+/// If this fails, the record of the journals has another layout than its format 1, or a missing journal goes unnoticed.
+#[test]
+fn a_record_of_format_1_is_read() {
+    // The format; one journal; its number, its length, and the XXH3 hash of no bytes, as variable-length integers.
+    let record = b"\x01\x01\x07\x00\xc2\xa9\xce\xc6\xd3\x80\xa0\x83\x2d";
+    let folder = tempfile::tempdir().unwrap();
+    drop(open(folder.path(), json!({})).unwrap());
+    fs::write(folder.path().join("synced-journals"), record).unwrap();
+    let error = open(folder.path(), json!({})).err().unwrap();
+    assert!(error.contains("7.jnl is missing"), "{error}");
+    assert!(
+        error.contains(folder.path().to_str().unwrap()) && error.contains("cluster replace"),
+        "{error}"
+    );
+
+    fs::rename(folder.path().join(JOURNAL), folder.path().join("7.jnl")).unwrap();
+    open(folder.path(), json!({})).unwrap();
+}
+
+/// The files of a folder with [`ROUNDS`] rounds of writes. The early rounds are in tables, and the others only in the journal.
+fn files_of_a_stopped_engine() -> Files {
+    let folder = tempfile::tempdir().unwrap();
+    for round in 1..=ROUNDS {
+        let mut engine = open(folder.path(), json!({})).unwrap();
+        write_round(&mut *engine, round);
+        engine.sync().unwrap();
+        drop(engine);
+        for keyspace in ["keys", "records", "topics"]
+            .into_iter()
+            .filter(|_| round <= 2)
+        {
+            raw(folder.path(), keyspace, |keyspace| {
+                keyspace.rotate_memtable_and_wait().unwrap()
+            });
+        }
+    }
+    files_in(folder.path())
+}
+
+/// Writes keys, records and records of topics. Each round leaves some names of the earlier rounds alone, and overwrites the others.
+fn write_round(engine: &mut dyn Storage, round: usize) {
+    for number in (0..NAMES).filter(|number| last_round(*number, round) == round) {
+        let value = value(number, round);
+        let version = StoredVersion {
+            clock: Bytes::new(),
+            value: Some(value.clone()),
+            operation: 1,
+        };
+        engine
+            .store(&format!("key {number}").into(), vec![version])
+            .unwrap();
+        for prefix in RECORD_PREFIXES {
+            engine
+                .write_record(format!("{prefix}{number}").as_bytes(), Some(value.clone()))
+                .unwrap();
+        }
+    }
+}
+
+/// Panics if the engine gives a wrong answer about what `rounds` rounds have written, unless it fails before that answer could leave the
+/// node. Returns the engine's error if it reports damage.
+fn check_writes(engine: &mut dyn Storage, rounds: usize, trial: &str) -> Result<(), String> {
+    let mut has_damaged_keys = false;
+    for number in 0..NAMES {
+        let expected = Some(value(number, last_round(number, rounds)));
+        match engine.load(format!("key {number}").as_bytes()) {
+            Ok(versions) => assert_eq!(
+                versions.first().and_then(|version| version.value.clone()),
+                expected,
+                "{trial}"
+            ),
+            Err(CorruptData) => has_damaged_keys = true,
+        }
+        for prefix in RECORD_PREFIXES {
+            if engine.record(format!("{prefix}{number}").as_bytes()) != expected {
+                return Err(engine.commit().expect_err(trial).to_string());
+            }
+        }
+    }
+    if has_damaged_keys {
+        return Err("some keys are damaged".to_owned());
+    }
+    Ok(())
+}
+
+/// The last of the first `rounds` rounds that writes the name with this number.
+fn last_round(number: usize, rounds: usize) -> usize {
+    rounds.min(1 + number % ROUNDS)
+}
+
+fn value(number: usize, round: usize) -> Bytes {
+    format!("value {number} of round {round}; ")
+        .repeat(3)
+        .into()
+}
+
+/// The content of each file, by its path within the folder.
+type Files = BTreeMap<PathBuf, Vec<u8>>;
+
+/// All files below `folder`. Journals are without the zeros at their ends.
+fn files_in(folder: &Path) -> Files {
+    let mut files = Files::new();
+    for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
+        let name = PathBuf::from(entry.file_name());
+        if entry.path().is_dir() {
+            let inner = files_in(&entry.path()).into_iter();
+            files.extend(inner.map(|(inner, content)| (name.join(inner), content)));
+            continue;
+        }
+        let mut content = fs::read(entry.path()).unwrap();
+        if name.extension().is_some_and(|extension| extension == "jnl") {
+            let pages = content
+                .chunks(ZERO_PAGE.len())
+                .rposition(|page| page != ZERO_PAGE);
+            content.truncate(pages.map_or(0, |last| (last + 1) * ZERO_PAGE.len()));
+            content.truncate(
+                content
+                    .iter()
+                    .rposition(|byte| *byte != 0)
+                    .map_or(0, |last| last + 1),
+            );
+        }
+        files.insert(name, content);
+    }
+    files
+}
+
+fn folder_with(files: &Files) -> tempfile::TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, content) in files {
+        let path = folder.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, content).unwrap();
+    }
+    folder
+}
+
+const JOURNAL: &str = "0.jnl";
+const ROUNDS: usize = 5;
+const NAMES: usize = 100;
+const RECORD_PREFIXES: [&str; 2] = ["log entry ", "topic record "];
+const ZERO_PAGE: &[u8] = &[0; 4096];
