@@ -280,7 +280,8 @@ def handle(
         call, values = link.timers.pop(arguments[0])
         call(*values)
     elif kind in ("multi_read", "multi_write"):
-        handler = multi_key_handler(type(node), handler_name(kind))
+        protocol: type = type(node)
+        handler = multi_key_handler(protocol, handler_name(kind))
         handler(node, [new_request(*fields) for fields in arguments])
     else:
         node.start()
