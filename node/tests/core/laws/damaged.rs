@@ -1,5 +1,7 @@
 //! Laws of a data folder whose files have been damaged: the engine has every synced write, or says that it is damaged.
 
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
 use crate::laws::enduring::{open, raw};
 use bytes::Bytes;
 use serde_json::json;
