@@ -198,13 +198,21 @@ fn struck() -> anyhow::Result<()> {
 
 #[test]
 fn nodes_that_are_killed_again_and_again_lose_nothing_that_they_acknowledged() {
-    killed_again_and_again().expect("nothing acknowledged is lost");
+    slow_down_until(|slowdown| {
+        let acknowledged = killed_again_and_again(slowdown).expect("nothing acknowledged is lost");
+        if acknowledged <= 50 {
+            return Err(format!("only {acknowledged} writes were acknowledged"));
+        }
+        Ok(())
+    });
 }
 
-fn killed_again_and_again() -> anyhow::Result<()> {
+/// Returns how many writes were acknowledged.
+fn killed_again_and_again(slowdown: u32) -> anyhow::Result<u64> {
     // A slow machine needs much of the time between two crashes to restart a node.
     let fault = "fault=[{ at = '600ms', every = '400ms', until = '8s', crash = 'some', restart_after = '50ms' }]";
-    let sets = ["duration=8500ms", "settle=5s", fault];
+    let time_scale = format!("time_scale={}", slowdown.min(MAX_SLOWDOWN));
+    let sets = ["duration=8500ms", "settle=5s", fault, &time_scale];
     let out = Arc::new(tempfile::tempdir()?);
     let mut run = Run::start_in(&out, &["run", "kill", "--cell", "sync-batch"], &sets)?;
     let status = run.wait_for_end()?;
@@ -232,13 +240,9 @@ fn killed_again_and_again() -> anyhow::Result<()> {
         &metrics["lost_writes"]["known"],
         &metrics["convergence"]["known"],
     );
-    ensure!(
-        lost["lost"]["of"].as_u64() > Some(50),
-        "too few were acknowledged: {lost}"
-    );
     ensure!(lost["lost"]["count"] == 0, "{lost}");
     ensure!(convergence["diverged_at_end"] == 0, "{convergence}");
-    Ok(())
+    Ok(lost["lost"]["of"].as_u64().unwrap_or(0))
 }
 
 /// If this fails, events that the observer gave receipts for are lost or written twice, or a node's next life is taken for a repetition.
