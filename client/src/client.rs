@@ -10,8 +10,8 @@ use bytes::Bytes;
 use std::sync::Arc;
 use tidemark_core::wire::assign::Condition;
 use tidemark_core::wire::{
-    Assign, DeleteRequest, GetReply, GetRequest, Nothing, PutReply, PutRequest, ReadTopicReply,
-    ReadTopicRequest, Update, UpdateReply, UpdateRequest, update,
+    Assign, DeleteRequest, GetReply, GetRequest, Nothing, Outcome, PutReply, PutRequest,
+    ReadTopicReply, ReadTopicRequest, Update, UpdateReply, UpdateRequest, update,
 };
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -106,6 +106,14 @@ impl Client {
         self.send_delete(key, None).await
     }
 
+    /// Deletes the key, and returns the values that it had: none if it was absent, and several if it had siblings.
+    ///
+    /// **This is atomic only on a replicated log.** On quorums, two concurrent calls may both return the value.
+    pub async fn take(&mut self, key: &str) -> Result<Vec<Bytes>, WriteError> {
+        let outcome = self.update(key, update::Kind::Take(Nothing {})).await?;
+        Ok(outcome.values)
+    }
+
     /// Writes `value` if the key has the value `expected`. `None` expects that the key is absent.
     ///
     /// **This is atomic only on a replicated log.** On quorums, two concurrent calls may both apply. If the key has siblings, one match
@@ -125,15 +133,7 @@ impl Client {
             condition: Some(condition),
             expiry: None,
         });
-        let request = UpdateRequest {
-            key: key.to_owned(),
-            update: Some(Update { kind: Some(swap) }),
-            session: self.session.clone(),
-            ..UpdateRequest::default()
-        };
-        let reply: UpdateReply = self.nodes.write(UPDATE_PATH, &request).await?;
-        self.keep_session(&reply.write.unwrap_or_default().session);
-        let outcome = reply.outcome.unwrap_or_default();
+        let outcome = self.update(key, swap).await?;
         Ok(CompareAndSet {
             applied: outcome.applied,
             previous: outcome.values,
@@ -158,6 +158,18 @@ impl Client {
     /// Forgets what this client has read and written. This frees a session that is stuck because no replica still has what it saw.
     pub fn reset_session(&mut self) {
         self.session.clear();
+    }
+
+    async fn update(&mut self, key: &str, kind: update::Kind) -> Result<Outcome, WriteError> {
+        let request = UpdateRequest {
+            key: key.to_owned(),
+            update: Some(Update { kind: Some(kind) }),
+            session: self.session.clone(),
+            ..UpdateRequest::default()
+        };
+        let reply: UpdateReply = self.nodes.write(UPDATE_PATH, &request).await?;
+        self.keep_session(&reply.write.unwrap_or_default().session);
+        Ok(reply.outcome.unwrap_or_default())
     }
 
     async fn send_delete(

@@ -59,6 +59,9 @@ async fn every_operation_works_on_every_store() {
         let swapped = client.compare_and_set("key", Some(b"a"), "b").await;
         assert!(swapped.unwrap().applied);
         assert_eq!(value(&mut client).await.unwrap(), "b");
+        assert_eq!(client.take("key").await.unwrap(), ["b"]);
+        assert!(client.take("key").await.unwrap().is_empty());
+        client.put_blind("key", "c").await.unwrap();
         client.delete_blind("key").await.unwrap();
         assert_eq!(value(&mut client).await, None);
     }
