@@ -447,6 +447,34 @@ fn who_is_struck_is_drawn_anew_of_those_who_are_not_struck_yet() {
     assert_ne!(seed("seed=7"), seed("seed=8"));
 }
 
+/// If this fails, a fault spares the nodes that have joined, or is wasted on one that has left.
+#[test]
+fn targets_are_drawn_from_the_members_of_their_time() {
+    for whom in ["any", "any-two", "minority", "some", "all"] {
+        let faults = format!(
+            "fault=[{{ at = '500ms', crash = '{whom}', restart_after = '10ms', every = '20ms' }},
+            {{ at = '2s', join = 'n6' }}, {{ at = '3s', replace = {{ node = 'n1', by = 'n7' }} }}]"
+        );
+        let injections = injections(&plan(&["cluster.spares=2", &faults]));
+        for (period, members) in [
+            (0..2_000, 1..=5),
+            (2_000..3_000, 1..=6),
+            (3_000..4_500, 2..=7),
+        ] {
+            let period = ms(period.start)..ms(period.end);
+            let within = injections
+                .iter()
+                .filter(|injection| period.contains(&injection.span.from));
+            let struck = BTreeSet::from_iter(within.flat_map(|injection| injection.nodes.clone()));
+            assert_eq!(
+                struck,
+                members.map(NodeId::node).collect(),
+                "{whom}, {period:?}"
+            );
+        }
+    }
+}
+
 #[test]
 fn strikes_come_later_by_a_draw_of_at_most_their_jitter() {
     let moments = |jitter: &str, seed: &str| {

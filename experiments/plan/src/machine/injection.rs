@@ -3,6 +3,7 @@
 use super::{FaultKind, MachineFault};
 use crate::Fault;
 use crate::Plan;
+use crate::members;
 use crate::request::unit;
 use rand::Rng as _;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -13,6 +14,7 @@ use tidemark_core::id::NodeId;
 use tidemark_core::skew::{Offset, Skew};
 use tidemark_core::span::Span;
 use tidemark_replica::conditions::MachineConditions;
+use tidemark_replica::partitioner::MemberList;
 use tidemark_replica::random;
 
 /// One injection of a machine fault, on the run's clock.
@@ -64,17 +66,31 @@ pub(super) enum MachinePart {
 /// Every injection of the plan's machine faults, in order of time. All of them end by the plan's `duration`.
 #[must_use]
 pub fn injections(plan: &Plan) -> Vec<Injection> {
+    injections_among(plan, &plan.nodes())
+}
+
+/// Like [`injections`], for a cluster that has these members before the plan's own membership changes.
+#[must_use]
+pub fn injections_among(plan: &Plan, members: &[NodeId]) -> Vec<Injection> {
     let faults = plan.fault.iter().enumerate();
     let faults = faults.filter_map(|(fault_index, fault)| match fault {
         Fault::Machine(fault) => Some((fault_index, &**fault)),
         Fault::Members(_) | Fault::Rule(_) | Fault::ByRole(_) => None,
     });
-    injections_of(plan, faults)
+    schedule(plan, members, faults)
 }
 
 /// Like [`injections`], but only for the given faults. Each comes with its index in the plan's `fault` list.
 pub fn injections_of<'a>(
     plan: &Plan,
+    faults: impl Iterator<Item = (usize, &'a MachineFault)>,
+) -> Vec<Injection> {
+    schedule(plan, &plan.nodes(), faults)
+}
+
+fn schedule<'a>(
+    plan: &Plan,
+    first_members: &[NodeId],
     faults: impl Iterator<Item = (usize, &'a MachineFault)>,
 ) -> Vec<Injection> {
     let healed = plan.duration.0;
@@ -109,8 +125,14 @@ pub fn injections_of<'a>(
     timeline.sort_by(Ord::cmp);
 
     let mut affected_until: BTreeMap<(MachinePart, NodeId), Duration> = BTreeMap::new();
+    let mut members = MemberList::of(first_members.iter().copied());
+    let mut changes = members::steps(plan).into_iter().peekable();
     let mut injections = Vec::new();
     for (at, source_index) in timeline {
+        // A change counts from its order. When it is complete depends on the back-end.
+        while let Some(step) = changes.next_if(|step| step.at <= at) {
+            members.extend([step.change]);
+        }
         let source = &mut sources[source_index];
         let kind = &source.fault.kind;
         let part = kind.part(source.fault_index);
@@ -119,7 +141,9 @@ pub fn injections_of<'a>(
                 .get(&(part, id))
                 .is_none_or(|until| *until <= at)
         };
-        let nodes = kind.targets().draw(plan, is_free, &mut source.rng);
+        let nodes = kind
+            .targets()
+            .draw(plan, members.nodes(), is_free, &mut source.rng);
         if nodes.is_empty() {
             continue;
         }

@@ -5,7 +5,7 @@ mod injection;
 pub(super) mod sites;
 mod targets;
 
-pub use injection::{FaultEffect, Injection, injections, injections_of};
+pub use injection::{FaultEffect, Injection, injections, injections_among, injections_of};
 pub use sites::replace_sites;
 pub(crate) use targets::{FOLLOWER, LEADER, ROLES, is_role};
 pub use targets::{FaultTargets, RandomTargets};

@@ -71,10 +71,11 @@ impl FaultTargets {
         }
     }
 
-    /// Chooses the machines for one injection, among those for which `is_free` is true.
+    /// Chooses the machines for one injection, among those for which `is_free` is true. `members` hold the keys at that time.
     pub(super) fn draw(
         &self,
         plan: &Plan,
+        members: &[NodeId],
         is_free: impl Fn(NodeId) -> bool,
         rng: &mut Xoshiro256PlusPlus,
     ) -> Vec<NodeId> {
@@ -88,7 +89,7 @@ impl FaultTargets {
             | RandomTargets::AnyTwo
             | RandomTargets::Minority
             | RandomTargets::Some
-            | RandomTargets::All => plan.nodes(),
+            | RandomTargets::All => members.to_vec(),
         };
         let already_affected = candidates.iter().filter(|id| !is_free(**id)).count();
         let mut free: Vec<NodeId> = candidates
