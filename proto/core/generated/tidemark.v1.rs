@@ -227,7 +227,7 @@ pub struct UpdateReply {
 pub struct Update {
     #[prost(
         oneof = "update::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25"
     )]
     pub kind: ::core::option::Option<update::Kind>,
 }
@@ -302,7 +302,25 @@ pub mod update {
         /// The values are the command's reply. It applies if it changes the state.
         #[prost(message, tag = "24")]
         Command(super::TypeCommand),
+        /// Like `expire_ms`, if a condition on the key's present expiry holds.
+        #[prost(message, tag = "25")]
+        ExpireIf(super::ConditionalExpiry),
     }
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConditionalExpiry {
+    #[prost(uint64, tag = "1")]
+    pub expire_ms: u64,
+    /// Whether the update applies to a key that never expires.
+    #[prost(bool, tag = "2")]
+    pub if_unset: bool,
+    /// Whether it applies to a key that would then expire sooner than before, at the same time, or later.
+    #[prost(bool, tag = "3")]
+    pub if_sooner: bool,
+    #[prost(bool, tag = "4")]
+    pub if_same: bool,
+    #[prost(bool, tag = "5")]
+    pub if_later: bool,
 }
 /// A command of the data type `histogram`, or of one that the nodes' program has added.
 ///
@@ -2262,6 +2280,9 @@ pub struct PartReplies {
     pub session: ::prost::bytes::Bytes,
     #[prost(bool, tag = "3")]
     pub atomic: bool,
+    /// The wall clock by which all parts have judged expiries. Absent: no part is a get, or they were not served in one step.
+    #[prost(fixed64, optional, tag = "4")]
+    pub wall_unix_ns: ::core::option::Option<u64>,
 }
 /// Brings a replica up to date. It replies with a StoreReply if a read waits for that.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -5995,6 +6016,8 @@ pub struct JoinRequest {
     pub node: ::prost::alloc::string::String,
     #[prost(string, repeated, tag = "2")]
     pub without: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(uint64, tag = "3")]
+    pub after: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaveRequest {
@@ -6002,6 +6025,8 @@ pub struct LeaveRequest {
     pub node: ::prost::alloc::string::String,
     #[prost(string, repeated, tag = "2")]
     pub without: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(uint64, tag = "3")]
+    pub after: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReplaceRequest {
@@ -6011,16 +6036,22 @@ pub struct ReplaceRequest {
     pub new: ::prost::alloc::string::String,
     #[prost(string, repeated, tag = "3")]
     pub without: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(uint64, tag = "4")]
+    pub after: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CancelRequest {
     #[prost(string, repeated, tag = "1")]
     pub without: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(uint64, tag = "2")]
+    pub after: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ProceedRequest {
     #[prost(string, repeated, tag = "1")]
     pub without: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(uint64, tag = "2")]
+    pub after: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RollRequest {}
@@ -6066,6 +6097,9 @@ pub struct RollReply {
     /// The changes that were cancelled and have not begun again. If `change` is among them, it is being taken back.
     #[prost(string, repeated, tag = "13")]
     pub cancelled: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The members to which this node has long sent its list of members without an answer. It needs no failure detector to know them.
+    #[prost(string, repeated, tag = "14")]
+    pub silent: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WaitingHints {
@@ -6141,6 +6175,10 @@ pub mod membership_client {
     ///
     /// `without` names members that the change must not wait for. Writes and hints that only they hold are lost unless they return with
     /// their data, and reads may be stale. If it names the registrar, any other member takes the request.
+    ///
+    /// A node that is cut off may take itself for the registrar. So ask every node with `Roll`, and send the request to the registrar of
+    /// the side with most members. Set `after` to the highest `number` that any node has answered. The request then outranks whatever the
+    /// other side has begun.
     #[derive(Debug, Clone)]
     pub struct MembershipClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -6419,6 +6457,10 @@ pub mod membership_server {
     ///
     /// `without` names members that the change must not wait for. Writes and hints that only they hold are lost unless they return with
     /// their data, and reads may be stale. If it names the registrar, any other member takes the request.
+    ///
+    /// A node that is cut off may take itself for the registrar. So ask every node with `Roll`, and send the request to the registrar of
+    /// the side with most members. Set `after` to the highest `number` that any node has answered. The request then outranks whatever the
+    /// other side has begun.
     #[derive(Debug)]
     pub struct MembershipServer<T> {
         inner: Arc<T>,
@@ -7989,6 +8031,9 @@ pub struct LogWrite {
     /// If the write changes a topic: the topic's bounds afterwards. A `value` is then its new last record, even without `changes`.
     #[prost(message, optional, tag = "9")]
     pub topic: ::core::option::Option<TopicBounds>,
+    /// For a get among several writes: the leader's wall clock, by which all of them have judged expiries. 0: not known.
+    #[prost(fixed64, tag = "10")]
+    pub wall_unix_ns: u64,
 }
 /// Which records a topic has. No field ever decreases along the log.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
