@@ -155,12 +155,7 @@ impl Merge {
 
     /// Applies a few random commands to `state`. After each, it checks that merging the previous state with the new one gives the new one.
     fn check_inflation(&self, mut state: Bytes, rng: &mut RandomChoices, result: &mut CheckResult) {
-        let CustomType {
-            commands,
-            draw,
-            apply,
-            ..
-        } = self.data_type;
+        let CustomType { commands, draw, .. } = self.data_type;
         for turn in 0..COMMANDS {
             let command = &commands[rng.up_to(commands.len()) - 1];
             let arguments = draw(command, 5, &mut |limit| {
@@ -168,8 +163,10 @@ impl Merge {
             });
             // The author is an actor that the run never used, and its time is later than any in the run.
             let author = Author::new(EXTRA_ACTOR, FAR_FUTURE_NS + turn);
-            let effect = apply(&state, command, &arguments, author);
-            let Some(after) = effect.ok().and_then(|effect| effect.state) else {
+            let Some(after) = self
+                .data_type
+                .state_after(&state, command, &arguments, author)
+            else {
                 continue;
             };
             result.add_check(|| {

@@ -19,8 +19,8 @@ pub(crate) use options::SupportedOptions;
 pub use rpc::Rpc;
 pub use topic::TopicRead;
 pub use update::{
-    Condition, ConditionalPut, Expiry, ListEnd, ListUpdate, MapUpdate, SetUpdate, Update,
-    UpdateOutcome, UpdateResult,
+    Condition, ConditionalPut, Expiry, ExpiryCondition, ListEnd, ListUpdate, MapUpdate, SetUpdate,
+    Update, UpdateOutcome, UpdateResult,
 };
 
 use crate::membership_config::MembershipConfig;
@@ -265,6 +265,8 @@ pub struct MembershipStatus {
     pub roll: MembershipConfig,
     /// The members that the node believes to be down.
     pub down: Vec<NodeId>,
+    /// The members to which the node has long announced its configuration without an answer.
+    pub silent: Vec<NodeId>,
     /// The member that the node believes to be the registrar, which leads membership changes.
     pub registrar: Option<NodeId>,
     /// On the registrar: the nodes that have yet to confirm the current step, or to finish moving keys.

@@ -63,13 +63,7 @@ async fn a_transaction_beyond_a_limit_is_discarded() {
 #[tokio::test]
 async fn an_option_that_only_redis_has_discards_the_transaction() {
     let redis = RedisCluster::start(1, json!({})).await;
-    for command in [
-        "EXPIRE a 60 NX",
-        "PEXPIRE a 60 gt",
-        "SET b 1 EXAT 4000000000",
-        "SELECT 1",
-        "SCAN 0 TYPE hash",
-    ] {
+    for command in ["SET b 1 EXAT 4000000000", "SELECT 1", "SCAN 0 TYPE hash"] {
         let replies = redis.exec(&format!("INCR a, {command}")).await;
         assert!(
             replies.starts_with("-ERR ") && replies.contains("-EXECABORT"),
@@ -82,6 +76,60 @@ async fn an_option_that_only_redis_has_discards_the_transaction() {
         redis.exec("INCR a, EXPIRE a 60 SOON").await,
         "*2 :1 -ERR Unsupported option SOON"
     );
+}
+
+/// If this fails, a key expires between two commands of a transaction, or between its writes and its reply.
+#[tokio::test]
+async fn a_transaction_sees_one_moment() {
+    let redis = RedisCluster::start(1, json!({})).await;
+    // The other commands make the entry take far longer than the key lives.
+    let filler = vec!["SET other 1"; 2_000].join(", ");
+    let replies = redis
+        .exec(&format!("SET a 41 PX 1, {filler}, GET a, PTTL a, INCR a"))
+        .await;
+    assert!(replies.ends_with("+OK $2 41 :1 :42"), "{replies}");
+}
+
+/// If this fails, the usual rate limiter does not work, or an option of `EXPIRE` compares the wrong way round.
+#[tokio::test]
+async fn an_expiry_is_set_only_if_its_condition_holds() {
+    let redis = RedisCluster::start(1, json!({})).await;
+    // The leader takes a shortcut for collections.
+    for create in ["INCR a", "SADD a x"] {
+        let commands = "EXPIRE a 60 XX, EXPIRE a 60 GT, EXPIRE a 60 LT XX, EXPIRE a 60 NX, EXPIRE a 9 NX, EXPIRE a 60 GT, EXPIRE a 70 GT, \
+            EXPIRE a 80 LT, EXPIRE a 50 LT, TTL a, EXPIRE a 0 GT, EXPIRE a 0 LT, EXPIRE a 60 NX";
+        assert_eq!(
+            redis.exec(&format!("{create}, {commands}")).await,
+            "*14 :1 :0 :0 :0 :1 :0 :0 :1 :0 :1 :50 :0 :1 :0"
+        );
+    }
+}
+
+/// If this fails, a data type's commands fail differently from Redis's own: a bad argument must fail alone, and a bad form must not.
+#[tokio::test]
+async fn a_bad_argument_of_a_histogram_fails_alone() {
+    let redis = RedisCluster::start(1, json!({})).await;
+    let replies = redis.exec("INCR a, HISTOGRAM.RECORD h 1, HISTOGRAM.RECORD h 2, HISTOGRAM.RECORD h abc, HISTOGRAM.RECORD h 3").await;
+    assert!(
+        replies.starts_with("*5 :1 *1 $1 1 *1 $1 2 -ERR ") && replies.ends_with("*1 $1 3"),
+        "{replies}"
+    );
+    for malformed in ["HISTOGRAM.RECORD h", "HISTOGRAM.NOSUCH h 1"] {
+        let replies = redis.exec(&format!("INCR a, {malformed}")).await;
+        assert!(replies.contains("-EXECABORT"), "{replies}");
+    }
+    assert_eq!(redis.ask("GET a").await, "$1 1");
+}
+
+/// If this fails, reads that share one decoded value miss a write between them, or are not each recorded.
+#[tokio::test]
+async fn reads_of_one_hash_share_its_value_until_it_changes() {
+    let redis = RedisCluster::start(1, json!({})).await;
+    let replies = redis
+        .exec("HSET h a 1, HGET h a, HGET h b, HSET h b 2, HGET h b, HLEN h")
+        .await;
+    assert_eq!(replies, "*6 :1 $1 1 $-1 :1 $1 2 :2");
+    assert_eq!(redis.outcomes(), [Outcome::Ok; 6]);
 }
 
 /// If this fails, a transaction runs without the guard that its client asked for, or one refused `WATCH` spoils the whole connection.

@@ -70,10 +70,13 @@ pub(super) fn command(random: &mut Xoshiro256PlusPlus) -> String {
                 "PX 200000000",
                 "",
             ],
+            // Two equal times would compare by how many milliseconds lie between their commands.
+            "distinct" => return (1_000 * random.random_range(1..1_000_000_u64)).to_string(),
+            "when" => &["NX", "xx", "GT", "LT", "LT", "", ""],
             "pattern" => &["*", "?", "[h-l]", "[^s]*", "*?*", "\\\\s", "s*s"],
-            _ => return word,
+            _ => return word.to_owned(),
         };
-        choices.choose(random).unwrap()
+        (*choices.choose(random).unwrap()).to_owned()
     });
     words.collect::<Vec<_>>().join(" ")
 }
@@ -123,6 +126,6 @@ const FORMS: &[(&[&str], &[&str])] = &[
     ]),
     (&[], &[
         "DEL any", "DEL any any", "EXISTS any any", "TYPE any", "EXPIRE any time", "PERSIST any", "TTL any", "TTL any", "KEYS pattern",
-        "DBSIZE", "ECHO value", "TTL",
+        "DBSIZE", "ECHO value", "TTL", "EXPIRE any distinct when when", "PEXPIRE any 200000000",
     ]),
 ];

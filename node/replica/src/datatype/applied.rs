@@ -88,7 +88,14 @@ pub fn apply(
         Update::Put(assign) => key.assign(assign),
         Update::Swap(assign) => key.assign(assign).returning(key.strings()?),
         Update::Take => key.delete().returning(key.strings()?),
-        Update::Delete | Update::Expire(Duration::ZERO) => key.delete(),
+        Update::ExpireIf(time, condition)
+            if !condition.allows(key.expires(), key.wall_time_after(*time)) =>
+        {
+            UpdateEffect::of(UpdateWrite::Keep, 0)
+        }
+        Update::Delete | Update::Expire(Duration::ZERO) | Update::ExpireIf(Duration::ZERO, _) => {
+            key.delete()
+        }
         Update::Append(suffix) => {
             key.check_readable()?;
             let value = [&key.strings()?.pop().unwrap_or_default()[..], suffix].concat();
@@ -96,7 +103,7 @@ pub fn apply(
             let stored = EncodedValue::plain(value.into(), key.expires());
             UpdateEffect::of(UpdateWrite::Value(stored.into_bytes()), length)
         }
-        Update::Expire(time) => {
+        Update::Expire(time) | Update::ExpireIf(time, _) => {
             key.check_readable()?;
             key.expire(Some(key.wall_time_after(*time)))
         }
@@ -266,18 +273,17 @@ impl KeyState {
         }
         let mut stored = self.state_of(&custom.entry);
         let author = Author::new(self.author.actor.bits(), self.author.wall.0);
-        let effect =
-            (custom.apply)(&stored.body, command, arguments, author).map_err(|refusal| {
-                Refusal::new(refusal.code, format!("{name:.64}: {}", refusal.message))
-            })?;
-        let write = match effect.state {
-            Some(new_state) => {
-                stored.body = new_state;
-                UpdateWrite::Value(stored.into_bytes())
-            }
-            None => UpdateWrite::Keep,
+        let mut state = (custom.decode)(&stored.body);
+        let outcome = state.apply(command, arguments, author).map_err(|refusal| {
+            Refusal::new(refusal.code, format!("{name:.64}: {}", refusal.message))
+        })?;
+        let write = if outcome.applied {
+            stored.body = state.to_bytes();
+            UpdateWrite::Value(stored.into_bytes())
+        } else {
+            UpdateWrite::Keep
         };
-        Ok(UpdateEffect::of(write, 0).returning(effect.reply))
+        Ok(UpdateEffect::of(write, 0).returning(outcome.values))
     }
 
     /// Fails if the key holds a state that this program cannot decode. Rewriting it would make it unreadable for the program that wrote it,

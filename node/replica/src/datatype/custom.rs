@@ -9,7 +9,7 @@ pub use adapter::{Crdt, DataType};
 pub(crate) use adapter::{with_merge, without_merge};
 
 use super::Value;
-use crate::request::{Refusal, StatusCode, Update};
+use crate::request::{Refusal, StatusCode, Update, UpdateOutcome};
 use bytes::Bytes;
 use std::sync::{LazyLock, OnceLock};
 
@@ -21,7 +21,10 @@ pub struct CustomType {
     pub commands: Vec<String>,
     /// True if the type comes with Tidemark.
     pub(crate) is_bundled: bool,
-    pub apply: ApplyCommand,
+    /// Decodes a state, so that commands can be applied to it.
+    pub(crate) decode: fn(&Bytes) -> Box<dyn DecodedState>,
+    /// Fails if the type has no command with this name, or if the command has too few or too many arguments.
+    pub check_form: fn(&str, &[Bytes]) -> Result<(), String>,
     /// Draws random arguments for a command. It takes the command's name, the number of different values that each argument can have,
     /// and a source of randomness.
     pub draw: fn(&str, u64, RandomBelow<'_>) -> Vec<Bytes>,
@@ -33,19 +36,25 @@ pub struct CustomType {
     pub(crate) is_state: fn(&[u8]) -> bool,
 }
 
-/// Applies a command, given by its name and arguments, to an encoded state.
-pub type ApplyCommand = fn(&Bytes, &str, &[Bytes], Author) -> Result<CommandEffect, Refusal>;
+/// The state of one key of a custom data type.
+pub(crate) trait DecodedState {
+    /// Applies a command, given by its name and arguments. It counts as applied if it changes the state. A refused one changes nothing.
+    fn apply(
+        &mut self,
+        command: &str,
+        arguments: &[Bytes],
+        author: Author,
+    ) -> Result<UpdateOutcome, Refusal>;
+
+    /// Encodes the state for storage.
+    fn to_bytes(&self) -> Bytes;
+
+    /// The length of [`Self::to_bytes`].
+    fn encoded_len(&self) -> usize;
+}
 
 /// A source of randomness: it returns a random number below its argument.
 pub type RandomBelow<'a> = &'a mut dyn FnMut(u64) -> u64;
-
-/// The result of a command of a data type from another crate.
-pub struct CommandEffect {
-    /// The new state; `None` if it has not changed.
-    pub state: Option<Bytes>,
-    /// The values that are returned to the client.
-    pub reply: Vec<Bytes>,
-}
 
 /// The actor that applies a command to a data type, and its wall clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,7 +96,7 @@ impl CustomType {
     }
 
     /// Splits a name like `or-set.add` into the data type and the name of its command.
-    pub(super) fn of_command(name: &str) -> Result<(&'static Self, &str), Refusal> {
+    pub fn of_command(name: &str) -> Result<(&'static Self, &str), Refusal> {
         let invalid = |reason| Refusal::new(StatusCode::InvalidArgument, reason);
         let (kind, command) = name.split_once('.').ok_or_else(|| {
             invalid(format!(
@@ -95,6 +104,20 @@ impl CustomType {
             ))
         })?;
         Ok((Self::named(kind).map_err(invalid)?, command))
+    }
+
+    /// The encoded state after a command; `None` if the command is refused, or changes nothing.
+    #[must_use]
+    pub fn state_after(
+        &self,
+        state: &Bytes,
+        command: &str,
+        arguments: &[Bytes],
+        author: Author,
+    ) -> Option<Bytes> {
+        let mut decoded = (self.decode)(state);
+        let outcome = decoded.apply(command, arguments, author).ok()?;
+        outcome.applied.then(|| decoded.to_bytes())
     }
 
     /// The function that merges two encoded states; `None` if the type is not a CRDT.

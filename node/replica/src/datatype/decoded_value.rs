@@ -1,5 +1,6 @@
-//! Applies many updates to one collection. [`super::apply`] would decode and encode the whole collection for each.
+//! Applies many updates to one value. [`super::apply`] would decode and encode the whole value for each.
 
+use super::custom::{Author, CustomType, DecodedState};
 use super::items::OrSet;
 use super::stored::{EncodedValue, decoded, encoded};
 use super::{UpdateAuthor, list, map, set};
@@ -9,18 +10,42 @@ use std::time::Duration;
 use tidemark_core::id::Actor;
 use tidemark_core::time::Timestamp;
 
-/// A set, map or list that stays decoded between updates. It gives the same outcomes and the same bytes as [`super::apply`].
-pub(crate) struct DecodedCollection {
+/// A value that stays decoded between updates. It gives the same outcomes and the same bytes as [`super::apply`]. Strings and counters
+/// are left to that function, because they take no time to decode.
+pub(crate) struct DecodedValue {
     /// The type and the expiry. Its body is outdated.
     stored: EncodedValue,
-    items: OrSet,
-    /// The length of a list, if it is known. Each push returns it, and counting would take longer than the push.
-    list_length: Option<usize>,
+    state: State,
     author: UpdateAuthor,
 }
 
-impl DecodedCollection {
-    /// Decodes a key's only value; `None` unless it is a collection for which `update` is meant.
+enum State {
+    Collection(Collection),
+    Custom(Box<dyn DecodedState>),
+}
+
+/// A set, a map or a list.
+struct Collection {
+    items: OrSet,
+    /// The length of a list, if it is known. Each push returns it, and counting would take longer than the push.
+    list_length: Option<usize>,
+}
+
+/// How much of a value an operation works on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum WorkKind {
+    /// It goes straight to one element of a decoded value, or needs none.
+    OneElement,
+    /// It looks at every element of a decoded value.
+    EveryElement,
+    /// It needs the encoded value.
+    WholeValue,
+    /// It decodes the value for later updates.
+    Decoding,
+}
+
+impl DecodedValue {
+    /// Decodes a key's only value; `None` unless the result [takes](Self::takes) `update`.
     pub(crate) fn open(
         value: &Bytes,
         update: &Update,
@@ -28,102 +53,167 @@ impl DecodedCollection {
         wall: Timestamp,
     ) -> Option<Self> {
         let stored = EncodedValue::of(value);
-        if !is_meant_for(update, stored.kind()) || stored.is_expired(wall) {
+        if !is_meant_for(update, &stored) || stored.is_expired(wall) {
             return None;
         }
+        let state = if stored.is_custom() {
+            let custom = CustomType::named(stored.kind()).ok()?;
+            State::Custom((custom.decode)(&stored.body))
+        } else {
+            State::Collection(Collection {
+                items: decoded(&stored.body),
+                list_length: None,
+            })
+        };
+        let author = UpdateAuthor { actor, wall };
         Some(Self {
-            items: decoded(&stored.body),
             stored,
-            list_length: None,
-            author: UpdateAuthor { actor, wall },
+            state,
+            author,
         })
     }
 
-    /// Applies an update. Returns `None`, and changes nothing, if the update fails or is not meant for this collection.
+    /// True if the update is meant for a value of this type.
+    pub(crate) fn takes(&self, update: &Update) -> bool {
+        is_meant_for(update, &self.stored)
+    }
+
+    /// Applies an update that this value [takes](Self::takes). Returns `None`, and changes nothing, if the update fails.
     pub(crate) fn apply(&mut self, update: &Update) -> Option<UpdateOutcome> {
-        if !is_meant_for(update, self.stored.kind()) {
-            return None;
-        }
-        let items = &mut self.items;
-        let outcome = match update {
-            Update::Set(update) => set::update(items, update, self.author),
-            Update::Map(update) => map::update(items, update, self.author).ok()?,
-            Update::List(ListUpdate::Push(end, values)) => {
-                let length = self
-                    .list_length
-                    .get_or_insert_with(|| items.groups().count());
-                list::push(items, *end, values, self.author);
-                *length += values.len();
-                UpdateOutcome {
-                    applied: !values.is_empty(),
-                    number: *length as i64,
-                    values: Vec::new(),
-                }
+        let now = Duration::from_nanos(self.author.wall.0);
+        let outcome = match (update, &mut self.state) {
+            (Update::ExpireIf(time, condition), _)
+                if !condition.allows(self.stored.expires, now.saturating_add(*time)) =>
+            {
+                UpdateOutcome::default()
             }
-            Update::List(update) => {
-                self.list_length = None;
-                list::update(items, update, self.author).ok()?
-            }
-            Update::Expire(time) if !items.is_empty() => {
-                let now = Duration::from_nanos(self.author.wall.0);
+            (Update::Expire(time) | Update::ExpireIf(time, _), _) => {
                 self.stored.expires = Some(now.saturating_add(*time));
                 UpdateOutcome {
-                    applied: true,
-                    number: 0,
-                    values: Vec::new(),
+                    applied: !self.is_empty(),
+                    ..UpdateOutcome::default()
                 }
             }
-            _ => return None,
+            (Update::Command { name, arguments }, State::Custom(state)) => {
+                let (_, command) = CustomType::of_command(name).ok()?;
+                let author = Author::new(self.author.actor.bits(), self.author.wall.0);
+                state.apply(command, arguments, author).ok()?
+            }
+            (_, State::Collection(collection)) => collection.apply(update, self.author)?,
+            (_, State::Custom(_)) => return None,
         };
 
         // A collection without elements counts as deleted, so its expiry goes too.
-        if outcome.applied && items.is_empty() {
+        if self.is_empty() {
             self.stored.expires = None;
         }
         Some(outcome)
     }
 
-    /// Estimates the work of an update, as the size of a stored collection on which [`super::apply`] would take as long.
-    pub(crate) fn work_in_bytes(&self, update: &Update) -> usize {
-        if looks_at_every_element(update) {
-            self.items.len() * BYTES_PER_VISITED_ELEMENT
-        } else {
-            self.items.len() / MOVED_ELEMENTS_PER_BYTE
+    /// Estimates the work of an update, as the size of a stored value on which [`super::apply`] would take as long.
+    pub(crate) fn work_in_bytes(&self, work: WorkKind) -> usize {
+        match (&self.state, work) {
+            (State::Collection(collection), WorkKind::OneElement) => {
+                collection.items.len() / MOVED_ELEMENTS_PER_BYTE
+            }
+            (State::Collection(collection), _) => {
+                collection.items.len() * BYTES_PER_VISITED_ELEMENT
+            }
+            (State::Custom(_), WorkKind::OneElement) => 0,
+            (State::Custom(state), _) => state.encoded_len() / COMPARED_BYTES_PER_BYTE,
         }
     }
 
-    /// Encodes the collection for storage.
-    pub(crate) fn into_bytes(mut self) -> Bytes {
-        self.stored.body = encoded(&self.items);
-        self.stored.into_bytes()
+    /// Encodes the value for storage.
+    pub(crate) fn to_bytes(&self) -> Bytes {
+        let body = match &self.state {
+            State::Collection(collection) => encoded(&collection.items),
+            State::Custom(state) => state.to_bytes(),
+        };
+        EncodedValue {
+            body,
+            ..self.stored
+        }
+        .into_bytes()
+    }
+
+    fn is_empty(&self) -> bool {
+        matches!(&self.state, State::Collection(collection) if collection.items.is_empty())
     }
 }
 
-/// True if `type_name` is the type of a collection, and the update changes its elements or sets its expiry.
-fn is_meant_for(update: &Update, type_name: &str) -> bool {
+impl Collection {
+    /// Changes the elements. Returns `None`, and changes nothing, if the update fails.
+    fn apply(&mut self, update: &Update, author: UpdateAuthor) -> Option<UpdateOutcome> {
+        let items = &mut self.items;
+        match update {
+            Update::Set(update) => Some(set::update(items, update, author)),
+            Update::Map(update) => map::update(items, update, author).ok(),
+            Update::List(ListUpdate::Push(end, values)) => {
+                let length = self
+                    .list_length
+                    .get_or_insert_with(|| items.groups().count());
+                list::push(items, *end, values, author);
+                *length += values.len();
+                Some(UpdateOutcome {
+                    applied: !values.is_empty(),
+                    number: *length as i64,
+                    values: Vec::new(),
+                })
+            }
+            Update::List(update) => {
+                self.list_length = None;
+                list::update(items, update, author).ok()
+            }
+            _ => None,
+        }
+    }
+}
+
+impl WorkKind {
+    /// The work of an update on a value of the type that it is meant for.
+    pub(crate) fn of(update: &Update) -> Self {
+        let by_count = |count: usize| match count {
+            1 => Self::OneElement,
+            _ => Self::EveryElement,
+        };
+        match update {
+            Update::Set(SetUpdate::Add(elements) | SetUpdate::Remove(elements))
+            | Update::Map(MapUpdate::Remove(elements))
+            | Update::List(ListUpdate::Push(_, elements)) => by_count(elements.len()),
+            Update::Map(MapUpdate::Put(fields)) => by_count(fields.len()),
+            Update::Map(MapUpdate::PutIfAbsent(..) | MapUpdate::Increment(..))
+            | Update::Expire(_)
+            | Update::ExpireIf(..) => Self::OneElement,
+            Update::Set(_) | Update::List(_) | Update::Command { .. } => Self::EveryElement,
+            Update::Put(_)
+            | Update::Swap(_)
+            | Update::Take
+            | Update::Delete
+            | Update::Append(_)
+            | Update::Persist
+            | Update::Register(_)
+            | Update::Increment(_) => Self::WholeValue,
+        }
+    }
+}
+
+/// True if `stored` is a collection or has a custom type, and the update changes its state or sets its expiry.
+fn is_meant_for(update: &Update, stored: &EncodedValue) -> bool {
+    let type_name = stored.kind();
     match update {
         Update::Set(_) => type_name == set::ENTRY.name,
         Update::Map(_) => type_name == map::ENTRY.name,
         Update::List(_) => type_name == list::ENTRY.name,
+        Update::Command { name, .. } => {
+            CustomType::of_command(name).is_ok_and(|(custom, _)| custom.entry.name == type_name)
+        }
         // An expiry of zero deletes the key.
-        Update::Expire(time) if !time.is_zero() => {
-            [set::ENTRY.name, map::ENTRY.name, list::ENTRY.name].contains(&type_name)
+        Update::Expire(time) | Update::ExpireIf(time, _) if !time.is_zero() => {
+            stored.is_custom()
+                || [set::ENTRY.name, map::ENTRY.name, list::ENTRY.name].contains(&type_name)
         }
         _ => false,
-    }
-}
-
-/// False for the updates that go straight to one element, or need none.
-fn looks_at_every_element(update: &Update) -> bool {
-    match update {
-        Update::Set(SetUpdate::Add(elements) | SetUpdate::Remove(elements))
-        | Update::Map(MapUpdate::Remove(elements))
-        | Update::List(ListUpdate::Push(_, elements)) => elements.len() != 1,
-        Update::Map(MapUpdate::Put(fields)) => fields.len() != 1,
-        Update::Map(MapUpdate::PutIfAbsent(..) | MapUpdate::Increment(..)) | Update::Expire(_) => {
-            false
-        }
-        _ => true,
     }
 }
 
@@ -131,3 +221,5 @@ fn looks_at_every_element(update: &Update) -> bool {
 const BYTES_PER_VISITED_ELEMENT: usize = 4;
 /// Adding or removing one element may move all others in memory. Moving this many counts as one byte of work.
 const MOVED_ELEMENTS_PER_BYTE: usize = 8;
+/// Only its encoding shows whether a command has changed a custom state. Comparing this many bytes counts as one byte of work.
+const COMPARED_BYTES_PER_BYTE: usize = 4;

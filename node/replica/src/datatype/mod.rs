@@ -6,7 +6,7 @@
 mod applied;
 mod counter;
 pub(crate) mod custom;
-mod decoded_collection;
+mod decoded_value;
 mod elements;
 mod items;
 mod list;
@@ -18,9 +18,9 @@ mod stored;
 
 pub(crate) use applied::check_value_length;
 pub use applied::{UpdateEffect, UpdateWrite, apply};
-pub use custom::{ApplyCommand, Author, CommandEffect, CustomType, RandomBelow};
+pub use custom::{Author, CustomType, RandomBelow};
 pub(crate) use custom::{CUSTOM_TAG, check_without_log};
-pub(crate) use decoded_collection::DecodedCollection;
+pub(crate) use decoded_value::{DecodedValue, WorkKind};
 pub use mismatch::TypeMismatch;
 
 use crate::versioning::Versions;

@@ -111,6 +111,7 @@ impl FanOut {
             parts,
             session,
             is_atomic: false,
+            moment: None,
         };
         Some(Output::Reply(request.client_call, Reply::MultiKey(reply)))
     }

@@ -7,6 +7,7 @@ use crate::versioning::Versions;
 use bytes::Bytes;
 use smallvec::SmallVec;
 use tidemark_core::id::{NodeId, OperationId, Role};
+use tidemark_core::time::Timestamp;
 use tidemark_core::wire::StoredVersion;
 
 /// Builds the answer to a client that lists `versions`, without tombstones and expired values.
@@ -19,9 +20,28 @@ pub(crate) fn answer(
     covering_context: Bytes,
     answered: Vec<NodeId>,
 ) -> Answer {
+    answer_as_of(
+        context.now.wall,
+        context,
+        key,
+        versions,
+        covering_context,
+        answered,
+    )
+}
+
+/// Like [`answer`], but leaves out only the values that had expired at the time `wall`.
+pub(crate) fn answer_as_of(
+    wall: Timestamp,
+    context: &Context<'_>,
+    key: &[u8],
+    versions: &Versions,
+    covering_context: Bytes,
+    answered: Vec<NodeId>,
+) -> Answer {
     let versioning = &context.local_store.versioning;
-    let lapsed = lapsed(versions, context.now.wall);
-    let versions = visible(versions, context.now.wall);
+    let lapsed = lapsed(versions, wall);
+    let versions = visible(versions, wall);
 
     // A retried write may have been stamped twice. The client must not see it as two siblings.
     let mut listed: SmallVec<[&StoredVersion; 4]> = SmallVec::new();

@@ -2,6 +2,7 @@
 
 use super::{MultiKeyReply, Refusal, Reply, Request, RequestKind, StatusCode};
 use tidemark_core::id::OperationId;
+use tidemark_core::time::Timestamp;
 use tidemark_core::wire;
 
 impl Request {
@@ -77,6 +78,7 @@ impl Reply {
                         .collect(),
                     session: reply.session,
                     atomic: reply.is_atomic,
+                    wall_unix_ns: reply.moment.map(|moment| moment.0),
                 });
             }
             Self::Records(page) => message.records = Some(page),
@@ -106,6 +108,7 @@ impl Reply {
                 .collect(),
             session: reply.session,
             is_atomic: reply.atomic,
+            moment: reply.wall_unix_ns.map(Timestamp),
         })
     }
 }

@@ -6,6 +6,7 @@ use super::{Refusal, Reply, Request, RequestKind, StatusCode};
 use bytes::Bytes;
 use tidemark_core::event::MultiKeyId;
 use tidemark_core::id::OperationId;
+use tidemark_core::time::Timestamp;
 
 /// The results of a request for several keys.
 #[derive(Clone, Debug, PartialEq)]
@@ -16,6 +17,8 @@ pub struct MultiKeyReply {
     pub session: Bytes,
     /// True if a replicated log served all parts in one step.
     pub is_atomic: bool,
+    /// The wall time by which the parts of an atomic request have judged expiries; `None` if no part is a get, or the time is not known.
+    pub moment: Option<Timestamp>,
 }
 
 impl Request {

@@ -4,6 +4,7 @@ mod wire;
 
 use super::Answer;
 use bytes::Bytes;
+use std::cmp::Ordering;
 use std::time::Duration;
 use tidemark_core::event::{self, Operation, OperationKind};
 use tidemark_core::id::OperationId;
@@ -23,6 +24,8 @@ pub enum Update {
     Append(Bytes),
     /// Makes the key expire after this time. Zero deletes it.
     Expire(Duration),
+    /// Like `Expire`, if the condition holds.
+    ExpireIf(Duration, ExpiryCondition),
     /// Removes the key's expiry. The update applies only if the key has an expiry.
     Persist,
     /// Writes a last-write-wins register, which never has siblings.
@@ -60,7 +63,10 @@ impl Update {
     pub fn deletes(&self) -> bool {
         matches!(
             self,
-            Self::Take | Self::Delete | Self::Expire(Duration::ZERO)
+            Self::Take
+                | Self::Delete
+                | Self::Expire(Duration::ZERO)
+                | Self::ExpireIf(Duration::ZERO, _)
         )
     }
 
@@ -109,6 +115,31 @@ pub enum Expiry {
     Keep,
     /// The value expires after this time, by the coordinator's wall clock.
     After(Duration),
+}
+
+/// The cases in which a new expiry replaces a key's present one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ExpiryCondition {
+    /// The key never expires.
+    pub if_unset: bool,
+    /// The new expiry is before the present one.
+    pub if_sooner: bool,
+    /// Both are the same.
+    pub if_same: bool,
+    /// The new expiry is after the present one.
+    pub if_later: bool,
+}
+
+impl ExpiryCondition {
+    /// True if the expiry `new` may replace `present`. Both are times since 1970.
+    pub(crate) fn allows(self, present: Option<Duration>, new: Duration) -> bool {
+        match present.map(|present| new.cmp(&present)) {
+            None => self.if_unset,
+            Some(Ordering::Less) => self.if_sooner,
+            Some(Ordering::Equal) => self.if_same,
+            Some(Ordering::Greater) => self.if_later,
+        }
+    }
 }
 
 /// A change of a set.

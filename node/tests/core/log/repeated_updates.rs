@@ -1,4 +1,4 @@
-//! Atomic requests that update one collection many times, for which the leader keeps the collection decoded.
+//! Atomic requests that update one value many times, for which the leader keeps the value decoded.
 
 use crate::log::multi_key::call;
 use crate::log::net::{Net, n};
@@ -7,7 +7,9 @@ use rand::{RngExt as _, SeedableRng as _};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use serde_json::json;
 use std::time::Duration;
-use tidemark_replica::request::{ListEnd, ListUpdate, MapUpdate, Request, SetUpdate, Update};
+use tidemark_replica::request::{
+    ExpiryCondition, ListEnd, ListUpdate, MapUpdate, Request, SetUpdate, Update,
+};
 
 /// If this fails, updates within one request give other results or other bytes than separate updates do.
 #[test]
@@ -74,6 +76,27 @@ fn the_limit_on_work_is_as_the_manual_says() {
     assert_eq!(repeat(&list, replace, 2_200), "RESOURCE_EXHAUSTED");
 }
 
+/// If this fails, the leader works up to its limit before it refuses a request, or refuses one whose value becomes small in time.
+#[test]
+fn too_much_work_is_refused_before_it_is_done() {
+    let attempt = |middle: Update| {
+        let mut net = Net::new(1, json!({}));
+        let fill = net.update("key", Update::Append(vec![0; 900_000].into()));
+        call(&mut net, 1, &fill);
+        let append = |bytes| Update::Append(vec![0; bytes].into());
+        let updates = [vec![append(1), append(1), middle], vec![append(1); 100]].concat();
+        let parts = updates.into_iter().map(|update| net.update("key", update));
+        let request = Request::multi_key(parts.collect());
+        call(&mut net, 1, &request)
+    };
+    // If the third part ran, it would be refused for making the value too long.
+    assert_eq!(
+        attempt(Update::Append(vec![0; 900_000].into())),
+        "RESOURCE_EXHAUSTED"
+    );
+    assert!(attempt(Update::Delete).ends_with(" 99 100"));
+}
+
 /// If this fails, the longest request cannot fill one list, or can make it longer than a value may be.
 #[test]
 fn additions_are_limited_by_the_length_of_a_value() {
@@ -101,9 +124,19 @@ fn random_update(collection: &str, rng: &mut Xoshiro256PlusPlus) -> Update {
     let end = [ListEnd::Front, ListEnd::Back][rng.random_range(0..2)];
     let index = rng.random_range(-2..3);
     match (collection, rng.random_range(0..20)) {
-        (_, 0) => random_update(COLLECTIONS[rng.random_range(0..3)], rng),
+        (_, 0) => random_update(COLLECTIONS[rng.random_range(0..COLLECTIONS.len())], rng),
         (_, 1) => Update::Persist,
-        (_, 2..5) => Update::Expire(Duration::from_secs(100 * rng.random_range(0..5))),
+        (_, 2) => {
+            let [if_unset, if_sooner, if_same, if_later] = rng.random();
+            let condition = ExpiryCondition {
+                if_unset,
+                if_sooner,
+                if_same,
+                if_later,
+            };
+            Update::ExpireIf(Duration::from_secs(100 * rng.random_range(0..5)), condition)
+        }
+        (_, 3..5) => Update::Expire(Duration::from_secs(100 * rng.random_range(0..5))),
         ("set", 5..12) => Update::Set(SetUpdate::Add(elements)),
         ("set", 12..18) => Update::Set(SetUpdate::Remove(elements)),
         ("set", _) => Update::Set(SetUpdate::Pop(count)),
@@ -118,8 +151,12 @@ fn random_update(collection: &str, rng: &mut Xoshiro256PlusPlus) -> Update {
         ("list", 12..14) => Update::List(ListUpdate::Pop(end, count)),
         ("list", 14..16) => Update::List(ListUpdate::Put(index, value)),
         ("list", 16..18) => Update::List(ListUpdate::Remove(index, value)),
+        ("histogram", kind) => Update::Command {
+            name: ["histogram.record", "histogram.percentiles"][kind % 2].to_owned(),
+            arguments: elements,
+        },
         (_, _) => Update::List(ListUpdate::Trim(index, 2)),
     }
 }
 
-const COLLECTIONS: [&str; 3] = ["set", "map", "list"];
+const COLLECTIONS: [&str; 4] = ["set", "map", "list", "histogram"];

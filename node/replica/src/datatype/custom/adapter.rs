@@ -1,10 +1,11 @@
 //! Data types from other crates.
 
-use super::words::Words;
-use crate::datatype::{self, Author, CUSTOM_TAG, CommandEffect, CustomType, Value};
+use super::DecodedState;
+use super::words::{Words, WordsError};
+use crate::datatype::{self, Author, CUSTOM_TAG, CustomType, Value};
 use crate::plugin_values::encoding::{Data, decode, decode_own, encode};
 use crate::plugin_values::trace::describe;
-use crate::request::{Refusal, StatusCode};
+use crate::request::{Refusal, StatusCode, UpdateOutcome};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
@@ -51,7 +52,15 @@ pub(crate) fn without_merge<T: DataType>(name: &'static str) -> Result<CustomTyp
         },
         commands,
         is_bundled: false,
-        apply: apply::<T>,
+        decode: |body| {
+            let state = decode_state::<T>(body);
+            let encoded = encode(&state);
+            Box::new(TypedState { state, encoded })
+        },
+        check_form: |command, arguments| match Words::parse::<T::Command>(command, arguments) {
+            Err(WordsError::Form(reason)) => Err(reason),
+            Ok(_) | Err(WordsError::Argument(_)) => Ok(()),
+        },
         draw: |command, values, random| Words::draw::<T::Command>(command, values, random),
         are_equal: |a, b| a == b,
         describe: |body| describe(&decode_state::<T>(body)),
@@ -72,31 +81,43 @@ pub(crate) fn with_merge<T: Crdt>(name: &'static str) -> Result<CustomType, Stri
     Ok(custom)
 }
 
-/// Parses a command of the data type `T`, and applies it to the encoded state `body`.
-fn apply<T: DataType>(
-    body: &Bytes,
-    command: &str,
-    arguments: &[Bytes],
-    author: Author,
-) -> Result<CommandEffect, Refusal> {
-    let command = Words::parse(command, arguments)
-        .map_err(|error| Refusal::new(StatusCode::InvalidArgument, error.to_string()))?;
-    let mut state = decode_state::<T>(body);
-    let before = encode(&state);
-    let reply = state
-        .apply(command, author)
-        .map_err(|reason| Refusal::new(StatusCode::FailedPrecondition, reason))?;
-    let after = encode(&state);
-    if after == before {
-        return Ok(CommandEffect { state: None, reply });
+/// A state of the data type `T`.
+struct TypedState<T> {
+    state: T,
+    /// The encoding of `state`. A type need not be able to compare or copy its states, so this serves for both.
+    encoded: Bytes,
+}
+
+impl<T: DataType> DecodedState for TypedState<T> {
+    fn apply(
+        &mut self,
+        command: &str,
+        arguments: &[Bytes],
+        author: Author,
+    ) -> Result<UpdateOutcome, Refusal> {
+        let command = Words::parse(command, arguments)
+            .map_err(|error| Refusal::new(StatusCode::InvalidArgument, error.to_string()))?;
+        let reply = self.state.apply(command, author).map_err(|reason| {
+            self.state = decode_state(&self.encoded);
+            Refusal::new(StatusCode::FailedPrecondition, reason)
+        })?;
+        let before = std::mem::replace(&mut self.encoded, encode(&self.state));
+        Ok(UpdateOutcome {
+            applied: self.encoded != before,
+            number: 0,
+            values: reply,
+        })
     }
 
-    // A state that cannot be read again must not be acknowledged. Decoding panics in that case.
-    decode_own::<T>(&after);
-    Ok(CommandEffect {
-        state: Some(after),
-        reply,
-    })
+    fn to_bytes(&self) -> Bytes {
+        // A state that cannot be read again must not be acknowledged. Decoding panics in that case.
+        decode_own::<T>(&self.encoded);
+        self.encoded.clone()
+    }
+
+    fn encoded_len(&self) -> usize {
+        self.encoded.len()
+    }
 }
 
 /// Decodes a state of the data type `T`. Empty bytes stand for the default state.

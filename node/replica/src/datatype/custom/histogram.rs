@@ -37,7 +37,9 @@ impl DataType for Histogram {
                 for sample in [first].into_iter().chain(others) {
                     self.record(writer, sample);
                 }
-                Ok(vec![text(self.distribution().count)])
+                let counts = self.counts.values().flat_map(BTreeMap::values);
+                let total: u128 = counts.map(|count| u128::from(*count)).sum();
+                Ok(vec![text(total)])
             }
             Command::Percentiles(first, others) => {
                 let distribution = self.distribution();

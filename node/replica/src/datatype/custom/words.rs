@@ -21,6 +21,19 @@ pub(super) struct Words<'a> {
     variants: &'static [&'static str],
     /// How many lists, structs, enums and options are being read, one inside the other.
     depth: usize,
+    /// True if a word was needed after the last one.
+    has_run_out: bool,
+}
+
+/// Why words are not a command.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum WordsError {
+    /// There is no such command, or it has another number of arguments.
+    #[error("{0}")]
+    Form(String),
+    /// An argument is invalid.
+    #[error("{0}")]
+    Argument(String),
 }
 
 /// The source of random arguments.
@@ -32,12 +45,22 @@ struct WordGenerator<'a> {
 
 impl Words<'_> {
     /// Parses a command's name and arguments into the enum `C`. Fails if an argument is missing, malformed or left over.
-    pub(super) fn parse<C: DeserializeOwned>(name: &str, arguments: &[Bytes]) -> Result<C, Error> {
+    pub(super) fn parse<C: DeserializeOwned>(
+        name: &str,
+        arguments: &[Bytes],
+    ) -> Result<C, WordsError> {
         let mut words = Words::beginning_with(name);
         words.words.extend_from_slice(arguments);
-        let command = C::deserialize(&mut words)?;
+        let command = C::deserialize(&mut words).map_err(|error| {
+            let has_read_argument = words.read > 1;
+            if has_read_argument && !words.has_run_out {
+                WordsError::Argument(error.to_string())
+            } else {
+                WordsError::Form(error.to_string())
+            }
+        })?;
         if words.read < words.words.len() {
-            return Err(Error::custom(format!(
+            return Err(WordsError::Form(format!(
                 "too many arguments: it takes {}, but got {}",
                 words.read.saturating_sub(1),
                 arguments.len()
@@ -99,6 +122,7 @@ impl Words<'_> {
         {
             self.words.push(draw(*values, *random).into());
         }
+        self.has_run_out = self.read >= self.words.len();
         let missing = || Error::custom(format!("argument {} is missing", self.read));
         let word = self.words.get(self.read).ok_or_else(missing)?.clone();
         self.read += 1;

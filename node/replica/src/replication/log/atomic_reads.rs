@@ -80,7 +80,8 @@ impl RaftGroup {
             replies.push(Reply::Got(answer));
         }
         let token = self.token(shared, parts.iter().map(|part| &part.key), self.applied);
-        shared.queue_reply(requester, atomic_reply(replies), token);
+        let reply = atomic_reply(replies, Some(context.now.wall));
+        shared.queue_reply(requester, reply, token);
     }
 
     /// True if a key's versions come from an entry that this host has not applied, or only in part.

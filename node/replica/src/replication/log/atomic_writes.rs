@@ -1,8 +1,8 @@
 //! How a leader turns a request that writes several keys into one log entry.
 //!
 //! The entry has a `LogWrite` for each part, even for a get, so that a retry gets the same answers. Each part sees the effects of the parts
-//! before it. If a part is refused, the entry holds only that refusal, and nothing is written. The exception is an update that does not fit
-//! its key's value. As in a Redis transaction, such an update fails alone.
+//! before it. If a part is refused, the entry holds only that refusal, and nothing is written. The exception is an update that its
+//! data type refuses. As in a Redis transaction, such an update fails alone. All parts judge expiries by one reading of the clock.
 
 use super::entry;
 use super::entry_draft::EntryDraft;
@@ -12,9 +12,10 @@ use super::multi_key::{atomic_reply, declining_reply};
 use super::options::{CollectionKind, LogOptions};
 use super::relay::Requester;
 use super::serve::PendingWrite;
-use super::writes::{RESULT_COMPACTED, logged_refusal, logged_reply, refused_write};
+use super::writes::{
+    RESULT_COMPACTED, WriteEffect, logged_moment, logged_refusal, logged_reply, refused_write,
+};
 use crate::context::Context;
-use crate::datatype::TypeMismatch;
 use crate::request::{Refusal, Reply, Request, StatusCode};
 use crate::versioning::Versions;
 use bytes::Bytes;
@@ -85,7 +86,7 @@ impl RaftGroup {
         }
         let parts = part_methods.iter().zip(writes);
         let replies = parts.map(|(method, write)| logged_reply(context, *method, write));
-        atomic_reply(replies.collect())
+        atomic_reply(replies.collect(), writes.iter().find_map(logged_moment))
     }
 
     /// Looks the parts up in the log, because the request may be a retry.
@@ -144,12 +145,11 @@ impl RaftGroup {
         parts: &[Request],
         unapplied: &BTreeMap<Bytes, Versions>,
     ) -> Result<Vec<LogWrite>, Refusal> {
-        let mut draft = EntryDraft::default();
+        let mut draft = EntryDraft::new(parts);
         for part in parts {
-            draft.check_limits()?;
+            draft.check_size()?;
             let allows_updates = shared.options.kind(&part.key) == CollectionKind::Kv;
-            if allows_updates && let Some(write) = draft.update_collection(context, part) {
-                draft.push(write);
+            if allows_updates && draft.update_decoded_value(context, part)? {
                 continue;
             }
 
@@ -162,15 +162,14 @@ impl RaftGroup {
                     Some(versions) => versions,
                     None => keys::load(context, &part.key, part.operation)?,
                 };
-                draft.count_read(&part.key, &versions);
+                draft.count_read(&part.key, &versions)?;
                 Ok(versions)
             };
-            let write = Self::effect(context, shared, part.clone(), latest);
-            let fails_alone = |refusal: &Refusal| {
-                part.method() == Method::Update && TypeMismatch::of(refusal).is_some()
-            };
+            let WriteEffect { write, is_misfit } =
+                Self::effect(context, shared, part.clone(), latest);
+            let fails_alone = is_misfit && part.method() == Method::Update;
             match logged_refusal(&write) {
-                Some(refusal) if !fails_alone(&refusal) => return Err(refusal),
+                Some(refusal) if !fails_alone => return Err(refusal),
                 Some(_) | None => draft.push(write),
             }
         }

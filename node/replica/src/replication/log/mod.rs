@@ -48,6 +48,7 @@ mod topic_reads;
 mod topic_store;
 mod topic_writes;
 mod validation;
+mod work_budget;
 mod writes;
 
 pub(super) use group::ElectionMode;

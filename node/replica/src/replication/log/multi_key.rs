@@ -12,6 +12,7 @@ use crate::request::{MultiKeyReply, Refusal, Reply, Request, RequestKind, Status
 use bytes::Bytes;
 use prost::Message as _;
 use std::collections::BTreeSet;
+use tidemark_core::time::Timestamp;
 
 /// Checks that a request is small enough to be atomic, and that its keys are in one partition, as far as this node knows.
 pub(super) fn check_can_be_atomic(
@@ -62,12 +63,13 @@ pub(super) fn check_parts(parts: &[Request]) -> Result<(), Refusal> {
     Err(Refusal::new(StatusCode::InvalidArgument, message))
 }
 
-/// The reply to a request that was served atomically.
-pub(super) fn atomic_reply(parts: Vec<Reply>) -> Reply {
+/// The reply to a request that was served atomically. Its parts have judged expiries by the wall time `moment`.
+pub(super) fn atomic_reply(parts: Vec<Reply>, moment: Option<Timestamp>) -> Reply {
     Reply::MultiKey(MultiKeyReply {
         parts,
         session: Bytes::new(),
         is_atomic: true,
+        moment,
     })
 }
 
@@ -77,6 +79,7 @@ pub(super) fn declining_reply(reason: Refusal) -> Reply {
         parts: vec![Reply::Refused(reason)],
         session: Bytes::new(),
         is_atomic: false,
+        moment: None,
     })
 }
 

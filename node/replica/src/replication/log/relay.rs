@@ -170,6 +170,7 @@ impl ForwardedRequests {
                 parts: vec![Reply::Refused(reason); part_count],
                 session: Bytes::new(),
                 is_atomic: false,
+                moment: None,
             };
             context.reply(call_id, Reply::MultiKey(reply));
         } else {

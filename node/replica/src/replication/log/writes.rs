@@ -11,7 +11,7 @@ use super::topic_store::appended_offset;
 use super::{entry, keys};
 use crate::context::Context;
 use crate::datatype::{self, UpdateWrite};
-use crate::replication::answer::answer;
+use crate::replication::answer::{answer, answer_as_of};
 use crate::request::{
     Condition, ConditionalPut, Expiry, ListEnd, ListUpdate, Refusal, Reply, Request, RequestKind,
     StatusCode, Update, UpdateResult,
@@ -20,7 +20,30 @@ use crate::versioning::Versions;
 use bytes::Bytes;
 use tidemark_core::id::OperationId;
 use tidemark_core::message::Method;
+use tidemark_core::time::Timestamp;
 use tidemark_core::wire::{self, LogWrite, StoredVersion, TopicBounds};
+
+/// What a request about one key does.
+pub(super) struct WriteEffect {
+    /// What the log must hold for the request. That may be a refusal.
+    pub(super) write: LogWrite,
+    /// True if the request was refused only because it does not fit its key's value, or has an invalid argument.
+    pub(super) is_misfit: bool,
+}
+
+/// Why a write is refused.
+enum WriteFailure {
+    /// The data type has refused the update.
+    Misfit(Refusal),
+    /// The store cannot carry the write out, for example because of a limit.
+    Store(Refusal),
+}
+
+impl From<Refusal> for WriteFailure {
+    fn from(refusal: Refusal) -> Self {
+        Self::Store(refusal)
+    }
+}
 
 impl RaftGroup {
     /// At the leader, appends a write to the log, and replies or queues the requester until the entry is applied.
@@ -40,7 +63,7 @@ impl RaftGroup {
             None => {
                 let latest =
                     |context: &mut Context<'_>| self.latest(context, &key, requester.operation);
-                let mut writes = vec![Self::effect(context, shared, request, latest)];
+                let mut writes = vec![Self::effect(context, shared, request, latest).write];
                 self.assign_offsets(context, &shared.options, &mut writes);
                 let entry = entry::of_writes(self.raft_log.term(), writes);
                 let Ok(index) = self.propose_entry(context, shared, entry) else {
@@ -100,7 +123,7 @@ impl RaftGroup {
         shared: &mut GroupContext,
         request: Request,
         latest: impl FnOnce(&mut Context<'_>) -> Result<Versions, Refusal>,
-    ) -> LogWrite {
+    ) -> WriteEffect {
         let mut write = LogWrite {
             key: request.key,
             operation: request.operation.bits(),
@@ -118,7 +141,7 @@ impl RaftGroup {
                 },
                 CollectionKind::Topic,
             ) if datatype::is_encoded(&value) => {
-                Err(Refusal::new(StatusCode::InvalidArgument, TYPED_RECORD))
+                Err(Refusal::new(StatusCode::InvalidArgument, TYPED_RECORD).into())
             }
             (RequestKind::Put { value, .. }, CollectionKind::Kv | CollectionKind::Topic) => {
                 write.changes = true;
@@ -138,7 +161,11 @@ impl RaftGroup {
                 });
                 let result = Self::update(context, latest, &create, &mut write);
                 let refusal = Refusal::new(StatusCode::FailedPrecondition, exists_message);
-                result.and(if write.changes { Ok(()) } else { Err(refusal) })
+                result.and(if write.changes {
+                    Ok(())
+                } else {
+                    Err(refusal.into())
+                })
             }
             (RequestKind::Update { update, .. }, _) if kind.allows(&update) => {
                 Self::update(context, latest, &update, &mut write)
@@ -148,20 +175,24 @@ impl RaftGroup {
                     "{:?} is in a collection that allows only get, put and delete",
                     key_text()
                 );
-                Err(Refusal::new(StatusCode::FailedPrecondition, message))
+                Err(Refusal::new(StatusCode::FailedPrecondition, message).into())
             }
             // A get is logged only as a part of a request that also writes. Its `value` is what it found.
-            (RequestKind::Get { .. }, _) => latest(context).map(|mut versions| {
-                let found = versions.pop().unwrap_or_default();
-                write.value = found.value;
-                write.read = found.operation;
-            }),
+            (RequestKind::Get { .. }, _) => latest(context)
+                .map(|mut versions| {
+                    let found = versions.pop().unwrap_or_default();
+                    write.value = found.value;
+                    write.read = found.operation;
+                    write.wall_unix_ns = context.now.wall.0;
+                })
+                .map_err(WriteFailure::from),
             (call, _) => {
                 write.changes = matches!(call, RequestKind::Delete { .. });
                 Ok(())
             }
         };
-        if let Err(refusal) = result {
+        let is_misfit = matches!(result, Err(WriteFailure::Misfit(_)));
+        if let Err(WriteFailure::Misfit(refusal) | WriteFailure::Store(refusal)) = result {
             if refusal.code == StatusCode::DataLoss {
                 shared.damaged.push(write.key.clone());
             }
@@ -173,7 +204,7 @@ impl RaftGroup {
         if kind == CollectionKind::Topic && write.changes {
             write.topic = Some(TopicBounds::default());
         }
-        write
+        WriteEffect { write, is_misfit }
     }
 
     /// Applies an update to the latest value of `write.key`, and fills in `write` with the new value and the outcome.
@@ -182,9 +213,10 @@ impl RaftGroup {
         latest: impl FnOnce(&mut Context<'_>) -> Result<Versions, Refusal>,
         update: &Update,
         write: &mut LogWrite,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), WriteFailure> {
         let versions = latest(context)?;
-        let effect = datatype::apply(update, &versions, keys::actor(), context.now.wall)?;
+        let effect = datatype::apply(update, &versions, keys::actor(), context.now.wall)
+            .map_err(WriteFailure::Misfit)?;
         let effect = effect.within(context.limits.value_bytes)?;
         (write.changes, write.value) = match effect.write {
             UpdateWrite::Keep => (false, None),
@@ -271,6 +303,11 @@ pub(super) fn logged_refusal(write: &LogWrite) -> Option<Refusal> {
     Some(wire::Refusal { code, message }.into())
 }
 
+/// The wall time at which a logged get found its value; `None` for any other write, and for a get that an earlier release logged.
+pub(super) fn logged_moment(write: &LogWrite) -> Option<Timestamp> {
+    (write.wall_unix_ns != 0).then_some(Timestamp(write.wall_unix_ns))
+}
+
 /// Builds the client's reply from a logged write: a refusal, an acknowledgement, or the result of a get or an update.
 pub(super) fn logged_reply(context: &Context<'_>, method: Method, write: &LogWrite) -> Reply {
     if let Some(refusal) = logged_refusal(write) {
@@ -283,7 +320,9 @@ pub(super) fn logged_reply(context: &Context<'_>, method: Method, write: &LogWri
             value: write.value.clone(),
             operation: write.read,
         }];
-        return Reply::Got(answer(
+        // The entry may be applied long after its writes were worked out, and the get must see what they saw.
+        return Reply::Got(answer_as_of(
+            logged_moment(write).unwrap_or(context.now.wall),
             context,
             &write.key,
             &found,

@@ -139,6 +139,7 @@ impl From<wire::MultiReply> for MultiKeyReply {
             parts: reply.results.into_iter().map(result_from_wire).collect(),
             session: reply.session,
             is_atomic: reply.atomic,
+            moment: None,
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Converts updates and their outcomes to and from the messages in `kv.proto`.
 
 use super::{
-    Condition, ConditionalPut, Expiry, ListEnd, ListUpdate, MapUpdate, SetUpdate, Update,
-    UpdateOutcome, UpdateResult,
+    Condition, ConditionalPut, Expiry, ExpiryCondition, ListEnd, ListUpdate, MapUpdate, SetUpdate,
+    Update, UpdateOutcome, UpdateResult,
 };
 use crate::request::Refusal;
 use bytes::Bytes;
@@ -22,6 +22,13 @@ impl From<Update> for wire::Update {
             Update::Delete => Kind::Delete(Nothing {}),
             Update::Append(suffix) => Kind::Append(suffix),
             Update::Expire(time) => Kind::ExpireMs(milliseconds(time)),
+            Update::ExpireIf(time, condition) => Kind::ExpireIf(wire::ConditionalExpiry {
+                expire_ms: milliseconds(time),
+                if_unset: condition.if_unset,
+                if_sooner: condition.if_sooner,
+                if_same: condition.if_same,
+                if_later: condition.if_later,
+            }),
             Update::Persist => Kind::Persist(Nothing {}),
             Update::Register(value) => Kind::Register(value),
             Update::Increment(amount) => Kind::Increment(amount),
@@ -77,6 +84,15 @@ impl TryFrom<wire::Update> for Update {
                 Kind::Delete(_) => Self::Delete,
                 Kind::Append(suffix) => Self::Append(suffix),
                 Kind::ExpireMs(time) => Self::Expire(Duration::from_millis(time)),
+                Kind::ExpireIf(expiry) => {
+                    let condition = ExpiryCondition {
+                        if_unset: expiry.if_unset,
+                        if_sooner: expiry.if_sooner,
+                        if_same: expiry.if_same,
+                        if_later: expiry.if_later,
+                    };
+                    Self::ExpireIf(Duration::from_millis(expiry.expire_ms), condition)
+                }
                 Kind::Persist(_) => Self::Persist,
                 Kind::Register(value) => Self::Register(value),
                 Kind::Increment(amount) => Self::Increment(amount),

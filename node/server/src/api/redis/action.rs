@@ -11,7 +11,7 @@ use std::time::Duration;
 use tidemark_core::time::Timestamp;
 use tidemark_replica::datatype::{self, CustomType, ExpiringValue, TypeMismatch, Value};
 use tidemark_replica::request::{
-    Expiry, Refusal, Reply, Request, RequestKind, StatusCode, Update, UpdateOutcome,
+    Answer, Expiry, Refusal, Reply, Request, RequestKind, StatusCode, Update, UpdateOutcome,
 };
 
 /// An entry in the table of Redis commands.
@@ -66,7 +66,7 @@ impl Action {
             return None;
         };
         match update {
-            Update::Expire(time) => Some(*time),
+            Update::Expire(time) | Update::ExpireIf(time, _) => Some(*time),
             Update::Put(put) | Update::Swap(put) => match put.expiry {
                 Expiry::After(time) => Some(time),
                 Expiry::Never | Expiry::Keep => None,
@@ -85,7 +85,7 @@ pub(super) struct StoreRequest {
 /// Makes a command's reply from the store's reply.
 pub(super) enum ReplyBuilder {
     /// Builds the reply from what a read found.
-    Read(Box<dyn FnOnce(ReadResult) -> Result<Frame, Error> + Send + Sync>),
+    Read(Box<dyn FnOnce(&ReadResult) -> Result<Frame, Error> + Send + Sync>),
     /// Builds the reply from the outcome of an update.
     Update(fn(UpdateOutcome) -> Frame),
     /// Replies with the string that the key held before the update, or null.
@@ -98,7 +98,7 @@ pub(super) enum ReplyBuilder {
 pub(super) struct ReadResult {
     /// The key's values: none if it does not exist, and several if it has siblings.
     siblings: Vec<ExpiringValue>,
-    /// The node's wall time when the read ended.
+    /// The wall time by which expiries are judged.
     now: Timestamp,
     policy: SiblingPolicy,
 }
@@ -106,7 +106,7 @@ pub(super) struct ReadResult {
 impl StoreRequest {
     pub(super) fn read(
         key: &[u8],
-        build_reply: impl FnOnce(ReadResult) -> Result<Frame, Error> + Send + Sync + 'static,
+        build_reply: impl FnOnce(&ReadResult) -> Result<Frame, Error> + Send + Sync + 'static,
     ) -> Self {
         let needs = Default::default();
         Self {
@@ -130,7 +130,7 @@ impl StoreRequest {
 /// The action that reads the command's key, which is its first argument.
 pub(super) fn read(
     words: CommandArguments<'_>,
-    build_reply: impl FnOnce(ReadResult) -> Result<Frame, Error> + Send + Sync + 'static,
+    build_reply: impl FnOnce(&ReadResult) -> Result<Frame, Error> + Send + Sync + 'static,
 ) -> Result<Action, Error> {
     Ok(Action::Single(StoreRequest::read(words.at(1), build_reply)))
 }
@@ -159,6 +159,11 @@ pub(super) fn custom_parser(words: CommandArguments<'_>) -> Option<Result<Comman
     Some(Ok(|words| {
         let name = String::from_utf8_lossy(words.at(0)).to_ascii_lowercase();
         let arguments = words.rest(2);
+        if let Ok((custom, command)) = CustomType::of_command(&name)
+            && let Err(reason) = (custom.check_form)(command, &arguments)
+        {
+            return Err(Error::from(format!("ERR {name:.64}: {reason}")).discarding_transaction());
+        }
         let reply_builder = ReplyBuilder::Update(|outcome| Frame::list(outcome.values));
         update(words, Update::Command { name, arguments }, reply_builder)
     }))
@@ -181,17 +186,9 @@ impl ReplyBuilder {
 
     /// Turns the store's reply into the command's reply, which may be an error.
     pub(super) fn build(self, reply: Reply, front: &FrontEndHandle) -> Frame {
-        let policy = front.options.siblings;
         let frame = match (self, reply) {
             (Self::Read(build_reply), Reply::Got(answer)) => {
-                let now = front.wall();
-                let values = answer.versions.iter().map(|version| &version.value);
-                let siblings = datatype::read_with_expiry(values, now);
-                build_reply(ReadResult {
-                    siblings,
-                    now,
-                    policy,
-                })
+                build_reply(&ReadResult::decode(&answer, front.wall(), front))
             }
             (Self::Update(build_reply), Reply::Updated(updated)) => {
                 Ok(build_reply(updated.outcome))
@@ -236,6 +233,16 @@ pub(super) fn error_of_reply(reply: Reply) -> Error {
 }
 
 impl ReadResult {
+    /// Decodes the values that a read has found. Those that have expired at the wall time `now` are left out.
+    pub(super) fn decode(answer: &Answer, now: Timestamp, front: &FrontEndHandle) -> Self {
+        let values = answer.versions.iter().map(|version| &version.value);
+        Self {
+            siblings: datatype::read_with_expiry(values, now),
+            now,
+            policy: front.options.siblings,
+        }
+    }
+
     pub(super) fn exists(&self) -> bool {
         !self.siblings.is_empty()
     }
@@ -257,48 +264,48 @@ impl ReadResult {
     }
 
     /// All values of the key, whatever the sibling policy.
-    pub(super) fn siblings(self) -> impl Iterator<Item = Value> {
-        self.siblings.into_iter().map(|sibling| sibling.held.value)
+    pub(super) fn siblings(&self) -> impl Iterator<Item = &Value> {
+        self.siblings.iter().map(|sibling| &sibling.held.value)
     }
 
     /// The key's string; `None` if the key does not exist. Fails if it has another type.
-    pub(super) fn string(self) -> Result<Option<Bytes>, Error> {
+    pub(super) fn string(&self) -> Result<Option<Bytes>, Error> {
         match self.value()? {
             None => Ok(None),
-            Some(Value::String(string)) => Ok(Some(string)),
+            Some(Value::String(string)) => Ok(Some(string.clone())),
             Some(_) => Err(Error::WRONG_TYPE),
         }
     }
 
     /// The sorted members of the key's set; empty if the key does not exist. Fails if it has another type.
-    pub(super) fn set(self) -> Result<Vec<Bytes>, Error> {
+    pub(super) fn set(&self) -> Result<&[Bytes], Error> {
         match self.value()? {
-            None => Ok(Vec::new()),
+            None => Ok(&[]),
             Some(Value::Set(members)) => Ok(members),
             Some(_) => Err(Error::WRONG_TYPE),
         }
     }
 
     /// The fields of the key's hash with their values, sorted by field; empty if the key does not exist. Fails if it has another type.
-    pub(super) fn map(self) -> Result<Vec<(Bytes, Bytes)>, Error> {
+    pub(super) fn map(&self) -> Result<&[(Bytes, Bytes)], Error> {
         match self.value()? {
-            None => Ok(Vec::new()),
+            None => Ok(&[]),
             Some(Value::Map(fields)) => Ok(fields),
             Some(_) => Err(Error::WRONG_TYPE),
         }
     }
 
     /// The elements of the key's list; empty if the key does not exist. Fails if it has another type.
-    pub(super) fn list(self) -> Result<Vec<Bytes>, Error> {
+    pub(super) fn list(&self) -> Result<&[Bytes], Error> {
         match self.value()? {
-            None => Ok(Vec::new()),
+            None => Ok(&[]),
             Some(Value::List(elements)) => Ok(elements),
             Some(_) => Err(Error::WRONG_TYPE),
         }
     }
 
     /// The one value that a command sees. If the key has siblings, the policy picks the first, or refuses.
-    fn value(self) -> Result<Option<Value>, Error> {
+    fn value(&self) -> Result<Option<&Value>, Error> {
         match (self.siblings.len(), self.policy) {
             (count @ 2.., SiblingPolicy::Refuse) => Err(format!(
                 "CONFLICT the key has {count} siblings; read them with SIBLINGS, and replace them with SET"

@@ -1,6 +1,6 @@
 //! Runs a transaction, or a command on several keys, as one atomic request to a replicated log.
 
-use super::action::{Action, StoreRequest, error_of_reply};
+use super::action::{Action, ReadResult, ReplyBuilder, StoreRequest, error_of_reply};
 use super::frame::{Error, Frame};
 use super::pipeline::{Pipeline, check_reply_size};
 use super::session::{ConnectionCommand, Session};
@@ -8,7 +8,8 @@ use crate::api::front::{FrontEndHandle, refusal};
 use crate::api::manual::{CallRecord, ValueForm};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::VantagePoint;
+use tidemark_core::event::{Operation, VantagePoint};
+use tidemark_core::time::Timestamp;
 use tidemark_replica::request::{Refusal, Reply, Request};
 
 /// Runs atomic requests for one connection, whose pipeline must be empty.
@@ -92,8 +93,8 @@ impl AtomicRunner<'_> {
         frames
     }
 
-    /// Sends the requests to the log as one, and returns the store's reply to each.
-    async fn ask(&self, requests: &[StoreRequest]) -> Result<Vec<Reply>, AtomicFailure> {
+    /// Sends the requests to the log as one, and returns the store's replies.
+    async fn ask(&self, requests: &[StoreRequest]) -> Result<AtomicReplies, AtomicFailure> {
         // Every read returns its key's whole value, such as a hash for `HGET`. So reads of a key share one part until the key is written.
         let mut parts = Vec::new();
         let mut part_of_request = Vec::new();
@@ -125,10 +126,12 @@ impl AtomicRunner<'_> {
         if !reply.is_atomic {
             return Err(AtomicFailure::Declined(refusal(reply.parts.swap_remove(0))));
         }
-        Ok(part_of_request
-            .into_iter()
-            .map(|part| reply.parts[part].clone())
-            .collect())
+        Ok(AtomicReplies {
+            // A leader of an earlier release does not tell its time.
+            moment: reply.moment.unwrap_or_else(|| self.front.wall()),
+            parts: reply.parts,
+            part_of_request,
+        })
     }
 
     /// Records the store's replies, and turns them into Redis replies. Once these exceed the connection's memory, the remaining reads get
@@ -136,26 +139,42 @@ impl AtomicRunner<'_> {
     async fn build_frames(
         &mut self,
         requests: Vec<StoreRequest>,
-        replies: Vec<Reply>,
+        replies: AtomicReplies,
     ) -> Vec<Frame> {
         let mut frames = Vec::with_capacity(requests.len());
         let mut bytes = 0;
-        for (
-            StoreRequest {
+        let mut shared_reads = BTreeMap::new();
+        for (store_request, part) in requests.into_iter().zip(replies.part_of_request) {
+            let StoreRequest {
                 request,
                 reply_builder,
-            },
-            reply,
-        ) in requests.into_iter().zip(replies)
-        {
-            self.record(request, &reply);
-            let is_read = reply_builder.is_read();
-            let frame = reply_builder.build(reply, self.front);
-            bytes += frame.bytes();
-            frames.push(match check_reply_size(bytes, self.front) {
-                Err(error) if is_read => Frame::Error(error),
-                Ok(()) | Err(_) => frame,
-            });
+            } = store_request;
+            let reply = &replies.parts[part];
+            let frame = match (reply_builder, reply) {
+                (ReplyBuilder::Read(build_reply), Reply::Got(answer)) => {
+                    let id = request.operation;
+                    let read = shared_reads.entry(part).or_insert_with(|| SharedRead {
+                        result: ReadResult::decode(answer, replies.moment, self.front),
+                        record: self.record_of(request, reply),
+                    });
+                    if let Some(record) = read.record.clone() {
+                        self.pipeline.keep_record(Operation { id, ..record });
+                    }
+                    let frame = check_reply_size(bytes, self.front)
+                        .and_then(|()| build_reply(&read.result));
+                    bytes += frame.as_ref().map_or(0, Frame::bytes);
+                    check_reply_size(bytes, self.front)
+                        .and(frame)
+                        .unwrap_or_else(Frame::Error)
+                }
+                (reply_builder, _) => {
+                    self.record(request, reply);
+                    let frame = reply_builder.build(reply.clone(), self.front);
+                    bytes += frame.bytes();
+                    frame
+                }
+            };
+            frames.push(frame);
             // Decoding thousands of collections is slow, so other connections may run in between.
             tokio::task::consume_budget().await;
         }
@@ -196,13 +215,34 @@ impl AtomicRunner<'_> {
     }
 
     /// Keeps the outcome of a request in the pipeline, if the request has an operation id.
-    fn record(&mut self, mut request: Request, reply: &Reply) {
-        if let Some(mut record) = self.front.begin_record(&mut request) {
-            record.on_reply(reply);
-            self.pipeline
-                .keep_record(record.end(Duration::ZERO, VantagePoint::Node));
+    fn record(&mut self, request: Request, reply: &Reply) {
+        if let Some(record) = self.record_of(request, reply) {
+            self.pipeline.keep_record(record);
         }
     }
+
+    /// The record of a request's outcome; `None` if the request has no operation id.
+    fn record_of(&self, mut request: Request, reply: &Reply) -> Option<Operation> {
+        let mut record = self.front.begin_record(&mut request)?;
+        record.on_reply(reply);
+        Some(record.end(Duration::ZERO, VantagePoint::Node))
+    }
+}
+
+/// What the log has answered to the requests of a command or a transaction.
+struct AtomicReplies {
+    parts: Vec<Reply>,
+    /// For each request, the place of its reply in `parts`.
+    part_of_request: Vec<usize>,
+    /// The wall time at which the log served the requests. No key may expire between two of them.
+    moment: Timestamp,
+}
+
+/// What the reads that share one part have in common. Their value is decoded only once.
+struct SharedRead {
+    result: ReadResult,
+    /// The record of the first of them.
+    record: Option<Operation>,
 }
 
 /// Why a request was not served atomically.

@@ -1,7 +1,7 @@
 //! Redis commands for hashes, lists and sets.
 
 use super::action::{
-    Action, Command, ReplyBuilder, StoreRequest, command, index_range, read, update,
+    Action, Command, ReadResult, ReplyBuilder, StoreRequest, command, index_range, read, update,
 };
 use super::frame::{Error, Frame};
 use super::parser::CommandArguments;
@@ -41,7 +41,7 @@ pub(super) const HASHES: &[Command] = &[
             let fields = result.map()?;
             let values = names
                 .iter()
-                .map(|name| Frame::optional(field(&fields, name)));
+                .map(|name| Frame::optional(field(fields, name)));
             Ok(Frame::Array(values.collect()))
         })
     }),
@@ -50,20 +50,22 @@ pub(super) const HASHES: &[Command] = &[
     }),
     command("hkeys", 2, |words| {
         read(words, |result| {
-            Ok(Frame::list(result.map()?.into_iter().map(|(name, _)| name)))
+            Ok(Frame::list(
+                result.map()?.iter().map(|(name, _)| name.clone()),
+            ))
         })
     }),
     command("hvals", 2, |words| {
         read(words, |result| {
             Ok(Frame::list(
-                result.map()?.into_iter().map(|(_, value)| value),
+                result.map()?.iter().map(|(_, value)| value.clone()),
             ))
         })
     }),
     command("hscan", -3, |words| {
         let pattern = scan_pattern(words)?;
         read(words, move |result| {
-            let fields = result.map()?.into_iter();
+            let fields = result.map()?.iter();
             let matching = fields.filter(|(name, _)| matches(&pattern, name));
             Ok(only_page(matching.flat_map(|(name, value)| [name, value])))
         })
@@ -96,21 +98,18 @@ pub(super) const LISTS: &[Command] = &[
     command("lindex", 3, |words| {
         let index = words.integer(2)?;
         read(words, move |result| {
-            let mut list = result.list()?;
-            let element = list.drain(index_range(index, index, list.len())).next();
-            Ok(Frame::optional(element))
+            let list = result.list()?;
+            let element = list[index_range(index, index, list.len())].first();
+            Ok(Frame::optional(element.cloned()))
         })
     }),
     command("lrange", 4, |words| {
         let first = words.integer(2)?;
         let last = words.integer(3)?;
         read(words, move |result| {
-            let mut list = result.list()?;
-            Ok(Frame::list(list.drain(index_range(
-                first,
-                last,
-                list.len(),
-            ))))
+            let list = result.list()?;
+            let elements = &list[index_range(first, last, list.len())];
+            Ok(Frame::list(elements.iter().cloned()))
         })
     }),
 ];
@@ -142,13 +141,11 @@ pub(super) const SETS: &[Command] = &[
         }
         _ => Err(Error::SYNTAX),
     }),
-    command("smembers", 2, |words| {
-        read(words, |result| result.set().map(Frame::Set))
-    }),
+    command("smembers", 2, |words| read(words, members_reply)),
     command("sscan", -3, |words| {
         let pattern = scan_pattern(words)?;
         read(words, move |result| {
-            let members = result.set()?.into_iter();
+            let members = result.set()?.iter();
             Ok(only_page(
                 members.filter(|member| matches(&pattern, member)),
             ))
@@ -160,7 +157,7 @@ pub(super) const SETS: &[Command] = &[
     command("sismember", 3, |words| {
         let member = words.bytes(2);
         read(words, move |result| {
-            Ok(Frame::flag(contains(&result.set()?, &member)))
+            Ok(Frame::flag(contains(result.set()?, &member)))
         })
     }),
     command("smismember", -3, |words| {
@@ -169,7 +166,7 @@ pub(super) const SETS: &[Command] = &[
             let set = result.set()?;
             let flags = members
                 .iter()
-                .map(|member| Frame::flag(contains(&set, member)));
+                .map(|member| Frame::flag(contains(set, member)));
             Ok(Frame::Array(flags.collect()))
         })
     }),
@@ -193,13 +190,18 @@ pub(super) const SETS: &[Command] = &[
 ];
 
 /// The reply that lists a hash's fields with their values.
-pub(super) fn hash_reply(fields: Vec<(Bytes, Bytes)>) -> Frame {
-    let fields = fields.into_iter();
+pub(super) fn hash_reply(fields: &[(Bytes, Bytes)]) -> Frame {
+    let fields = fields.iter().cloned();
     Frame::Map(
         fields
             .map(|(name, value)| (Frame::Bulk(name), Frame::Bulk(value)))
             .collect(),
     )
+}
+
+/// The reply that lists a set's members.
+fn members_reply(result: &ReadResult) -> Result<Frame, Error> {
+    Ok(Frame::Set(result.set()?.to_vec()))
 }
 
 /// Parses `HSET` or `HMSET`: a key, followed by pairs of a field and its value.
@@ -223,7 +225,7 @@ fn read_field(
 ) -> Result<Action, Error> {
     let name = words.bytes(2);
     read(words, move |result| {
-        Ok(build_reply(field(&result.map()?, &name)))
+        Ok(build_reply(field(result.map()?, &name)))
     })
 }
 
@@ -240,15 +242,15 @@ fn scan_pattern(words: CommandArguments<'_>) -> Result<Bytes, Error> {
     let length = pattern.len();
     if length > MAX_PATTERN_BYTES {
         let text = format!("ERR the pattern has {length} bytes; the limit is {MAX_PATTERN_BYTES}");
-        return Err(Error::from(text).for_missing_feature());
+        return Err(Error::from(text).discarding_transaction());
     }
     Ok(pattern)
 }
 
 /// The reply to `HSCAN` or `SSCAN`. Every page would have to read the whole collection, so there is just one, whatever the cursor and the
 /// count. Redis does the same for small collections.
-fn only_page(items: impl Iterator<Item = Bytes>) -> Frame {
-    Frame::Array(vec![Frame::bulk("0"), Frame::list(items)])
+fn only_page<'a>(items: impl Iterator<Item = &'a Bytes>) -> Frame {
+    Frame::Array(vec![Frame::bulk("0"), Frame::list(items.cloned())])
 }
 
 /// Parses `LPUSH` or `RPUSH key element...`.
@@ -301,7 +303,7 @@ fn read_sets(
     words: CommandArguments<'_>,
     combine: fn(Vec<Frame>) -> Frame,
 ) -> Result<Action, Error> {
-    let read = |index| StoreRequest::read(words.at(index), |result| result.set().map(Frame::Set));
+    let read = |index| StoreRequest::read(words.at(index), members_reply);
     Ok(Action::Multiple(
         (1..words.len()).map(read).collect(),
         combine,

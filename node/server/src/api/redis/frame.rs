@@ -25,8 +25,8 @@ pub(super) enum Frame {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Error {
     text: Cow<'static, str>,
-    /// True if Redis would have run the command. A transaction must not go on without such a command, because its client counts on it.
-    pub(super) is_missing_feature: bool,
+    /// True if a transaction must not go on without the command: Redis would have run it, or would have refused to queue it.
+    pub(super) discards_transaction: bool,
 }
 
 /// The version of the protocol that a connection speaks.
@@ -144,21 +144,21 @@ impl Error {
     pub(super) const fn of(text: &'static str) -> Self {
         Self {
             text: Cow::Borrowed(text),
-            is_missing_feature: false,
+            discards_transaction: false,
         }
     }
 
-    /// Marks the error as one for something that Redis has and Tidemark lacks.
-    pub(super) fn for_missing_feature(self) -> Self {
+    /// Marks the error as one that discards a transaction.
+    pub(super) fn discarding_transaction(self) -> Self {
         Self {
-            is_missing_feature: true,
+            discards_transaction: true,
             ..self
         }
     }
 
     /// The error for an option that Redis has and Tidemark lacks.
     pub(super) fn missing_option(option: &str) -> Self {
-        Self::from(format!("ERR Unsupported option {option}")).for_missing_feature()
+        Self::from(format!("ERR Unsupported option {option}")).discarding_transaction()
     }
 
     /// The reply to an `EXEC` that has run none of its commands.
@@ -176,7 +176,7 @@ impl From<String> for Error {
     fn from(text: String) -> Self {
         Self {
             text: Cow::Owned(text),
-            is_missing_feature: false,
+            discards_transaction: false,
         }
     }
 }

@@ -14,7 +14,9 @@ use crate::api::front::{FrontEndHandle, request};
 use crate::api::key;
 use bytes::Bytes;
 use tidemark_replica::datatype::Value;
-use tidemark_replica::request::{self, Reply, RequestKind, ScanFrom, ScanValues, Update};
+use tidemark_replica::request::{
+    self, ExpiryCondition, Reply, RequestKind, ScanFrom, ScanValues, Update,
+};
 
 pub(super) const COMMANDS: &[Command] = &[
     command("del", -2, delete),
@@ -33,10 +35,10 @@ pub(super) const COMMANDS: &[Command] = &[
         update(words, Update::Persist, ReplyBuilder::APPLIED)
     }),
     command("ttl", 2, |words| {
-        read(words, |result| Ok(ttl_reply(&result, 1_000)))
+        read(words, |result| Ok(ttl_reply(result, 1_000)))
     }),
     command("pttl", 2, |words| {
-        read(words, |result| Ok(ttl_reply(&result, 1)))
+        read(words, |result| Ok(ttl_reply(result, 1)))
     }),
     command("siblings", 2, |words| {
         read(words, |result| {
@@ -217,22 +219,44 @@ fn sum_of_replies(requests: Vec<StoreRequest>) -> Action {
     }
 }
 
-/// Parses `EXPIRE` or `PEXPIRE key time`. `unit_ms` is the unit of the time in milliseconds.
+/// Parses `EXPIRE` or `PEXPIRE key time [NX | XX] [GT | LT]`. `unit_ms` is the unit of the time in milliseconds.
 fn expire(words: CommandArguments<'_>, unit_ms: i64) -> Result<Action, Error> {
-    if ["nx", "xx", "gt", "lt"]
-        .iter()
-        .any(|option| words.is(3, option))
-    {
-        return Err(Error::missing_option(&words.quoted(3)));
+    let condition = expiry_condition(words)?;
+    let time = time_to_live(words, 2, unit_ms)?;
+    let expire = match condition {
+        Some(condition) => Update::ExpireIf(time, condition),
+        None => Update::Expire(time),
+    };
+    update(words, expire, ReplyBuilder::APPLIED)
+}
+
+/// Parses the options of `EXPIRE`; `None` if there are none. For `GT` and `LT`, a key without an expiry counts as expiring last.
+fn expiry_condition(words: CommandArguments<'_>) -> Result<Option<ExpiryCondition>, Error> {
+    const OPTIONS: [&str; 4] = ["nx", "xx", "gt", "lt"];
+
+    let indices = 3..words.len();
+    let is_unknown = |index: &usize| !OPTIONS.iter().any(|option| words.is(*index, option));
+    if let Some(index) = indices.clone().find(is_unknown) {
+        return Err(format!("ERR Unsupported option {}", words.quoted(index)).into());
     }
-    if words.len() > 3 {
-        return Err(format!("ERR Unsupported option {}", words.quoted(3)).into());
+    let [nx, xx, gt, lt] =
+        OPTIONS.map(|option| indices.clone().any(|index| words.is(index, option)));
+    if nx && (xx || gt || lt) {
+        return Err(Error::of(
+            "ERR NX and XX, GT or LT options at the same time are not compatible",
+        ));
     }
-    update(
-        words,
-        Update::Expire(time_to_live(words, 2, unit_ms)?),
-        ReplyBuilder::APPLIED,
-    )
+    if gt && lt {
+        return Err(Error::of(
+            "ERR GT and LT options at the same time are not compatible",
+        ));
+    }
+    Ok((!indices.is_empty()).then_some(ExpiryCondition {
+        if_unset: !xx && !gt,
+        if_sooner: !nx && !gt,
+        if_same: !nx && !gt && !lt,
+        if_later: !nx && !lt,
+    }))
 }
 
 /// The reply to `TTL` or `PTTL`: the time to live, rounded to `unit_ms`. As in Redis, it is -1 if the key never expires, and -2 if the key
@@ -246,12 +270,12 @@ fn ttl_reply(result: &ReadResult, unit_ms: u128) -> Frame {
 }
 
 /// The reply that shows a whole value of any type.
-fn value_reply(value: Value) -> Frame {
+fn value_reply(value: &Value) -> Frame {
     match value {
-        Value::String(string) => Frame::Bulk(string),
-        Value::Set(members) => Frame::Set(members),
+        Value::String(string) => Frame::Bulk(string.clone()),
+        Value::Set(members) => Frame::Set(members.clone()),
         Value::Map(fields) => hash_reply(fields),
-        Value::List(elements) => Frame::list(elements),
+        Value::List(elements) => Frame::list(elements.iter().cloned()),
     }
 }
 

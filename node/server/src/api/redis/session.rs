@@ -22,7 +22,7 @@ pub(super) const COMMANDS: &[Command] = &[
     }),
     command("select", 2, |words| match words.integer(1)? {
         0 => Ok(Action::Reply(Frame::OK)),
-        1..DATABASES_OF_REDIS => Err(NO_SUCH_DATABASE.for_missing_feature()),
+        1..DATABASES_OF_REDIS => Err(NO_SUCH_DATABASE.discarding_transaction()),
         _ => Err(NO_SUCH_DATABASE),
     }),
     command("hello", -1, hello),

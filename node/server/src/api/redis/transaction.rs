@@ -210,7 +210,7 @@ impl ParsedCommand {
         let action = match parse_arguments(words) {
             Ok(action) => action,
             Err(error)
-                if error.is_missing_feature
+                if error.discards_transaction
                     || COMMANDS_WITH_SUBCOMMANDS
                         .iter()
                         .any(|name| words.is(0, name)) =>

@@ -1,0 +1,101 @@
+//! Limits the work that the leader does for one atomic request, because it sends no heartbeats meanwhile.
+//!
+//! Work is measured in bytes of values that are processed again, after an earlier part has used their key. A request is refused as soon as
+//! it is clear that it will exceed the limit: each part's work also counts for the later parts that do the same to the same value.
+
+use crate::datatype::WorkKind;
+use crate::limits::MAX_ATOMIC_REREAD_BYTES;
+use crate::request::{
+    ListUpdate, MapUpdate, Refusal, Request, RequestKind, SetUpdate, StatusCode, Update,
+};
+use bytes::Bytes;
+use std::collections::BTreeMap;
+
+/// The work that the parts of a request have done so far, and what is known of the work ahead.
+pub(super) struct WorkBudget {
+    spent_bytes: usize,
+    /// One entry for each part.
+    outlook: Vec<PartOutlook>,
+}
+
+/// The work that follows from one part, as far as the request alone shows it.
+struct PartOutlook {
+    usual_work: WorkKind,
+    /// How many later parts do the same kind of work on the key, before any part that may make its value smaller.
+    repeats: usize,
+}
+
+impl WorkBudget {
+    pub(super) fn new(parts: &[Request]) -> Self {
+        let mut ahead: BTreeMap<&Bytes, BTreeMap<WorkKind, usize>> = BTreeMap::new();
+        let mut outlook = Vec::with_capacity(parts.len());
+        for part in parts.iter().rev() {
+            let usual_work = match &part.call {
+                RequestKind::Update { update, .. } => WorkKind::of(update),
+                _ => WorkKind::WholeValue,
+            };
+            let ahead_on_key = ahead.entry(&part.key).or_default();
+            let mut repeats = 0;
+            if may_shrink_value(part) {
+                ahead_on_key.clear();
+            } else {
+                let count = ahead_on_key.entry(usual_work).or_default();
+                repeats = *count;
+                *count += 1;
+            }
+            outlook.push(PartOutlook {
+                usual_work,
+                repeats,
+            });
+        }
+        outlook.reverse();
+        Self {
+            spent_bytes: 0,
+            outlook,
+        }
+    }
+
+    /// Counts the work that the part at this place is about to do. Fails if the request would exceed the limit.
+    pub(super) fn spend(
+        &mut self,
+        place: usize,
+        work: WorkKind,
+        bytes: usize,
+    ) -> Result<(), Refusal> {
+        self.spent_bytes += bytes;
+        let PartOutlook {
+            usual_work,
+            repeats,
+        } = self.outlook[place];
+        let bytes_ahead = if work == usual_work {
+            repeats * bytes
+        } else {
+            0
+        };
+        if self.spent_bytes + bytes_ahead <= MAX_ATOMIC_REREAD_BYTES {
+            return Ok(());
+        }
+        let message = format!(
+            "the request changes large values so often that it would process more than {MAX_ATOMIC_REREAD_BYTES} bytes; change many \
+             elements with one command, or send fewer commands at once"
+        );
+        Err(Refusal::new(StatusCode::ResourceExhausted, message))
+    }
+}
+
+/// True if the part replaces its key's value, or removes elements from it.
+fn may_shrink_value(part: &Request) -> bool {
+    let RequestKind::Update { update, .. } = &part.call else {
+        return !matches!(part.call, RequestKind::Get { .. });
+    };
+    update.deletes()
+        || matches!(
+            update,
+            Update::Put(_)
+                | Update::Swap(_)
+                | Update::Register(_)
+                | Update::Set(SetUpdate::Remove(_) | SetUpdate::Pop(_))
+                | Update::Map(MapUpdate::Remove(_))
+                | Update::List(ListUpdate::Pop(..) | ListUpdate::Remove(..) | ListUpdate::Trim(..))
+        )
+}
