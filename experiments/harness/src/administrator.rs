@@ -3,8 +3,9 @@
 //!
 //! It polls a node for the membership configuration. If no change is in progress and the wanted one has not happened, it asks the
 //! registrar to begin it. It repeats this until the change is done, so that a change is not lost because a node is down or another change
-//! is under way. No network rule affects its messages.
+//! is under way. No network rule affects its messages, so it passes over the nodes that are cut off from most members.
 
+use crate::operator::{is_outnumbered, reports_unreachable};
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 use tidemark_core::event::{FaultSpan, FaultTargets, FaultType};
@@ -38,6 +39,8 @@ pub struct MembershipAdmin {
     ended_at_version: u64,
     /// The nodes that did not answer when they were last asked for the members.
     silent: BTreeSet<NodeId>,
+    /// The nodes that were cut off from most members when they last answered.
+    cut_off: BTreeSet<NodeId>,
     /// How many answers in a row had a configuration number below `members_version`.
     outdated_answers: usize,
     /// The index in `nodes` of the node to ask next.
@@ -81,6 +84,7 @@ impl MembershipAdmin {
             members_version: 0,
             ended_at_version: 0,
             silent: BTreeSet::new(),
+            cut_off: BTreeSet::new(),
             outdated_answers: 0,
             next_node: 0,
             requests_sent: 0,
@@ -167,16 +171,55 @@ impl MembershipAdmin {
             }
         };
         self.silent.remove(&request.node);
+        if self.is_from_cut_off_node(&reply) {
+            self.on_cut_off_answer(now, change, request.node, &reply);
+            return None;
+        }
+        self.cut_off.remove(&request.node);
         if reply.number < self.members_version {
             self.on_outdated_answer();
             return None;
         }
         self.outdated_answers = 0;
         self.members_version = reply.number;
-        if !was_poll {
+        if !was_poll && let Some(current) = &mut self.current {
             current.last_error.clear();
         }
         self.on_configuration(now, change, request.node, &reply)
+    }
+
+    /// True if the sender of `reply` cannot reach most of the members that the administrator can.
+    fn is_from_cut_off_node(&self, reply: &RollReply) -> bool {
+        let members = reply.members.iter().filter_map(|name| name.parse().ok());
+        let answering: Vec<NodeId> = members.filter(|node| !self.silent.contains(node)).collect();
+        is_outnumbered(&answering, |member| reports_unreachable(reply, member))
+    }
+
+    /// Moves on to another node, because `sender` can neither carry out `change` nor tell how far the others are.
+    fn on_cut_off_answer(
+        &mut self,
+        now: Duration,
+        change: MembershipChange,
+        sender: NodeId,
+        reply: &RollReply,
+    ) {
+        let is_newly_cut_off = self.cut_off.insert(sender);
+        self.next_node += 1;
+        if is_newly_cut_off && reply.number >= self.members_version {
+            // The sender may have begun the change before it noticed the cut. The others' answers are not outdated by that.
+            self.members_version = self.ended_at_version;
+        }
+        if self.shows_cancellation(reply, change) {
+            self.end(now, Some("cancelled"));
+        } else {
+            self.give_up_after_max_polls(now);
+        }
+    }
+
+    /// True if `reply` says that an operator has cancelled this attempt at `change`.
+    fn shows_cancellation(&self, reply: &RollReply, change: MembershipChange) -> bool {
+        // Only a newer configuration counts, because an earlier attempt at the same change may have been cancelled too.
+        reply.cancelled.contains(&change.to_string()) && reply.number > self.ended_at_version
     }
 
     /// Moves on to another node, after one has answered with an older configuration than the newest known.
@@ -199,8 +242,7 @@ impl MembershipAdmin {
         sender: NodeId,
         reply: &RollReply,
     ) -> Option<MembershipRequest> {
-        // Only a newer configuration counts, because an earlier attempt at the same change may have been cancelled too.
-        if reply.cancelled.contains(&change.to_string()) && reply.number > self.ended_at_version {
+        if self.shows_cancellation(reply, change) {
             self.end(now, Some("cancelled"));
             return None;
         }
@@ -215,10 +257,10 @@ impl MembershipAdmin {
         }
 
         let mut registrar = reply.registrar.parse().ok();
-        // Without a failure detector, a dead registrar stays in office. Any other member can begin its replacement.
+        // Without a failure detector, a registrar stays in office even if it is dead or cut off. Any other member can begin its replacement.
         if let MembershipChange::Replace { old, .. } = change
             && registrar == Some(old)
-            && self.silent.contains(&old)
+            && (self.silent.contains(&old) || self.cut_off.contains(&old))
             && reply.members.contains(&sender.to_string())
         {
             registrar = Some(sender);
@@ -230,6 +272,10 @@ impl MembershipAdmin {
             return None;
         };
         self.next_node = index;
+        // The next poll finds out whether the registrar is still cut off.
+        if self.cut_off.contains(&self.nodes[index]) {
+            return None;
+        }
         Some(self.ask(now, self.nodes[index], Some(change)))
     }
 

@@ -70,23 +70,43 @@ pub async fn ask_at(
     let mut members = MembershipClient::new(channel);
     let without = order.iter().flat_map(|order| &order.without);
     let without = without.map(NodeId::to_string).collect();
+    let after = order.as_ref().map_or(0, |order| order.after);
     let reply = match order.map(|order| order.action) {
         None => members.roll(RollRequest {}).await,
         Some(OrderAction::Begin(MembershipChange::Join(node))) => {
             let node = node.to_string();
-            members.join(JoinRequest { node, without }).await
+            members
+                .join(JoinRequest {
+                    node,
+                    without,
+                    after,
+                })
+                .await
         }
         Some(OrderAction::Begin(MembershipChange::Leave(node))) => {
             let node = node.to_string();
-            members.leave(LeaveRequest { node, without }).await
+            members
+                .leave(LeaveRequest {
+                    node,
+                    without,
+                    after,
+                })
+                .await
         }
         Some(OrderAction::Begin(MembershipChange::Replace { old, new })) => {
             let old = old.to_string();
             let new = new.to_string();
-            members.replace(ReplaceRequest { old, new, without }).await
+            members
+                .replace(ReplaceRequest {
+                    old,
+                    new,
+                    without,
+                    after,
+                })
+                .await
         }
-        Some(OrderAction::Cancel) => members.cancel(CancelRequest { without }).await,
-        Some(OrderAction::Proceed) => members.proceed(ProceedRequest { without }).await,
+        Some(OrderAction::Cancel) => members.cancel(CancelRequest { without, after }).await,
+        Some(OrderAction::Proceed) => members.proceed(ProceedRequest { without, after }).await,
     };
     match reply {
         Ok(reply) => Ok(reply.into_inner()),

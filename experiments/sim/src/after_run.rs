@@ -4,7 +4,7 @@ use super::event::SimEvent;
 use super::world::World;
 use bytes::Bytes;
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Event, Operation};
+use tidemark_core::event::{DetailLevel, Event, Operation, OperationKind};
 use tidemark_core::id::NodeId;
 
 /// A request after the end of a run, in which a client reads a key and writes it back.
@@ -31,12 +31,17 @@ impl World {
         self.run_while(|_| remaining.next().is_some());
     }
 
-    /// After the end of the run, begins all `requests` at once. Returns their operations in the order in which they ended.
-    pub(super) fn read_and_write(&mut self, requests: &[ReadAndWrite]) -> Vec<Operation> {
+    /// After the end of the run, begins all `requests` at once, with writes of this `kind`. Returns their operations in the order in which
+    /// they ended.
+    pub(super) fn read_and_write(
+        &mut self,
+        requests: &[ReadAndWrite],
+        kind: OperationKind,
+    ) -> Vec<Operation> {
         let mut actions = std::mem::take(&mut self.actions);
         for ReadAndWrite { client, key } in requests {
             self.clients
-                .read_and_write(self.now, *client, key.clone(), &mut actions);
+                .read_and_write(self.now, *client, key.clone(), kind, &mut actions);
         }
         self.apply_client_actions(actions);
         self.run_while(|world| world.clients.next_due().is_some())

@@ -28,7 +28,7 @@ use anyhow::ensure;
 use bytes::Bytes;
 use machine::Machine;
 use std::time::Duration;
-use tidemark_core::event::{Event, Milestone, Operation};
+use tidemark_core::event::{Event, Milestone, Operation, OperationKind};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_core::span::Span;
@@ -201,7 +201,12 @@ impl Simulation {
 
     /// After the end of the run, begins all `requests` at once. Returns their operations in the order in which they ended.
     pub fn read_and_write(&mut self, requests: &[ReadAndWrite]) -> Vec<Operation> {
-        self.world.read_and_write(requests)
+        self.world.read_and_write(requests, OperationKind::Put)
+    }
+
+    /// Like [`Self::read_and_write`], but each client deletes what it has read.
+    pub fn read_and_delete(&mut self, requests: &[ReadAndWrite]) -> Vec<Operation> {
+        self.world.read_and_write(requests, OperationKind::Delete)
     }
 
     /// The number of the membership configuration on each node and gateway that is up. This is much cheaper than [`Self::answers`].

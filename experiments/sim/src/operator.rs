@@ -1,4 +1,5 @@
-//! Lets the caller of a simulation act as an operator: switch machines off for good, ask nodes for the member list, and give them orders.
+//! Lets the caller of a simulation act as an operator: switch machines off for good or cut them off, ask nodes for the member list, and give
+//! them orders.
 //!
 //! This works between two batches of a run, and after its end. The operator's requests bypass the network, and take no time.
 
@@ -22,6 +23,11 @@ impl Simulation {
     pub fn destroy(&mut self, node: NodeId) {
         let index = self.world.lanes.index_of(node);
         self.world.inject(index, FaultEffect::Wipe);
+    }
+
+    /// Cuts one node off from all other nodes and gateways, or with `None` ends that cut. Clients and the operator still reach the node.
+    pub fn isolate(&mut self, node: Option<NodeId>) {
+        self.world.isolated = node;
     }
 
     /// Runs `work` while a node is frozen. The node never gets the messages that reach it meanwhile.
@@ -84,6 +90,13 @@ impl Simulation {
 }
 
 impl World {
+    /// True if the caller's cut separates the node `from` from the machine with the index `to`.
+    #[inline]
+    pub(super) fn is_isolated(&self, from: NodeId, to: usize) -> bool {
+        self.isolated
+            .is_some_and(|node| (from == node) != (self.machines[to].id == node))
+    }
+
     /// Has a node answer a membership request, ahead of its queue and without waiting for its disk.
     fn ask_at_once(&mut self, node: NodeId, request: Input) -> Result<RollReply, String> {
         let index = self.lanes.index_of(node);

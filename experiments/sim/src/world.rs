@@ -39,6 +39,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tidemark_core::event::{DetailLevel, Event, MachineChange, Milestone};
+use tidemark_core::id::NodeId;
 use tidemark_core::id::Role;
 use tidemark_harness::administrator::MembershipAdmin;
 use tidemark_harness::backend::{Progress, RunContext};
@@ -68,6 +69,8 @@ pub(super) struct World {
     pub(super) queue: EventQueue<SimEvent>,
     /// The network's rules, which decide the fate of each message.
     pub(super) network: Network,
+    /// The node that the caller has cut off from all other nodes and gateways.
+    pub(super) isolated: Option<NodeId>,
     pub(super) lanes: Lanes,
     /// The TCP connections between nodes; `None` if no link behaves like TCP.
     pub(super) connections: Option<TcpConnections>,
@@ -115,6 +118,7 @@ impl World {
             now: Duration::ZERO,
             queue: EventQueue::default(),
             network: Network::new(plan.seed, &plan.spec())?.drawing_by_time(plan.sim.draw_by_time),
+            isolated: None,
             lanes: Lanes::new(node_count, gateway_count, usize::from(plan.client.count)),
             connections: TcpConnections::of(plan),
             machines: Vec::with_capacity(node_count + gateway_count),
@@ -170,6 +174,7 @@ impl World {
     pub(super) fn on_event(&mut self, event: SimEvent) -> Option<Milestone> {
         match event {
             // The network delivers something.
+            SimEvent::MessageArrives { from, to, .. } if self.is_isolated(from, to) => {}
             SimEvent::MessageArrives { from, to, message } => {
                 let method = message.method();
                 let origin = MessageOrigin { from, method };

@@ -1,4 +1,4 @@
-//! With one of six nodes dead for good, every membership change completes, or an operator can end it. Clients go on meanwhile.
+//! With one of six nodes dead or cut off, every membership change completes, or an operator can end it. Clients go on meanwhile.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
@@ -15,7 +15,7 @@ use tidemark_metrics::observe::{RunFacts, observe};
 use tidemark_plan::{Plan, load};
 use tidemark_replica::membership_order::{MembershipOrder, OrderAction};
 use tidemark_replica::partitioner::ENTRIES;
-use tidemark_sim::{EventCount, MessageFilter, Simulation};
+use tidemark_sim::{EventCount, MessageFilter, ReadAndWrite, Simulation};
 
 /// If this fails, a change offers keys for ever to a member that is known to be dead, or loses a write by skipping it.
 #[test]
@@ -153,6 +153,116 @@ fn keys_with_one_replica_survive_the_death_of_their_next_holder() {
     assert_eq!(cluster.end().lost, [""; 0]);
 }
 
+/// If this fails, an order goes to a member that is cut off, or the status blames the members that can reach each other.
+#[test]
+fn changes_complete_without_a_first_member_that_is_cut_off() {
+    for replication in [&[SWIM][..], &[SWIM, LOG, "repair=[]"]] {
+        let mut cluster = Cluster::start(replication);
+        cluster.isolate(Some("n1"));
+        cluster.until("the cut is noticed", |reply| reply.down == ["n1"]);
+        for change in ["-n4", "+n7", "n1>n8"] {
+            cluster.begin(change, &[]);
+            cluster.until_at_rest();
+        }
+        cluster.isolate(None);
+        cluster.check(&["n8", "n2", "n3", "n5", "n6", "n7"]);
+    }
+}
+
+/// If this fails, a change that only a cut-off member knows is a dead end, or undoes the others' changes once the cut ends.
+#[test]
+fn a_change_that_only_a_cut_off_member_knows_is_blocked_by_it() {
+    for detector in [&[SWIM][..], &[]] {
+        for is_cancelled in [false, true] {
+            let mut cluster = Cluster::start(detector);
+            cluster.isolate(Some("n1"));
+            // A forced change gets a high number, and cancelling it a higher one than the others' whole change.
+            cluster.begin("-n4", if is_cancelled { &["n4"] } else { &[] });
+            cluster.until("only n1 is blamed", |reply| reply.blocked_by == ["n1"]);
+            let everyone_else = ["n2", "n3", "n4", "n5", "n6", "n7", "n8"];
+            assert!(
+                cluster
+                    .try_order(OrderAction::Proceed, &everyone_else)
+                    .is_err()
+            );
+            if is_cancelled {
+                cluster.order(OrderAction::Cancel, &[]);
+                cluster.until("n1 is passed over", |reply| {
+                    reply.number == 0 && reply.change.is_empty()
+                });
+                cluster.begin("-n4", if detector.is_empty() { &["n1"] } else { &[] });
+            } else {
+                cluster.order(OrderAction::Proceed, &["n1"]);
+            }
+            cluster.until_at_rest();
+            cluster.isolate(None);
+            cluster.until_all_agree();
+            assert_eq!(cluster.status().members, ["n1", "n2", "n3", "n5", "n6"]);
+            assert_eq!(cluster.end().lost, [""; 0]);
+        }
+    }
+}
+
+/// If this fails, a plan's change waits until the first member is back, although the others could carry it out.
+#[test]
+fn a_plan_changes_the_members_while_the_first_is_cut_off() {
+    // The first change is ordered before the cut is noticed.
+    let faults = "fault=[{ at = '1s', for = '8s', partition = { isolate = 'n1' } }, { at = '1s', join = 'n7' }, { at = '5s', leave = 'n4' }]";
+    let figures = figures_of(1, events(&plan(&[faults, SWIM])));
+    assert_eq!(figures.member_changes.len(), 2);
+    for change in &figures.member_changes {
+        assert!(change.is_complete && change.until_s < 8.0, "{change:?}");
+    }
+}
+
+/// If this fails, one cancelled or forced change makes later changes bring back keys that are deleted without a tombstone.
+#[test]
+fn an_override_does_not_make_later_changes_bring_back_deleted_keys() {
+    let settings = [
+        "deletion={ kind = 'hard' }",
+        "repair=[]",
+        "duration=1500ms",
+        "handover.keep=4s",
+    ];
+    for (action, without) in [
+        (OrderAction::Cancel, &[][..]),
+        (OrderAction::Proceed, &["n3"]),
+    ] {
+        for later_changes in [&["+n8"][..], &["n2>n8"], &["+n8", "-n2"]] {
+            let mut cluster = Cluster::start(&settings);
+            cluster.begin("+n7", &[]);
+            cluster.order(action, without);
+            while cluster.ended.is_none() {
+                cluster.advance();
+            }
+            let simulation = &mut cluster.simulation;
+            simulation.wait(Duration::from_secs(6));
+            for change in later_changes {
+                simulation
+                    .order(MembershipOrder::new(begin(change), []))
+                    .unwrap();
+                simulation.wait(Duration::from_secs(1));
+            }
+
+            let client = NodeId::client(1);
+            let keys = (1..=100).map(|number| format!("k{number}").into());
+            let requests = Vec::from_iter(keys.map(|key| ReadAndWrite { client, key }));
+            let copy_count = |simulation: &Simulation| -> usize {
+                requests
+                    .iter()
+                    .map(|request| simulation.copies(&request.key).len())
+                    .sum()
+            };
+            for request in requests.chunks(10) {
+                simulation.read_and_delete(request);
+            }
+            assert!(copy_count(simulation) > 0, "no former replica is left");
+            simulation.wait(Duration::from_secs(6));
+            assert_eq!(copy_count(simulation), 0, "{action:?}, {later_changes:?}");
+        }
+    }
+}
+
 /// If this fails, an order that makes no sense changes something, or its refusal does not say why.
 #[test]
 fn senseless_orders_are_refused() {
@@ -257,6 +367,11 @@ impl Cluster {
         self.simulation.destroy(node.parse().unwrap());
     }
 
+    fn isolate(&mut self, node: Option<&str>) {
+        self.simulation
+            .isolate(node.map(|node| node.parse().unwrap()));
+    }
+
     fn status(&mut self) -> RollReply {
         overview(&self.simulation.answers()).unwrap()
     }
@@ -291,6 +406,18 @@ impl Cluster {
 
     fn until_at_rest(&mut self) {
         self.until("no change is under way", |reply| reply.change.is_empty());
+    }
+
+    fn until_all_agree(&mut self) {
+        while self
+            .simulation
+            .config_numbers()
+            .windows(2)
+            .any(|pair| pair[0] != pair[1])
+        {
+            assert_eq!(self.ended, None, "the nodes never agree");
+            self.advance();
+        }
     }
 
     fn until_blocked_by(&mut self, nodes: &[&str]) {

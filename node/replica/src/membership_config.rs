@@ -146,6 +146,14 @@ impl MembershipConfig {
         next
     }
 
+    /// This configuration under a number so high that it replaces the configuration number `rival`, which a cut-off node has made.
+    pub(crate) fn outranking(mut self, rival: u64) -> Self {
+        self.number = self.number.max(rival.saturating_add(OVERRIDE_LEAD));
+        // The other side may have taken writes for keys that it does not own under this configuration.
+        self.roster.overrides.offers_strays = true;
+        self
+    }
+
     /// The configuration that cancels the change under way, without waiting for the nodes in `without`.
     pub(crate) fn cancelled(&self, without: &BTreeSet<NodeId>) -> Self {
         let mut next = self.overridden(without);

@@ -11,6 +11,8 @@ pub struct MembershipOrder {
     pub action: OrderAction,
     /// The members and gateways that the change must not wait for, even if quorums then fail to overlap.
     pub without: BTreeSet<NodeId>,
+    /// The highest configuration number that the operator has seen on any node, also on one that is cut off.
+    pub after: u64,
 }
 
 /// What an order asks for.
@@ -31,6 +33,7 @@ impl MembershipOrder {
         Self {
             action,
             without: without.into_iter().collect(),
+            after: 0,
         }
     }
 

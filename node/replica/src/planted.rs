@@ -34,7 +34,7 @@ pub struct Bug {
     pub follows: &'static [Promise],
 }
 
-/// A planted bug in membership changes, which only shows if a node never returns. The check of membership changes must find it.
+/// A planted bug in membership changes, which only shows if a node is dead or cut off. The check of membership changes must find it.
 #[derive(Clone, Copy, Debug)]
 pub struct ChangeBug {
     /// The name by which the bug is switched on.
@@ -50,7 +50,8 @@ pub fn plant(bug: Option<&'static str>) {
 
 /// True if the named bug is switched on in the current thread.
 #[inline(always)]
-pub(crate) fn is_on(bug: &str) -> bool {
+#[must_use]
+pub fn is_on(bug: &str) -> bool {
     cfg!(feature = "planted") && ACTIVE_BUG.get() == Some(bug)
 }
 
@@ -373,6 +374,14 @@ pub const CHANGE_BUGS: &[ChangeBug] = &[
     ChangeBug {
         name: "skipped-holder-has-no-substitute",
         about: "a key that cannot go to a dead holder is not offered to the other holders",
+    },
+    ChangeBug {
+        name: "operator-ignores-cuts",
+        about: "orders and the status follow the first member, although it is cut off",
+    },
+    ChangeBug {
+        name: "handed-over-keys-are-strays",
+        about: "after one override, every later change offers the old copies again, and so brings back deleted keys",
     },
 ];
 

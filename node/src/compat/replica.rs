@@ -60,7 +60,7 @@ released_struct! {
         awaited: Vec<NodeId>,
         moved_percent: Option<u32>,
     }
-    drops { blocked_by: BTreeSet::new(), }
+    drops { blocked_by: BTreeSet::new(), silent: Vec::new(), }
 }
 
 impl From<Enrolled> for RollReply {

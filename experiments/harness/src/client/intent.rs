@@ -12,16 +12,17 @@ use tidemark_plan::workload::PlannedOperation;
 use tidemark_replica::request::WriteQuorumOptions;
 
 impl Clients {
-    /// Has a client read a key and write it back, outside the workload.
+    /// Has a client read a key and then write it back or delete it, outside the workload.
     pub fn read_and_write(
         &mut self,
         now: Duration,
         client: NodeId,
         key: Bytes,
+        kind: OperationKind,
         actions: &mut Vec<ClientAction>,
     ) {
         let start = self.new_operation(now, now, client, key);
-        self.read_first(start, OperationKind::Put, actions);
+        self.read_first(start, kind, actions);
     }
 
     /// Picks one of the clients, each with the same probability.

@@ -6,7 +6,7 @@ use anyhow::anyhow;
 use std::net::SocketAddr;
 use tidemark_core::id::NodeId;
 use tidemark_core::wire::RollReply;
-use tidemark_harness::operator::{Answers, overview};
+use tidemark_harness::operator::{Answers, Sides, overview};
 use tidemark_live::control;
 use tidemark_live::interactive::node_selector::option;
 use tidemark_live::standalone::StandaloneCluster;
@@ -124,7 +124,7 @@ impl ClusterLocation {
         indented.join("\n")
     }
 
-    /// Advice after an order was refused: how to resolve a blocked change, or how to go on without members that do not answer.
+    /// Advice after an order was refused: how to resolve a blocked change, or how to go on without members that cannot be reached.
     fn advice(&self, order: &MembershipOrder) -> Option<String> {
         let answers = self.answers().ok()?;
         let membership = overview(&answers)?;
@@ -132,8 +132,13 @@ impl ClusterLocation {
             return (!membership.blocked_by.is_empty()).then(|| self.progress(&membership));
         }
         // A member that is known to be down does not keep a change from beginning.
+        let connected = Sides::of(&answers).connected;
         let is_obstacle = |name: &&str| {
-            let is_silent = |node| !answers.contains_key(&node) && !order.excludes(node);
+            let is_silent = |node| {
+                let is_heard = connected.contains_key(&node)
+                    && !membership.silent.iter().any(|silent| silent == name);
+                !is_heard && !order.excludes(node)
+            };
             name.parse().is_ok_and(is_silent) && !membership.down.iter().any(|down| down == name)
         };
         let silent: Vec<_> = membership
@@ -145,7 +150,7 @@ impl ClusterLocation {
         let silent = silent.join(",");
         let is_beginning = matches!(order.action, OrderAction::Begin(_));
         (is_beginning && !silent.is_empty()).then(|| {
-            format!("to go on without the members that do not answer, add --without {silent}")
+            format!("to go on without the members that cannot be reached, add --without {silent}")
         })
     }
 

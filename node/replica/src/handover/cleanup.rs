@@ -42,6 +42,11 @@ impl KeyCleanup {
         if self.next_page_at > context.now.elapsed {
             return false;
         }
+        // After an override, this node may have the only copy of a write that belongs elsewhere.
+        invariant!(
+            !context.view.members_config().roster.overrides.offers_strays,
+            "keys are dropped without an offer only if no change was ever overridden"
+        );
         let page_size = options.batch.max(1) as usize;
         let keys = context
             .local_store
@@ -80,5 +85,28 @@ impl KeyCleanup {
         }
         let drop_result = context.overwrite(key, Vec::new(), OperationId::NONE, Method::Move);
         self.dropped += u64::from(drop_result.is_ok());
+    }
+}
+
+/// Removes keys that this node does not own from its storage, and records how many they were.
+pub(super) fn drop_keys(context: &mut Context<'_>, keys: Vec<Bytes>) {
+    let mut dropped = 0;
+    for key in keys {
+        // Reads count on every holder of a key. During a change, it is not even settled who the holders will be.
+        invariant!(
+            context.view.members_config().under_way.is_none()
+                && !context
+                    .view
+                    .preference(&key, context.replicas)
+                    .contains(&context.id),
+            "a stray is dropped only between changes, by a node that does not own it"
+        );
+        let drop_result = context.overwrite(&key, Vec::new(), OperationId::NONE, Method::Move);
+        dropped += u64::from(drop_result.is_ok());
+    }
+    if dropped > 0 {
+        context.note_maintenance(MaintenanceKind::GaveUp, context.id, |event| {
+            event.count = dropped
+        });
     }
 }

@@ -25,8 +25,8 @@ use tidemark_core::wire;
 pub(super) struct ChangeCoordinator {
     /// The latest report of each node that has confirmed the current configuration.
     reports: BTreeMap<NodeId, ProgressReport>,
-    /// When this node began to ask for these reports.
-    asking_since: Duration,
+    /// When this node began to ask for these reports; `None` if it has yet to ask.
+    asking_since: Option<Duration>,
     /// When to send the configuration to the nodes that have not confirmed it; `None` if this node is not announcing it.
     announce_at: Option<Duration>,
     /// True if a node that leaves is awaited even while it is believed to be down. This is needed if one fallback can be a write quorum by
@@ -47,7 +47,7 @@ impl ChangeCoordinator {
     pub(super) fn new(awaits_leaver: bool) -> Self {
         Self {
             reports: BTreeMap::new(),
-            asking_since: Duration::ZERO,
+            asking_since: None,
             announce_at: None,
             awaits_leaver,
         }
@@ -56,7 +56,7 @@ impl ChangeCoordinator {
     /// Clears the confirmations for a new step. If this node is the registrar, it then announces the configuration.
     pub(super) fn reset(&mut self, context: &Context<'_>) {
         self.reports.clear();
-        self.asking_since = context.now.elapsed;
+        self.asking_since = Some(context.now.elapsed);
         self.announce_at = must_announce_as_registrar(context).then_some(context.now.elapsed);
     }
 
@@ -64,7 +64,7 @@ impl ChangeCoordinator {
     /// a configuration itself, and after a restart.
     pub(super) fn reset_and_announce(&mut self, context: &Context<'_>) {
         self.reports.clear();
-        self.asking_since = context.now.elapsed;
+        self.asking_since = Some(context.now.elapsed);
         self.announce_at = Some(context.now.elapsed);
     }
 
@@ -72,12 +72,15 @@ impl ChangeCoordinator {
     pub(super) fn take_over_if_registrar(&mut self, context: &Context<'_>) {
         if !self.is_announcing() && must_announce_as_registrar(context) {
             self.announce_at = Some(context.now.elapsed);
-            self.asking_since = context.now.elapsed;
+            self.asking_since = Some(context.now.elapsed);
         }
     }
 
     /// Makes the next timeout due at once, so that the configuration is sent to the nodes that have not confirmed it.
     pub(super) fn announce_now(&mut self) {
+        if !self.is_announcing() {
+            self.asking_since = None;
+        }
         self.announce_at = Some(Duration::ZERO);
     }
 
@@ -136,15 +139,28 @@ impl ChangeCoordinator {
         if self.announce_at.is_none_or(|due| due > context.now.elapsed) {
             return;
         }
-        let mut unfinished = all_peers(context);
-        unfinished.retain(|node| !self.has_moved_keys(*node));
+        self.asking_since.get_or_insert(context.now.elapsed);
+        let mut peers = all_peers(context);
         let is_change_over = context.view.members_config().under_way.is_none();
-        self.announce_at = if is_change_over && unfinished.is_empty() {
-            None
-        } else {
-            Some(context.now.elapsed + options.retry.0)
-        };
-        for node in unfinished {
+        let is_finished = |node: &NodeId| self.has_moved_keys(*node);
+        if is_change_over && peers.iter().all(is_finished) {
+            self.announce_at = None;
+            return;
+        }
+        // While one node is awaited, the others are asked again now and then. Only their answers show whether that node or this one is cut off.
+        let recent = context
+            .now
+            .elapsed
+            .saturating_sub(options.retry.0 * RETRIES_PER_CHECK);
+        peers.retain(|node| {
+            let is_recent = self
+                .reports
+                .get(node)
+                .is_some_and(|report| report.received_at >= recent);
+            !is_finished(node) || !(is_recent || is_change_over)
+        });
+        self.announce_at = Some(context.now.elapsed + options.retry.0);
+        for node in peers {
             send_config(context, node);
         }
     }
@@ -188,13 +204,15 @@ impl ChangeCoordinator {
         node: NodeId,
         patience: Duration,
     ) -> bool {
-        let is_being_asked =
-            self.is_announcing() && node != context.id && !self.has_moved_keys(node);
+        let is_changing = context.view.members_config().under_way.is_some();
+        let is_being_asked = self.is_announcing()
+            && node != context.id
+            && (is_changing || !self.has_moved_keys(node));
         let silent_since = self
             .reports
             .get(&node)
-            .map_or(self.asking_since, |report| report.received_at);
-        is_being_asked && silent_since + patience <= context.now.elapsed
+            .map_or(self.asking_since, |report| Some(report.received_at));
+        is_being_asked && silent_since.is_some_and(|since| since + patience <= context.now.elapsed)
     }
 
     /// The nodes that keep the change from its next step because they are down, or have not answered for at least the duration
@@ -388,6 +406,16 @@ pub(super) fn may_skip_absent_members(context: &Context<'_>) -> bool {
     {
         return true;
     }
+    // This node may be the one that is cut off. If it went on alone, it could undo what the others decide meanwhile.
+    if 2 * view
+        .nodes()
+        .iter()
+        .filter(|node| !view.is_up(**node))
+        .count()
+        > view.nodes().len()
+    {
+        return false;
+    }
     let are_fewer_than_a_quorum = absent.len() <= context.may_leave_behind;
     // A ring that heals itself would never remove a dead member if it waited while more nodes keep dying.
     let has_dead_member = !view.dead.is_empty();
@@ -418,3 +446,6 @@ fn awaited_nodes(context: &Context<'_>, awaits_leaver: bool) -> impl Iterator<It
         takes_part && !is_excluded && (is_available || Some(*node) == awaited_even_if_down)
     })
 }
+
+/// During a change, how long the registrar trusts a node's last report, in multiples of the option `retry`.
+const RETRIES_PER_CHECK: u32 = 2;

@@ -1,6 +1,7 @@
 //! Handles the messages of a membership change: configurations, progress reports, and keys that move.
 
-use super::{Handover, receiver, send_config, transfer};
+use super::batch::config_number_of;
+use super::{Handover, receiver, send_config};
 use crate::context::Context;
 use crate::membership_config::MembershipConfig;
 use tidemark_core::id::{NodeId, OperationId};
@@ -72,7 +73,7 @@ impl Handover {
 
     /// Handles keys that an old holder offers or sends to this node.
     fn on_keys(&mut self, context: &mut Context<'_>, from: NodeId, batch: wire::Move) {
-        let sender_config = transfer::config_number_of(&batch);
+        let sender_config = config_number_of(&batch);
         // The sender drops a stray key once it is acknowledged, so both nodes must agree on where the key belongs.
         if context.view.offers_strays && sender_config != context.view.members_config().number {
             send_config(context, from);

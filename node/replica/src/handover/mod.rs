@@ -11,9 +11,11 @@
 //!
 //! Reference: see [`crate::membership_config`].
 
+mod batch;
 mod cleanup;
 mod coordinator;
 mod cursor;
+mod former_keys;
 mod healing;
 mod messages;
 mod options;
@@ -21,6 +23,7 @@ mod orders;
 mod receiver;
 mod recipients;
 mod refusal;
+mod status;
 mod transfer;
 
 pub use options::HandoverOptions;
@@ -29,9 +32,9 @@ pub use refusal::ChangeRefusal;
 use crate::context::Context;
 use crate::membership_config::{ChangePhase, MembershipConfig};
 use crate::membership_order::MembershipOrder;
-use crate::request::MembershipStatus;
 use cleanup::KeyCleanup;
 use coordinator::ChangeCoordinator;
+use former_keys::FormerKeys;
 use healing::HealingState;
 use std::time::Duration;
 use tidemark_core::id::NodeId;
@@ -51,6 +54,7 @@ pub struct Handover {
     /// The transfer of keys that is in progress, if any. A transfer runs during a membership change. It also runs after the change, if
     /// the node must hand over strays: keys that it stores but does not own.
     transfer: Option<KeyTransfer>,
+    former_keys: FormerKeys,
     /// The progress of dropping the keys that this node no longer owns; `None` except during the cleanup after a change.
     cleanup: Option<KeyCleanup>,
     /// The node that last sent the current configuration, and so gets this node's progress reports. Normally the registrar.
@@ -110,6 +114,7 @@ impl Handover {
             coordinator: ChangeCoordinator::new(features.shares_fallbacks),
             healing: remove_after.map(|remove_after| HealingState::new(remove_after, retry)),
             transfer: None,
+            former_keys: FormerKeys::default(),
             cleanup: None,
             report_to: None,
             last_report: None,
@@ -135,39 +140,12 @@ impl Handover {
         Ok(())
     }
 
-    /// The members and the progress of the current change, as this node knows them.
-    pub(crate) fn status(&self, context: &Context<'_>) -> MembershipStatus {
-        let view = &context.view;
-        let down = view.nodes().iter().filter(|node| !view.is_up(**node));
-        let mut blocked_by = self.coordinator.blockers(context, self.patience);
-        if let Some(recipient) = self.blocking_recipient(context) {
-            blocked_by.insert(recipient);
-        }
-        MembershipStatus {
-            blocked_by,
-            roll: view.members_config().clone(),
-            down: down.copied().collect(),
-            registrar: coordinator::registrar(context),
-            awaited: self.coordinator.pending_for_next_step(context),
-            moved_percent: self
-                .transfer_of_change(context)
-                .map(KeyTransfer::percent_done),
-        }
-    }
-
-    /// The members that are believed to be down, or that an operator has excluded from the change. If this node is the registrar, the
-    /// result also has the members that have not answered it for a long time.
-    pub(crate) fn missing_members(&self, context: &Context<'_>) -> Vec<NodeId> {
-        let is_silent = |node| self.coordinator.is_silent(context, node, self.patience);
-        let members = context.view.nodes().iter().copied();
-        members
-            .filter(|node| context.view.is_absent(*node) || is_silent(*node))
-            .collect()
-    }
-
     /// Called after a hint for `key` was delivered to this node. Offers the key to its new holders again, because the hint's sender did
     /// not send it to them.
     pub(crate) fn on_hint_received(&mut self, context: &mut Context<'_>, key: &bytes::Bytes) {
+        if self.former_keys.contains(context, key) {
+            self.former_keys.forget();
+        }
         if let Some(transfer) = &mut self.transfer {
             transfer.offer_again(context, key);
         }
@@ -206,6 +184,7 @@ impl Handover {
             && let Some(transfer) = &mut self.transfer
         {
             // This may be the only copy of a write, so it goes to the key's holders before it is dropped.
+            self.former_keys.forget();
             transfer.offer_again(context, key);
         } else {
             let due = context.now.elapsed + self.options.keep.0;
@@ -240,7 +219,7 @@ impl Handover {
         self.remind_registrar(context);
         self.advance_if_confirmed(context);
         if let Some(transfer) = &mut self.transfer {
-            transfer.timeout(context, &self.options);
+            transfer.timeout(context, &self.options, &self.former_keys);
         }
         self.report_if_transfer_finished(context);
         self.report_progress(context);
@@ -302,8 +281,15 @@ impl Handover {
 
     /// Adopts and persists a configuration, and starts its step. Returns `false` if the configuration is refused.
     fn adopt(&mut self, context: &mut Context<'_>, config: MembershipConfig) -> bool {
+        let previous = context.view.members_config().clone();
         let is_adopted = context.adopt_members(config);
         if is_adopted {
+            // Replicas refuse requests by their number. If numbers could fall, a request that misses the new holders would pass again.
+            invariant!(
+                context.view.members_config().number > previous.number,
+                "a node adopts only newer configurations"
+            );
+            self.former_keys.on_adoption(context, &previous);
             self.may_have_reported = false;
             self.start_step(context);
         }
@@ -370,6 +356,11 @@ impl Handover {
         if older_writes_have_ended(context)
             && self.coordinator.can_advance(context, has_moved_everything)
         {
+            // The next step may send reads to the new holders, which would miss a write that only this node has.
+            invariant!(
+                self.transfer.as_ref().is_none_or(KeyTransfer::is_finished),
+                "a step ends only after the registrar has moved its own keys"
+            );
             self.coordinator.record_skipped_members(context);
             let next_config = context.view.members_config().next();
             self.adopt_and_announce(context, next_config);
@@ -382,6 +373,7 @@ impl Handover {
             return;
         };
         if transfer.take_completion(context) {
+            self.former_keys.on_transfer_finished(context);
             self.may_have_reported = true;
             self.report_progress(context);
             self.advance_if_confirmed(context);
@@ -428,23 +420,6 @@ impl Handover {
             TransferOwner::Strategy => {
                 current_step(context) != Some(ChangePhase::Moving) || context.has_moved
             }
-        }
-    }
-
-    /// A node that keeps this one from handing over its keys for the change under way.
-    fn blocking_recipient(&self, context: &Context<'_>) -> Option<NodeId> {
-        self.transfer_of_change(context)?
-            .blocking_recipient(context, self.patience)
-    }
-
-    /// The key transfer of the membership change under way. Returns `None` between changes, even if the node is then handing over
-    /// strays (keys that it stores but does not own).
-    fn transfer_of_change(&self, context: &Context<'_>) -> Option<&KeyTransfer> {
-        let is_changing = context.view.members_config().under_way.is_some();
-        if is_changing {
-            self.transfer.as_ref()
-        } else {
-            None
         }
     }
 }

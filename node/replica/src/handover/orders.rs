@@ -24,9 +24,30 @@ pub(super) fn next_config(
         return Err(ChangeRefusal::AskRegistrar(node));
     }
     check_excluded_nodes(context, order)?;
+    if order.after > MAX_AFTER {
+        let after = order.after;
+        return refuse(format!("after is {after}; choose 0 to {MAX_AFTER}"));
+    }
+    let next = ordered_config(context, change_coordinator, order)?;
+    // When a cut ends, the higher number wins. A node that was cut off must not undo this order then.
+    let is_behind_another_node = order.after > context.view.members_config().number;
+    Ok(if is_behind_another_node {
+        next.outranking(order.after)
+    } else {
+        next
+    })
+}
+
+/// The configuration that follows from this node's own by `order`.
+fn ordered_config(
+    context: &Context<'_>,
+    change_coordinator: &ChangeCoordinator,
+    order: &MembershipOrder,
+) -> Result<MembershipConfig, ChangeRefusal> {
     let config = context.view.members_config();
+    let bypasses_registrar = coordinator::registrar(context).is_some_and(|node| node != context.id);
     match order.action {
-        OrderAction::Begin(change) if other_registrar.is_some() || !order.without.is_empty() => {
+        OrderAction::Begin(change) if bypasses_registrar || !order.without.is_empty() => {
             // An override need not wait until every node knows that the last change is over. It raises the configuration's number so
             // far that replicas refuse the requests of all nodes that are behind.
             let next = coordinator::first_step_config(context, change)?;
@@ -96,3 +117,6 @@ fn check_excluded_nodes(
 fn refuse<T>(reason: String) -> Result<T, ChangeRefusal> {
     Err(ChangeRefusal::Senseless(reason))
 }
+
+/// The highest number that an order may ask to outrank. A batch of moving keys has 32 bits for the configuration's number.
+const MAX_AFTER: u64 = 1 << 31;

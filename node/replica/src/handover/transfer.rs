@@ -10,14 +10,17 @@
 //!
 //! A ring that heals itself, or an operator, may end a change without the only nodes that hold a write. Then no key is simply dropped.
 //! After each change, a node offers its *strays*, the keys that it does not own, to all their holders. It drops a stray once all of them
-//! have acknowledged it.
+//! have acknowledged it. The keys that it has handed over in an ordinary change are no strays (`former_keys.rs`).
 
+use super::batch::{TransferBatch, send_offer, stored_digest};
+use super::cleanup::drop_keys;
+use super::former_keys::FormerKeys;
 use super::recipients::{recipients, skippable_holders};
 use super::{HandoverOptions, cursor};
 use crate::admission::BackgroundThrottle;
 use crate::context::Context;
 use crate::hash_ordered_map::place;
-use crate::versioning::{Versions, bytes_of, digest};
+use crate::versioning::{bytes_of, digest};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -54,17 +57,6 @@ pub(super) struct KeyTransfer {
     strays: Option<Vec<OfferedStray>>,
     /// The new holders that are not waited for: they are absent, and have left an offer unanswered.
     skipped: BTreeSet<NodeId>,
-}
-
-/// Keys offered to one new holder.
-struct TransferBatch {
-    /// Identifies the batch in messages: the configuration's number in the high 32 bits, and the batch counter in the low ones.
-    number: u64,
-    keys: Vec<Bytes>,
-    /// When the keys were first offered.
-    offered_at: Duration,
-    /// When to repeat the offer if there is no reply.
-    retry_at: Duration,
 }
 
 /// A key that this node does not own, and drops once its holders have acknowledged it.
@@ -179,7 +171,12 @@ impl KeyTransfer {
     }
 
     /// Repeats the offers that are unanswered, and begins the next page if it is due.
-    pub(super) fn timeout(&mut self, context: &mut Context<'_>, options: &HandoverOptions) {
+    pub(super) fn timeout(
+        &mut self,
+        context: &mut Context<'_>,
+        options: &HandoverOptions,
+        former_keys: &FormerKeys,
+    ) {
         let now = context.now.elapsed;
         self.abandon_dead_recipients(context);
         self.bypass_absent_recipients(context, options);
@@ -192,7 +189,7 @@ impl KeyTransfer {
         if self.in_flight.is_empty() && self.next_page_at <= now && !self.is_finished() {
             match self.throttle.put_off(now, context.admission) {
                 Some(later) => self.next_page_at = later,
-                None => self.offer_next_page(context, options),
+                None => self.offer_next_page(context, options, former_keys),
             }
             self.abandon_dead_recipients(context);
         }
@@ -320,9 +317,21 @@ impl KeyTransfer {
     }
 
     /// Reads the next page of keys, and offers each recipient its batch.
-    fn offer_next_page(&mut self, context: &mut Context<'_>, options: &HandoverOptions) {
-        let keys = self.read_next_page(context, options.batch.max(1) as usize);
-        let scanned_count = keys.len();
+    fn offer_next_page(
+        &mut self,
+        context: &mut Context<'_>,
+        options: &HandoverOptions,
+        former_keys: &FormerKeys,
+    ) {
+        let page = self.read_next_page(context, options.batch.max(1) as usize);
+        let scanned_count = page.len();
+        let (handed_over, keys): (Vec<_>, Vec<_>) = page
+            .into_iter()
+            .partition(|key| former_keys.contains(context, key));
+        // During a change, they stay: the change may return them to this node.
+        if self.strays.is_some() {
+            drop_keys(context, handed_over);
+        }
         let mut offered_count = 0;
         let mut keys_by_recipient: BTreeMap<NodeId, Vec<Bytes>> = BTreeMap::new();
         for key in keys {
@@ -388,6 +397,11 @@ impl KeyTransfer {
         to: NodeId,
         keys: Vec<Bytes>,
     ) {
+        // Its own acknowledgement would let this node drop a key that no other node has.
+        invariant!(
+            to != context.id,
+            "a node hands keys over only to other nodes"
+        );
         self.batch_counter = self.batch_counter.wrapping_add(1);
         let batch = TransferBatch {
             // The configuration's number prevents confusion with replies from another step.
@@ -416,22 +430,16 @@ impl KeyTransfer {
         let Some(strays) = &mut self.strays else {
             return;
         };
-        let mut dropped = 0;
+        let mut unchanged = Vec::new();
         for stray in std::mem::take(strays) {
             if stored_digest(context, &stray.key) == stray.digest {
-                let drop_result =
-                    context.overwrite(&stray.key, Vec::new(), OperationId::NONE, Method::Move);
-                dropped += u64::from(drop_result.is_ok());
+                unchanged.push(stray.key);
             } else {
                 // The key has changed since its offer, so the holders may lack the new version.
                 self.changed_keys.insert(stray.key);
             }
         }
-        if dropped > 0 {
-            context.note_maintenance(MaintenanceKind::GaveUp, context.id, |event| {
-                event.count = dropped
-            });
-        }
+        drop_keys(context, unchanged);
     }
 
     /// Moves the cursor to the end of the current page.
@@ -453,30 +461,6 @@ impl KeyTransfer {
         };
         cursor::store(context, resume_after);
     }
-}
-
-/// The number of the configuration under which a batch was offered or sent.
-pub(super) fn config_number_of(batch: &wire::Move) -> u64 {
-    batch.request >> u32::BITS
-}
-
-/// Sends the keys of a batch with their current digests, but without their versions.
-fn send_offer(context: &mut Context<'_>, to: NodeId, batch: &TransferBatch) {
-    let entries = batch.keys.iter().map(|key| wire::MoveKey {
-        key: key.clone(),
-        digest: stored_digest(context, key),
-        versions: Versions::new(),
-    });
-    let offer = wire::Move {
-        request: batch.number,
-        keys: entries.collect(),
-    };
-    context.send(to, Message::Move(offer));
-}
-
-/// The digest of this node's versions of a key. A damaged copy counts as having no versions.
-fn stored_digest(context: &mut Context<'_>, key: &[u8]) -> u64 {
-    digest(&context.load(key, OperationId::NONE).unwrap_or_default())
 }
 
 /// How long `count` keys take at this rate.

@@ -193,7 +193,8 @@ impl Components<'_> {
     /// The members and the progress of the current change, including the nodes that block the replication strategy from moving its keys.
     fn membership_status(&mut self, context: &mut Context<'_>) -> MembershipStatus {
         let mut status = self.handover.status(context);
-        let missing = self.handover.missing_members(context);
+        let mut missing = context.view.nodes().to_vec();
+        missing.retain(|node| context.view.is_absent(*node) || status.silent.contains(node));
         status
             .blocked_by
             .extend(self.replication.blockers(context.view, &missing));

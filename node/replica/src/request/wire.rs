@@ -376,6 +376,7 @@ impl From<MembershipStatus> for wire::RollReply {
             change: under_way.map_or_else(String::new, |pending| pending.change.to_string()),
             step: under_way.map_or_else(String::new, |pending| pending.step.name().to_owned()),
             down: node_names(&status.down),
+            silent: node_names(&status.silent),
             registrar: status
                 .registrar
                 .map_or_else(String::new, |node| node.to_string()),

@@ -229,7 +229,7 @@ impl Membership for MembershipService {
     ) -> Result<Response<wire::RollReply>, Status> {
         let request = request.get_ref();
         let change = MembershipChange::Join(parse_node("node", &request.node)?);
-        self.order(OrderAction::Begin(change), &request.without)
+        self.order(OrderAction::Begin(change), &request.without, request.after)
             .await
     }
 
@@ -239,7 +239,7 @@ impl Membership for MembershipService {
     ) -> Result<Response<wire::RollReply>, Status> {
         let request = request.get_ref();
         let change = MembershipChange::Leave(parse_node("node", &request.node)?);
-        self.order(OrderAction::Begin(change), &request.without)
+        self.order(OrderAction::Begin(change), &request.without, request.after)
             .await
     }
 
@@ -247,18 +247,20 @@ impl Membership for MembershipService {
         &self,
         request: Request<wire::ReplaceRequest>,
     ) -> Result<Response<wire::RollReply>, Status> {
-        let wire::ReplaceRequest { old, new, without } = request.get_ref();
-        let old = parse_node("old", old)?;
-        let new = parse_node("new", new)?;
+        let request = request.get_ref();
+        let old = parse_node("old", &request.old)?;
+        let new = parse_node("new", &request.new)?;
         let change = MembershipChange::Replace { old, new };
-        self.order(OrderAction::Begin(change), without).await
+        self.order(OrderAction::Begin(change), &request.without, request.after)
+            .await
     }
 
     async fn cancel(
         &self,
         request: Request<wire::CancelRequest>,
     ) -> Result<Response<wire::RollReply>, Status> {
-        self.order(OrderAction::Cancel, &request.get_ref().without)
+        let request = request.get_ref();
+        self.order(OrderAction::Cancel, &request.without, request.after)
             .await
     }
 
@@ -266,7 +268,8 @@ impl Membership for MembershipService {
         &self,
         request: Request<wire::ProceedRequest>,
     ) -> Result<Response<wire::RollReply>, Status> {
-        self.order(OrderAction::Proceed, &request.get_ref().without)
+        let request = request.get_ref();
+        self.order(OrderAction::Proceed, &request.without, request.after)
             .await
     }
 
@@ -279,16 +282,21 @@ impl Membership for MembershipService {
 }
 
 impl MembershipService {
-    /// Sends the node a membership order. `without` names the nodes that the order does not wait for.
+    /// Sends the node a membership order, which has the arguments as its fields.
     async fn order(
         &self,
         action: OrderAction,
         without: &[String],
+        after: u64,
     ) -> Result<Response<wire::RollReply>, Status> {
         let without = without.iter().map(|name| parse_node("without", name));
         let without = without.collect::<Result<_, _>>()?;
-        self.request_members(Some(MembershipOrder { action, without }))
-            .await
+        self.request_members(Some(MembershipOrder {
+            action,
+            without,
+            after,
+        }))
+        .await
     }
 
     /// Sends the node an order, if there is one, and returns its membership configuration.

@@ -180,8 +180,11 @@ impl Discovery {
             .membership_client(registrar)
             .await
             .map_err(|_| silent())?;
-        let without = Vec::new();
-        match client.join(JoinRequest { node, without }).await {
+        let request = JoinRequest {
+            node,
+            ..JoinRequest::default()
+        };
+        match client.join(request).await {
             Ok(begun) => {
                 *begun_at = Some(begun.get_ref().number);
                 Err("its change has begun".to_owned())

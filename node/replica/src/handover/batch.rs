@@ -1,0 +1,44 @@
+//! A batch of keys that an old holder offers to a new one. `transfer.rs` describes the whole exchange.
+
+use crate::context::Context;
+use crate::versioning::{Versions, digest};
+use bytes::Bytes;
+use std::time::Duration;
+use tidemark_core::id::{NodeId, OperationId};
+use tidemark_core::message::Message;
+use tidemark_core::wire;
+
+/// Keys offered to one new holder.
+pub(super) struct TransferBatch {
+    /// Identifies the batch in messages: the configuration's number in the high 32 bits, and the batch counter in the low ones.
+    pub(super) number: u64,
+    pub(super) keys: Vec<Bytes>,
+    /// When the keys were first offered.
+    pub(super) offered_at: Duration,
+    /// When to repeat the offer if there is no reply.
+    pub(super) retry_at: Duration,
+}
+
+/// The number of the configuration under which a batch was offered or sent.
+pub(super) fn config_number_of(batch: &wire::Move) -> u64 {
+    batch.request >> u32::BITS
+}
+
+/// Sends the keys of a batch with their current digests, but without their versions.
+pub(super) fn send_offer(context: &mut Context<'_>, to: NodeId, batch: &TransferBatch) {
+    let entries = batch.keys.iter().map(|key| wire::MoveKey {
+        key: key.clone(),
+        digest: stored_digest(context, key),
+        versions: Versions::new(),
+    });
+    let offer = wire::Move {
+        request: batch.number,
+        keys: entries.collect(),
+    };
+    context.send(to, Message::Move(offer));
+}
+
+/// The digest of this node's versions of a key. A damaged copy counts as having no versions.
+pub(super) fn stored_digest(context: &mut Context<'_>, key: &[u8]) -> u64 {
+    digest(&context.load(key, OperationId::NONE).unwrap_or_default())
+}

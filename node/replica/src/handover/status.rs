@@ -1,0 +1,55 @@
+//! What a node tells an operator about the members, and about the change that is under way.
+
+use super::transfer::KeyTransfer;
+use super::{Handover, coordinator};
+use crate::context::Context;
+use crate::request::MembershipStatus;
+use tidemark_core::id::NodeId;
+
+impl Handover {
+    /// The members and the progress of the current change, as this node knows them.
+    pub(crate) fn status(&self, context: &Context<'_>) -> MembershipStatus {
+        let view = &context.view;
+        let down = view.nodes().iter().filter(|node| !view.is_up(**node));
+        let mut blocked_by = self.coordinator.blockers(context, self.patience);
+        if let Some(recipient) = self.blocking_recipient(context) {
+            blocked_by.insert(recipient);
+        }
+        MembershipStatus {
+            blocked_by,
+            roll: view.members_config().clone(),
+            down: down.copied().collect(),
+            silent: self.silent_members(context),
+            registrar: coordinator::registrar(context),
+            awaited: self.coordinator.pending_for_next_step(context),
+            moved_percent: self
+                .transfer_of_change(context)
+                .map(KeyTransfer::percent_done),
+        }
+    }
+
+    /// The members to which this node has announced its configuration for a long time, without an answer.
+    fn silent_members(&self, context: &Context<'_>) -> Vec<NodeId> {
+        let members = context.view.nodes().iter().copied();
+        members
+            .filter(|node| self.coordinator.is_silent(context, *node, self.patience))
+            .collect()
+    }
+
+    /// A node that keeps this one from handing over its keys for the change under way.
+    pub(super) fn blocking_recipient(&self, context: &Context<'_>) -> Option<NodeId> {
+        self.transfer_of_change(context)?
+            .blocking_recipient(context, self.patience)
+    }
+
+    /// The key transfer of the membership change under way. Returns `None` between changes, even if the node is then handing over
+    /// strays (keys that it stores but does not own).
+    fn transfer_of_change(&self, context: &Context<'_>) -> Option<&KeyTransfer> {
+        let is_changing = context.view.members_config().under_way.is_some();
+        if is_changing {
+            self.transfer.as_ref()
+        } else {
+            None
+        }
+    }
+}
