@@ -86,7 +86,7 @@ pub(super) struct FaultArguments {
     /// "2s"'.
     #[arg(required = true, value_name = "RULE")]
     pub(super) rule: Vec<String>,
-    /// How long the fault lasts; by default until `cluster heal`.
+    /// How long the fault lasts, or goes on repeating; by default until `cluster heal`.
     #[arg(long = "for", value_name = "TIME")]
     pub(super) length: Option<Span>,
     /// The fault's name in the report.

@@ -19,7 +19,7 @@ use tidemark_core::id::NodeId;
 use tidemark_core::wire::kv_client::KvClient;
 use tidemark_core::wire::{
     ClusterFaultRequest, ClusterStatusReply, DeleteRequest, GetReply, GetRequest, PutReply,
-    PutRequest,
+    PutRequest, RollReply,
 };
 use tidemark_live::control;
 use tidemark_metrics::measured::Figures;
@@ -376,9 +376,9 @@ fn a_fault_is_refused_as_in_a_plan_and_the_cluster_stays_up() {
         ("crash = \"n9\"", "", &["crash is \"n9\"", "n1 to n3"]),
         ("power_loss = \"n2\"", "", &["is not possible", "crash"]),
         (
-            "crash = \"any\", every = \"1s\"",
+            "crash = \"any\", every = \"1s\", until = \"9s\"",
             "",
-            &["every is given", "once"],
+            &["until is given", "--for"],
         ),
         (
             "pause = \"n2\", whenever = 3",
@@ -565,6 +565,58 @@ fn a_change_without_the_registrar_says_what_to_do() {
     up.fault("crash = \"n1\"", "", "").expect("n1 crashes");
     wait("n2 takes over", || {
         control::change(up.out(), MembershipChange::Join(n4)).ok()
+    });
+}
+
+/// If this fails, a fault that is added by hand spares a node that has joined, or a key of a fault means less than it does in a plan.
+#[test]
+fn manual_faults_have_the_keys_and_the_targets_of_a_plan() {
+    let up = Up::start(&["cluster.spares=1"]);
+    up.say(&["cluster", "join", "n4"]);
+    up.until("n4 is a member", |status| {
+        status
+            .roll
+            .as_ref()
+            .is_some_and(|roll| roll.members.len() == 4)
+    });
+    up.fault("loss = 1, every = 10", "", "").unwrap();
+    up.fault("crash = \"all\"", "", "").unwrap();
+    up.until("all members are down", |status| {
+        status.nodes.iter().all(|node| node.pid.is_none())
+    });
+    up.say(&["cluster", "heal"]);
+
+    let rule = "crash = \"n2\", restart_after = \"100ms\", every = \"500ms\", jitter = \"100ms\"";
+    assert_eq!(up.fault(rule, "", "").unwrap(), "n2 crashes, every 500ms");
+    up.until("n2 has crashed three more times", |status| {
+        status.nodes[1].life >= 5
+    });
+    assert!(up.say(&["cluster", "heal"]).contains("every 500ms"));
+    up.fault(rule, "1s", "").unwrap();
+    up.until("the series is over", |status| {
+        status.faults.is_empty() && status.nodes[1].pid.is_some()
+    });
+}
+
+/// If this fails, orders go to a first member that is cut off, and never complete.
+#[test]
+fn members_change_while_the_first_is_cut_off() {
+    let up = Up::start(&[
+        "cluster.nodes=5",
+        "cluster.spares=1",
+        "membership={ kind = 'heartbeat', period = '100ms', detector.dead_after = '2s' }",
+        "replication.r=2",
+        "replication.w=2",
+    ]);
+    up.fault("partition = { isolate = \"n1\" }", "", "")
+        .unwrap();
+    let until = |what: &str, holds: &dyn Fn(&RollReply) -> bool| {
+        up.until(what, |status| status.roll.as_ref().is_some_and(holds));
+    };
+    until("n2 leads", &|roll| roll.registrar == "n2");
+    up.say(&["cluster", "replace", "n1", "n6"]);
+    until("n1 is replaced", &|roll| {
+        roll.members == ["n6", "n2", "n3", "n4", "n5"]
     });
 }
 

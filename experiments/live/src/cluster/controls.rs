@@ -1,6 +1,6 @@
 //! Lets people add faults to a run that has its own load and faults: `tidemark run --live`.
 
-use super::faults::{ActiveFault, FaultTable};
+use super::faults::FaultTable;
 use super::service::{ControlCommand, ControlServer, internal, reply};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -98,7 +98,7 @@ impl ControlService {
             folder: self.cluster_record.folder.display().to_string(),
             up_s: target.now().as_secs_f64(),
             nodes: target.processes().into_iter().map(node).collect(),
-            faults: self.faults.standing().map(ActiveFault::to_wire).collect(),
+            faults: self.faults.standing(),
             operations,
             messages,
             lost,
@@ -141,7 +141,7 @@ impl LiveFaultInjector for ControlService {
             }
             None => {}
         }
-        self.faults.expire(target)
+        self.faults.advance(target)
     }
 
     fn end(&mut self, target: &mut dyn FaultTarget) -> anyhow::Result<()> {

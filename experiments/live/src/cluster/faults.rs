@@ -1,21 +1,25 @@
 //! The faults that users add to a running cluster. They are written like a plan's `[[fault]]`, and checked by the same code.
 
+use super::fault_line::parse_table;
+use super::repeating_fault::RepeatingFault;
 use super::service::internal;
 use anyhow::{Context as _, anyhow, bail, ensure};
-use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tidemark_core::event::{Event, FaultSpan, FaultType};
 use tidemark_core::id::NodeId;
-use tidemark_core::registry::Options;
 use tidemark_core::span::Span;
 use tidemark_core::wire::{ClusterFaultReply, ClusterFaultRequest, StandingFault};
 use tidemark_harness::backend::FaultTarget;
+use tidemark_harness::operator::overview;
 use tidemark_network::Network;
-use tidemark_plan::machine::{FaultKind, FaultTargets, Injection, injections, replace_sites};
+use tidemark_plan::machine::{
+    FaultKind, FaultTargets, Injection, MachineFault, injections, injections_among, replace_sites,
+};
 use tidemark_plan::members::MemberChange;
 use tidemark_plan::{Fault, Plan};
+use tidemark_replica::partitioner::{MemberList, MembershipChange};
 use tidemark_results::record::RunFolder;
 use tidemark_store::system::OWN;
 use tonic::Status;
@@ -25,6 +29,8 @@ pub(super) struct FaultTable {
     /// The run's plan, with the faults that were added by hand in place of its own.
     plan: Plan,
     standing: Vec<ActiveFault>,
+    /// The machine faults that will strike again. Each strike is a fault of its own in `standing`.
+    repeating: Vec<RepeatingFault>,
     /// The plan's own faults, which commands do not affect.
     planned: Vec<Fault>,
     folder: RunFolder,
@@ -33,13 +39,15 @@ pub(super) struct FaultTable {
 }
 
 /// A fault in force.
-pub(super) struct ActiveFault {
+struct ActiveFault {
     fault: Fault,
     /// What the fault does to machines; `None` for a network fault.
     injection: Option<Injection>,
     span: FaultSpan,
     /// True if the fault ends by itself, because it was given a duration.
     has_end: bool,
+    /// False while the fault waits for its `jitter`.
+    has_struck: bool,
 }
 
 impl FaultTable {
@@ -62,6 +70,7 @@ impl FaultTable {
         Self {
             plan,
             standing: Vec::new(),
+            repeating: Vec::new(),
             planned,
             folder: folder.clone(),
             count_by_kind,
@@ -74,31 +83,75 @@ impl FaultTable {
         target: &mut dyn FaultTarget,
         request: &ClusterFaultRequest,
     ) -> Result<ClusterFaultReply, Status> {
-        let begun = self.begin(target.now(), request, &target.up());
-        let standing = begun.map_err(|error| Status::invalid_argument(format!("{error:#}")))?;
-        let fault = standing.to_wire();
-        let span = standing.span.clone();
-        match &standing.injection {
-            Some(injection) => target.inject(&injection.nodes, injection.effect),
-            None => self.load(target),
+        let invalid = |error: anyhow::Error| Status::invalid_argument(format!("{error:#}"));
+        let (mut fault, has_end) = self.parse_fault(target.now(), request).map_err(invalid)?;
+        let mut repeating = None;
+        if let Fault::Machine(machine_fault) = &mut fault
+            && machine_fault.every.is_some()
+        {
+            self.check_series(machine_fault).map_err(invalid)?;
+            repeating = RepeatingFault::split_off(machine_fault, self.plan.time_scale);
         }
-        .map_err(internal)?;
-        target.note(Event::Fault(Box::new(span)));
+        let first = self.begin(fault, has_end, target).map_err(invalid)?;
+        let fault = repeating
+            .as_ref()
+            .map_or_else(|| first.to_wire(), RepeatingFault::to_wire);
+        self.repeating.extend(repeating);
+        self.strike_if_due(target).map_err(internal)?;
         Ok(ClusterFaultReply { fault: Some(fault) })
     }
 
+    /// Ends the faults that have expired, and lets those strike that are due.
+    pub(super) fn advance(&mut self, target: &mut dyn FaultTarget) -> anyhow::Result<()> {
+        self.expire(target)?;
+        let now = target.now();
+        let due = Vec::from_iter(
+            self.repeating
+                .iter_mut()
+                .filter_map(|fault| fault.take_due(now)),
+        );
+        self.repeating.retain(|fault| !fault.is_over());
+        for strike in due {
+            // The first strike was valid, so this fails only if its nodes are still affected. As in a plan, it is then left out.
+            let has_end = strike.length.is_some();
+            let _ = self.begin(Fault::Machine(Box::new(strike)), has_end, target);
+        }
+        self.strike_if_due(target)
+    }
+
+    /// Applies the faults in the table whose time has come.
+    fn strike_if_due(&mut self, target: &mut dyn FaultTarget) -> anyhow::Result<()> {
+        for index in 0..self.standing.len() {
+            let fault = &self.standing[index];
+            if fault.has_struck || fault.span.from > target.now() {
+                continue;
+            }
+            match &fault.injection {
+                Some(injection) => target.inject(&injection.nodes, injection.effect)?,
+                None => self.load(target)?,
+            }
+            target.note(Event::Fault(Box::new(fault.span.clone())));
+            self.standing[index].has_struck = true;
+        }
+        Ok(())
+    }
+
     /// Ends the faults that have expired.
-    pub(super) fn expire(&mut self, target: &mut dyn FaultTarget) -> anyhow::Result<()> {
+    fn expire(&mut self, target: &mut dyn FaultTarget) -> anyhow::Result<()> {
         let now = target.now();
         let expired: Vec<_> = self
             .standing
             .extract_if(.., |fault| fault.span.until <= now)
             .collect();
         if !expired.is_empty() {
-            self.plan.fault = self.standing().map(|active| active.fault.clone()).collect();
+            self.plan.fault = self
+                .standing
+                .iter()
+                .map(|active| active.fault.clone())
+                .collect();
             self.folder.write_manual_faults(&self.plan.fault)?;
         }
-        for fault in expired {
+        for fault in expired.into_iter().filter(|fault| fault.has_struck) {
             fault.conclude(target)?;
         }
         Ok(())
@@ -113,8 +166,10 @@ impl FaultTable {
         }
         let names = self
             .standing()
-            .map(|active| active.span.name.clone())
+            .into_iter()
+            .map(|fault| fault.name)
             .collect();
+        self.repeating.clear();
         self.expire(target)?;
         Ok(names)
     }
@@ -125,15 +180,20 @@ impl FaultTable {
         self.folder.write_manual_faults(&self.plan.fault)
     }
 
-    /// Parses and checks a fault that begins now, and adds it to the table without applying it. `up` lists the nodes that are up.
+    /// Checks a fault that begins now and strikes once, and adds it to the table without applying it. `has_end` is true if the user gave
+    /// it a duration.
     fn begin(
         &mut self,
-        now: Duration,
-        request: &ClusterFaultRequest,
-        up: &[NodeId],
+        mut fault: Fault,
+        has_end: bool,
+        target: &dyn FaultTarget,
     ) -> anyhow::Result<&ActiveFault> {
-        let (mut fault, has_end) = self.parse_fault(now, request)?;
-        self.check_and_name(&mut fault, up)?;
+        self.check_and_name(&mut fault, &target.up())?;
+        // Asking for the members takes long if a node is paused.
+        let members = match &fault {
+            Fault::Machine(fault) if fault.kind.targets().named().is_empty() => members(target),
+            _ => None,
+        };
 
         // The plan's code computes when the fault is in force: its span is the one that the plan did not have before.
         let old_spans = spans(&self.plan)?;
@@ -150,17 +210,16 @@ impl FaultTable {
         // Vary the seed, so that a fault on random nodes draws them anew each time it is given.
         let faults_so_far = self.count_by_kind.values().sum::<usize>() as u64;
         let seed = resolved_plan.seed.wrapping_add(faults_so_far);
-        let mut injection = injections(
-            &Plan {
-                seed,
-                ..resolved_plan.clone()
-            }
-            .scaled(),
-        )
-        .into_iter();
+        let reseeded = Plan {
+            seed,
+            ..resolved_plan.clone()
+        };
+        let members = members.unwrap_or_else(|| self.plan.nodes());
+        let mut injection = injections_among(&reseeded.scaled(), &members).into_iter();
         let injection = injection.rfind(|injection| is_new(&injection.span));
         let span = match &injection {
             Some(injection) => Some(injection.span.clone()),
+            None if matches!(new_plan.fault.last(), Some(Fault::Machine(_))) => None,
             None => spans(&resolved_plan)?.into_iter().find(is_new),
         };
         let span = span.context("the fault would have no effect")?;
@@ -170,7 +229,10 @@ impl FaultTable {
         if let (Some(Fault::Machine(fault)), Some(injection)) =
             (new_plan.fault.last_mut(), &injection)
         {
-            // Name the nodes that were drawn, so that resolving the plan again does not draw others.
+            // State the nodes and the delay that were drawn, so that resolving the plan again does not draw others.
+            if fault.jitter.take().is_some() {
+                fault.at = Span(injection.span.from).scaled(1.0 / self.plan.time_scale);
+            }
             fault.name = Some(injection.span.name.clone());
             *fault.kind.targets_mut() = FaultTargets::These(injection.nodes.clone());
         }
@@ -186,6 +248,7 @@ impl FaultTable {
             injection,
             span,
             has_end,
+            has_struck: false,
         });
         Ok(&self.standing[self.standing.len() - 1])
     }
@@ -197,10 +260,10 @@ impl FaultTable {
         request: &ClusterFaultRequest,
     ) -> anyhow::Result<(Fault, bool)> {
         let mut table = parse_table(&request.rule)?;
-        for key in ["at", "until", "every", "jitter"] {
+        for key in ["at", "until"] {
             ensure!(
                 !table.contains_key(key),
-                "{key} is given, but a manual fault starts now and happens once; set its duration with --for"
+                "{key} is given, but a manual fault starts now; set its end with --for"
             );
         }
         ensure!(
@@ -216,12 +279,19 @@ impl FaultTable {
             Some(kind) if FaultKind::is_killing(kind) => "restart_after",
             Some(_) | None => "for",
         };
-        for (key, text) in [("name", &request.name), (length_key, &request.length)] {
-            if !text.is_empty() {
-                table.insert(key.to_owned(), Value::from(text.clone()));
-            }
+        if !request.name.is_empty() {
+            table.insert("name".to_owned(), Value::from(request.name.clone()));
         }
         let at = Span(now).scaled(1.0 / self.plan.time_scale);
+        // A repeating fault has its own length for each strike, and ends when it stops repeating.
+        let repeats = kind.is_some() && table.contains_key("every");
+        if repeats && !request.length.is_empty() {
+            let Span(length) = request.length.parse()?;
+            let until = Span(at.0.saturating_add(length).min(self.plan.duration.0));
+            table.insert("until".to_owned(), Value::from(until.to_string()));
+        } else if !request.length.is_empty() {
+            table.insert(length_key.to_owned(), Value::from(request.length.clone()));
+        }
         let left = Span(self.plan.duration.0.saturating_sub(at.0));
         let has_end = table.contains_key(length_key);
         // A network rule without a duration lasts for the rest of the run.
@@ -234,6 +304,23 @@ impl FaultTable {
             bail!("{error}");
         }
         Ok((Fault::try_from(table)?, has_end))
+    }
+
+    /// Fails unless a plan could have this repeating fault.
+    fn check_series(&self, fault: &MachineFault) -> anyhow::Result<()> {
+        // A plan may have only so many strikes, but this series can last as long as the cluster. So only its beginning is checked.
+        let mut beginning = fault.clone();
+        let end = fault.until.unwrap_or(self.plan.duration);
+        beginning.until = fault.every.map(|every| {
+            let length = every.0.max(Duration::from_millis(1)).saturating_mul(2);
+            Span(fault.at.0.saturating_add(length)).min(end)
+        });
+        let fault = vec![Fault::Machine(Box::new(beginning))];
+        resolved(Plan {
+            fault,
+            ..self.plan.clone()
+        })
+        .map(drop)
     }
 
     /// Fails unless the fault can be added by hand while the nodes in `up` are up. Gives a network rule a name, if it has none.
@@ -295,9 +382,12 @@ impl FaultTable {
         Ok(())
     }
 
-    /// The manual faults that are in force.
-    pub(super) fn standing(&self) -> impl Iterator<Item = &ActiveFault> {
-        self.standing.iter()
+    /// The manual faults that are in force, or will strike again.
+    pub(super) fn standing(&self) -> Vec<StandingFault> {
+        let repeating = self.repeating.iter().map(RepeatingFault::to_wire);
+        repeating
+            .chain(self.standing.iter().map(ActiveFault::to_wire))
+            .collect()
     }
 }
 
@@ -310,7 +400,7 @@ impl ActiveFault {
         })
     }
 
-    pub(super) fn to_wire(&self) -> StandingFault {
+    fn to_wire(&self) -> StandingFault {
         let FaultSpan {
             name,
             kind,
@@ -342,37 +432,16 @@ fn resolved(plan: Plan) -> anyhow::Result<Plan> {
     })
 }
 
-/// Parses a fault's table, given on one line.
-fn parse_table(rule: &str) -> anyhow::Result<Options> {
-    #[derive(Deserialize)]
-    #[serde(deny_unknown_fields)]
-    struct Line {
-        fault: Options,
+/// The members of a running cluster, with the node that is joining; `None` if no node tells them.
+fn members(target: &dyn FaultTarget) -> Option<Vec<NodeId>> {
+    let status = overview(&target.membership_replies())?;
+    let mut members = MemberList::of(status.members.iter().filter_map(|name| name.parse().ok()));
+    if let Ok(MembershipChange::Join(new) | MembershipChange::Replace { new, .. }) =
+        status.change.parse()
+    {
+        members.extend([MembershipChange::Join(new)]);
     }
-    let parsed = |rule: &str| toml::from_str::<Line>(&format!("fault = {{ {rule} }}"));
-    // Shells remove quotes easily, so a node's name needs none.
-    let line = parsed(rule).or_else(|error| parsed(&quote_node_names(rule)).map_err(|_| error));
-    let line = line.map_err(|error| {
-        anyhow!(
-            "the rule {rule:?} cannot be read: {}; write it like: {EXAMPLES}",
-            error.message()
-        )
-    })?;
-    Ok(line.fault)
-}
-
-/// Puts quotes around each node name in a rule, so that `crash = n2` becomes valid TOML.
-fn quote_node_names(rule: &str) -> String {
-    let is_name = |letter: char| letter.is_ascii_alphanumeric();
-    let words = rule.split_inclusive(|letter: char| !is_name(letter));
-    let quoted = words.map(|word| {
-        let name = word.trim_end_matches(|letter: char| !is_name(letter));
-        match name.parse::<NodeId>() {
-            Ok(_) => format!("\"{name}\"{}", &word[name.len()..]),
-            Err(_) => word.to_owned(),
-        }
-    });
-    quoted.collect()
+    Some(members.nodes().to_vec())
 }
 
 /// When each of the plan's faults is in force, on the run's clock.
@@ -383,6 +452,5 @@ fn spans(plan: &Plan) -> anyhow::Result<Vec<FaultSpan>> {
     Ok(spans)
 }
 
-const EXAMPLES: &str = r#"partition = { isolate = "n3" } · loss = 0.3, links = "peers" · crash = "n2", restart_after = "2s" · pause = "any" · clock = { node = "n1", offset = "-200ms" }"#;
 const NOT_A_FAULT: &str =
     "a membership change is not a fault; use tidemark cluster join, leave or replace";

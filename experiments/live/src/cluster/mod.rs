@@ -1,7 +1,9 @@
 //! A cluster that stays up for use by hand: without load, with faults typed by people, and with a full report at the end.
 
 mod controls;
+mod fault_line;
 mod faults;
+mod repeating_fault;
 mod service;
 mod supervisor;
 mod walkthrough;

@@ -1,6 +1,6 @@
 //! Runs a cluster for use by hand: carries out commands, reports processes that died, and ends faults on time.
 
-use super::faults::{ActiveFault, FaultTable};
+use super::faults::FaultTable;
 use super::service::{ControlCommand, ControlServer, internal, reply};
 use crate::interactive::node_selector::option;
 use bytes::Bytes;
@@ -86,7 +86,7 @@ impl<'a> Supervisor<'a> {
             for (node, status) in self.cluster.check_processes()? {
                 eprintln!("{node} died: {status}; `{}` starts it again", self.heal);
             }
-            self.faults.expire(self.cluster)?;
+            self.faults.advance(self.cluster)?;
         }
         Ok(())
     }
@@ -220,17 +220,23 @@ impl<'a> Supervisor<'a> {
         request: &wire::ClusterChangeRequest,
     ) -> Result<wire::ClusterChangeReply, Status> {
         let order = order_of(request).map_err(Status::invalid_argument)?;
+        let action = order.action;
         let RoutedOrder { node, order } = match route(&self.cluster.membership_replies(), order) {
             Ok(routed) => routed,
             Err(error @ RoutingError::NoAnswer) => {
                 return Err(Status::unavailable(error.to_string()));
             }
-            Err(error @ RoutingError::SilentRegistrar(registrar)) => {
+            Err(error @ RoutingError::NoMemberLeft) => {
+                return Err(Status::failed_precondition(error.to_string()));
+            }
+            Err(
+                error @ (RoutingError::SilentRegistrar(registrar)
+                | RoutingError::CutOffRegistrar(registrar)),
+            ) => {
                 let advice = self.advice_without(registrar);
                 return Err(Status::failed_precondition(format!("{error}; {advice}")));
             }
         };
-        let action = order.action;
         let status = self.changes.ask(node, Some(order));
         let status = status.map_err(Status::failed_precondition)?;
         if let OrderAction::Begin(change) = action {
@@ -240,7 +246,7 @@ impl<'a> Supervisor<'a> {
         Ok(wire::ClusterChangeReply { roll: Some(status) })
     }
 
-    /// Says what to do about a registrar that does not answer.
+    /// Says what to do about a registrar that does not answer, or is cut off.
     fn advice_without(&self, registrar: NodeId) -> String {
         let heal = format!("bring {registrar} back with `{}`", self.heal);
         match self.run.plan.membership.kind.as_str() {
@@ -272,7 +278,7 @@ impl<'a> Supervisor<'a> {
             folder: self.up.folder.display().to_string(),
             up_s: self.now().as_secs_f64(),
             nodes: self.cluster.members().map(node).collect(),
-            faults: self.faults.standing().map(ActiveFault::to_wire).collect(),
+            faults: self.faults.standing(),
             messages: traffic.messages,
             lost: traffic.lost,
             held: traffic.held,
@@ -300,9 +306,9 @@ fn order_of(request: &wire::ClusterChangeRequest) -> Result<MembershipOrder, Str
         }
     };
     let without = request.without.iter().map(|name| name.parse::<NodeId>());
-    let without = without.collect::<Result<_, _>>();
+    let without = without.collect::<Result<Vec<_>, _>>();
     let without = without.map_err(|error| format!("without: {error}"))?;
-    Ok(MembershipOrder { action, without })
+    Ok(MembershipOrder::new(action, without))
 }
 
 /// How long a node may take until it answers. A node that was killed reads its log first.
