@@ -11,6 +11,8 @@
 //! Reference: Bouajjani, Enea, Guerraoui and Hamza, On verifying causal consistency, POPL 2017, §5 (CCv).
 
 use super::check_result::CheckResult;
+use super::message_faults::repeated_writes;
+use super::trial_run::TrialRun;
 use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::event::{Event, MultiKeyId, Operation, OperationKind, Outcome};
 use tidemark_core::id::OperationId;
@@ -29,7 +31,8 @@ pub(super) enum DependencyScope {
 
 /// Checks that one order of all writes explains every read, and respects the causal dependencies in `scope`. Each read counts as one
 /// opportunity for the promise to break. For snapshots, only a multi-key read that returned a value does.
-pub(super) fn check_causality(events: &[Event], scope: DependencyScope) -> CheckResult {
+pub(super) fn check_causality(trial: &TrialRun<'_>, scope: DependencyScope) -> CheckResult {
+    let events = &trial.events;
     // There is one history for each key, or a single one under the empty key.
     let mut histories: BTreeMap<&[u8], Vec<&Operation>> = BTreeMap::new();
     for event in events {
@@ -49,6 +52,7 @@ pub(super) fn check_causality(events: &[Event], scope: DependencyScope) -> Check
     }
 
     let open_deletes = keys_with_open_deletes(events);
+    let repeated = repeated_writes(trial).map(|write| write.id).collect();
     let mut result = CheckResult::default();
     for history in histories.values() {
         if history.len() > MAX_OPERATIONS {
@@ -64,7 +68,8 @@ pub(super) fn check_causality(events: &[Event], scope: DependencyScope) -> Check
             DependencyScope::Snapshots => snapshot_reads(history),
         };
         if result.broken.is_none()
-            && let Err(violation) = CausalGraph::new(history, &open_deletes, &snapshots).check()
+            && let Err(violation) =
+                CausalGraph::new(history, &open_deletes, &snapshots, &repeated).check()
         {
             result.broken = Some(violation.description);
             result.failing = violation.read;
@@ -141,10 +146,12 @@ struct CausalGraph<'a> {
 
 impl<'a> CausalGraph<'a> {
     /// Builds the graph in which each operation follows the writes that it returned and the earlier operations of its client.
+    /// `repeated` are the writes that may have reached the store twice.
     fn new(
         history: &'a [&'a Operation],
         open_deletes: &'a BTreeSet<&'a [u8]>,
         snapshots: &'a SnapshotReads,
+        repeated: &BTreeSet<OperationId>,
     ) -> Self {
         let index_of: BTreeMap<_, _> = history
             .iter()
@@ -168,7 +175,8 @@ impl<'a> CausalGraph<'a> {
                 .filter_map(|version| index_of.get(version).copied())
                 .collect();
             graph.sources.push(causes.first().copied());
-            causes.retain(|cause| *cause != index);
+            // The second copy of a write may have found writes that came after the first.
+            causes.retain(|cause| *cause != index && !repeated.contains(&operation.id));
             add_session_causes(history, index, &mut causes);
             graph.causes.push(causes);
             if operation.kind == OperationKind::Get {

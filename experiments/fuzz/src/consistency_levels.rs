@@ -86,12 +86,12 @@ pub(super) fn uses_version_order(plan: &Plan, promise: LevelPromise) -> bool {
 fn check_without_exclusions(trial: &TrialRun<'_>, promise: LevelPromise) -> CheckResult {
     let plan = trial.plan;
     match promise {
-        LevelPromise::Causal => check_causality(&trial.events, DependencyScope::AllKeys),
+        LevelPromise::Causal => check_causality(trial, DependencyScope::AllKeys),
         LevelPromise::CausalSnapshots => check_snapshots(trial),
         LevelPromise::StaysAvailable => check_availability(trial),
         // The judge orders the writes of a store without siblings by real time, which a session does not promise.
         LevelPromise::Session if plan.view() == ConflictModel::OneValue => {
-            check_causality(&trial.events, DependencyScope::EachKey)
+            check_causality(trial, DependencyScope::EachKey)
         }
         LevelPromise::Session
         | LevelPromise::ReadYourWrites
@@ -125,7 +125,7 @@ fn check_without_exclusions(trial: &TrialRun<'_>, promise: LevelPromise) -> Chec
 /// Checks that every multi-key read returned a causal snapshot.
 fn check_snapshots(trial: &TrialRun<'_>) -> CheckResult {
     let result = if has_multi_key(trial, OperationKind::Get) {
-        check_causality(&trial.events, DependencyScope::Snapshots)
+        check_causality(trial, DependencyScope::Snapshots)
     } else {
         CheckResult::default()
     };
