@@ -342,6 +342,7 @@ fn elastic() -> Plan {
         "cluster": { "nodes": 5, "spares": 2 },
         "replication": { "kind": "strict", "n": 3, "r": 2, "w": 2, "timeout": "100ms" },
         "membership": { "kind": "swim", "period": "300ms", "rtt": "100ms" },
+        "deletion": { "kind": "hard" },
         "storage": { "kind": "lsm" },
         "workload": { "kind": "uniform", "keys": 30, "reads": 0.2, "value_bytes": 1 },
         "client": { "count": 2, "rate": 30.0 },

@@ -1,4 +1,4 @@
-//! Checks that each membership change is completed, and judges the drill with nodes that never come back.
+//! Checks that each membership change is completed, and judges the drill with nodes that are dead or cut off.
 
 use super::check_result::{CheckResult, outside_conditions};
 use super::convergence::misleads_detector;
@@ -43,7 +43,7 @@ pub(super) fn check_changes(trial: &TrialRun<'_>) -> CheckResult {
 
 /// Adds the outcome of the [drill](super::drill) to the result of the planned changes.
 ///
-/// A failed drill is ignored if anything other than its dead nodes could explain the failure. `obstacle` finds further explanations.
+/// A failed drill is ignored if anything other than its missing nodes could explain the failure. `obstacle` finds further explanations.
 pub(super) fn with_drill(
     trial: &TrialRun<'_>,
     mut result: CheckResult,

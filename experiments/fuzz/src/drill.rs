@@ -1,20 +1,22 @@
-//! The drill: a membership change with nodes that never come back.
+//! The drill: a membership change with nodes that never come back, or with a member that is cut off.
 //!
 //! A plan's faults all end, so no run shows whether a change could wait for ever. The drill therefore follows the run. It writes some
-//! keys, begins one more change, and destroys one or two nodes before or during it.
+//! keys, begins one more change, and takes one or two nodes away before or during it.
 //! Then it acts as an operator who knows only what the status says:
 //!
-//! 1. If the change need not wait for the dead node, the operator does nothing, and the change must complete.
-//! 2. Otherwise the status must name dead nodes only. The operator cancels the change, or goes on without them, and it must end.
-//! 3. The operator replaces or removes every dead member, which must complete.
-//! 4. The acknowledged writes that surviving replicas held must be on their keys' replicas again.
+//! 1. If the change need not wait for the missing node, the operator does nothing, and the change must complete.
+//! 2. Otherwise the status must name missing nodes only. The operator cancels the change, or goes on without them, and it must end.
+//! 3. The operator replaces or removes every dead member, which must complete. A cut ends instead, and must leave the members as they are.
+//! 4. The acknowledged writes that the other replicas held must be on their keys' replicas again.
+//! 5. If the operator had to step in, one more change follows, which must bring back no deleted key (`deletes`).
 
+mod deletes;
 mod scenario;
 mod writes;
 
 use super::random::RandomChoices;
 use bytes::Bytes;
-use scenario::{Death, Scenario, possible_changes};
+use scenario::{Fate, Scenario, Timing, possible_changes};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::Operation;
@@ -75,10 +77,12 @@ pub(super) fn run<'a>(
         rng,
         member_list,
         writes,
-        dead: BTreeSet::new(),
+        missing: BTreeSet::new(),
         has_overridden: false,
     };
-    let result = drill.play(&scenario);
+    let result = drill
+        .play(&scenario)
+        .and_then(|()| drill.check_deletes(&written));
     Some(result.map_err(|failure| format!("after the run, {scenario}: {failure}")))
 }
 
@@ -135,41 +139,45 @@ struct Drill<'a> {
     member_list: MemberList,
     /// The acknowledged writes that must survive the drill.
     writes: TrackedWrites,
-    /// The nodes that the drill has destroyed.
-    dead: BTreeSet<NodeId>,
+    /// The nodes that the drill has destroyed or cut off.
+    missing: BTreeSet<NodeId>,
     /// True if the operator has cancelled a change, or told one to go on without a member.
     has_overridden: bool,
 }
 
-/// What the operator does about a change that dead nodes block.
+/// What the operator does about a change that missing nodes block.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Response {
-    /// Does nothing, because the change need not wait for the dead nodes.
+    /// Does nothing, because the change need not wait for the missing nodes.
     Wait,
     /// Cancels the change.
     Cancel,
-    /// Tells the change to go on without the dead nodes, and cancels it if that is not enough.
+    /// Tells the change to go on without the missing nodes, and cancels it if that is not enough.
     ProceedOrCancel,
-    /// Tells the change to go on without the dead nodes, which must be enough.
+    /// Tells the change to go on without the missing nodes, which must be enough.
     Proceed,
 }
 
 impl Drill<'_> {
-    /// Begins the scenario's change, destroys its victims, and acts as the operator until the cluster is whole.
+    /// Begins the scenario's change, takes its victims away, and acts as the operator until the cluster is whole.
     /// The error says what the store did wrong.
     fn play(&mut self, scenario: &Scenario) -> Result<(), String> {
         let change = scenario.change;
         let may_complete_alone = scenario.may_complete_alone(self.plan, &self.member_list);
-        if let Death::During(step) = scenario.death {
+        if let Timing::During(step) = scenario.timing {
             self.begin(change)?;
             self.advance_to(step, &scenario.victims);
         }
         for victim in &scenario.victims {
             self.writes.note_death(self.simulation, *victim);
-            self.destroy(*victim);
+            match scenario.fate {
+                Fate::Death => self.simulation.destroy(*victim),
+                Fate::Isolation => self.simulation.isolate(Some(*victim)),
+            }
+            self.missing.insert(*victim);
         }
-        let completes_alone = may_complete_alone && self.detects_deaths();
-        if scenario.death == Death::Before {
+        let completes_alone = may_complete_alone && self.detects_absence();
+        if scenario.timing == Timing::Before {
             self.begin(change)?;
         }
 
@@ -190,20 +198,46 @@ impl Drill<'_> {
             self.writes
                 .check_quorums(self.plan, self.simulation, &self.member_list)?;
         }
+        if scenario.fate == Fate::Isolation {
+            self.end_cut()?;
+            return self.check_writes();
+        }
         // A node that has left must be safe to erase.
         if let MembershipChange::Leave(node) = change
             && !self.member_list.nodes().contains(&node)
         {
-            self.destroy(node);
+            self.simulation.destroy(node);
+            self.missing.insert(node);
         }
 
         self.remove_dead_members()?;
         self.check_writes()
     }
 
-    fn destroy(&mut self, node: NodeId) {
-        self.simulation.destroy(node);
-        self.dead.insert(node);
+    /// Reconnects the member that is cut off. Fails unless all nodes then agree on the members that the operator was told of.
+    fn end_cut(&mut self) -> Result<(), String> {
+        self.simulation.isolate(None);
+        self.missing.clear();
+        let expected = names(self.member_list.nodes());
+        let mut dissent = String::new();
+        for _ in 0..MAX_POLLS {
+            let mut answers = self.simulation.answers().into_iter();
+            let Some((node, status)) =
+                answers.find(|(_, status)| !status.change.is_empty() || status.members != expected)
+            else {
+                return Ok(());
+            };
+            let members = status.members.join(", ");
+            dissent = format!(
+                "{node} has the members {members}, and the change {:?}",
+                status.change
+            );
+            self.pause();
+        }
+        Err(format!(
+            "the members were {}, but after the cut, {dissent}",
+            expected.join(", ")
+        ))
     }
 
     /// Runs the simulation until the change has reached `step`, and for a few events more.
@@ -235,17 +269,22 @@ impl Drill<'_> {
         self.simulation.handle_events(self.rng.up_to(12) - 1);
     }
 
-    /// Waits for the failure detector. Returns true if all live members come to believe that the dead members are down.
-    fn detects_deaths(&mut self) -> bool {
+    /// Waits for the failure detector. Returns true if all other members come to believe that the missing ones are down.
+    fn detects_absence(&mut self) -> bool {
         for _ in 0..MAX_POLLS / 2 {
             let mut answers = self.simulation.answers();
-            answers.retain(|node, _| self.member_list.nodes().contains(node));
-            let dead = names(&self.dead);
-            let knows_of_deaths = |status: &RollReply| {
-                let mut dead_members = status.members.iter().filter(|member| dead.contains(member));
-                dead_members.all(|member| status.down.contains(member))
+            answers.retain(|node, _| {
+                self.member_list.nodes().contains(node) && !self.missing.contains(node)
+            });
+            let missing = names(&self.missing);
+            let knows_of_absence = |status: &RollReply| {
+                let mut missing_members = status
+                    .members
+                    .iter()
+                    .filter(|member| missing.contains(member));
+                missing_members.all(|member| status.down.contains(member))
             };
-            if answers.values().all(knows_of_deaths) {
+            if answers.values().all(knows_of_absence) {
                 return true;
             }
             self.pause();
@@ -254,13 +293,13 @@ impl Drill<'_> {
     }
 
     /// Orders a change to begin, and repeats the order until it is accepted. After some refusals, the operator tells the change to go on
-    /// without the dead members.
+    /// without the missing members.
     fn begin(&mut self, change: MembershipChange) -> Result<(), String> {
         let mut refusal = String::new();
         for poll in 0..MAX_POLLS {
             let has_lost_patience = poll >= MAX_POLLS / 20;
             let without = if has_lost_patience {
-                self.dead_members()
+                self.missing_members()
             } else {
                 Vec::new()
             };
@@ -275,7 +314,7 @@ impl Drill<'_> {
         Err(format!("{change} cannot begin: {refusal}"))
     }
 
-    /// Polls the status until all live nodes know that the change has ended, and gives the orders of `response` while dead nodes block it.
+    /// Polls the status until all other nodes know that the change has ended, and gives the orders of `response` while missing nodes block it.
     /// Fails if the change never ends, or ends with the wrong members.
     fn finish(&mut self, change: MembershipChange, response: Response) -> Result<(), String> {
         let mut status = RollReply::default();
@@ -284,9 +323,9 @@ impl Drill<'_> {
             let answers = self.simulation.answers();
             status = overview(&answers).unwrap_or_default();
             let has_ended = status.change.is_empty()
-                && answers
-                    .values()
-                    .all(|answer| answer.number == status.number);
+                && answers.iter().all(|(node, answer)| {
+                    answer.number == status.number || self.missing.contains(node)
+                });
             if has_ended {
                 if !is_cancelled {
                     self.member_list.extend([change]);
@@ -326,19 +365,19 @@ impl Drill<'_> {
 
     /// The order that the operator gives on reading a status; `None` if the operator keeps waiting.
     fn unblocking_order(&self, status: &RollReply, response: Response) -> Option<MembershipOrder> {
-        // No operator gives up a node that is known to be alive.
-        let dead = names(&self.dead);
-        let is_blocked_by_dead_only = !status.blocked_by.is_empty()
-            && status.blocked_by.iter().all(|node| dead.contains(node));
-        if !is_blocked_by_dead_only {
+        // No operator gives up a node that the others can reach.
+        let missing = names(&self.missing);
+        let is_blocked_by_missing_only = !status.blocked_by.is_empty()
+            && status.blocked_by.iter().all(|node| missing.contains(node));
+        if !is_blocked_by_missing_only {
             return None;
         }
-        // The dead nodes that block the change, and that the operator has not given up yet.
+        // The missing nodes that block the change, and that the operator has not given up yet.
         let is_undecided = |node: &NodeId| {
             let name = node.to_string();
             status.blocked_by.contains(&name) && !status.without.contains(&name)
         };
-        let undecided: Vec<_> = self.dead.iter().copied().filter(is_undecided).collect();
+        let undecided: Vec<_> = self.missing.iter().copied().filter(is_undecided).collect();
         let is_cancelling = status.cancelled.contains(&status.change);
         let cancel = MembershipOrder::new(OrderAction::Cancel, []);
         match response {
@@ -354,11 +393,13 @@ impl Drill<'_> {
 
     /// Replaces each dead member by a spare, or removes it. A dead member stays if there is no spare and too few members would be left.
     fn remove_dead_members(&mut self) -> Result<(), String> {
-        for node in self.dead_members() {
+        for node in self.missing_members() {
             let mut removals = possible_changes(self.plan, &self.member_list);
             removals.retain(|change| match *change {
                 MembershipChange::Leave(old) => old == node,
-                MembershipChange::Replace { old, new } => old == node && !self.dead.contains(&new),
+                MembershipChange::Replace { old, new } => {
+                    old == node && !self.missing.contains(&new)
+                }
                 MembershipChange::Join(_) => false,
             });
             if !removals.is_empty() {
@@ -375,7 +416,7 @@ impl Drill<'_> {
     fn check_writes(&mut self) -> Result<(), String> {
         // Former replicas keep a key until all its new replicas have it. So while a dead node is still a member, a write may be on any node.
         let member_list = self
-            .dead_members()
+            .missing_members()
             .is_empty()
             .then(|| self.member_list.clone());
         for _ in 0..MAX_POLLS {
@@ -392,9 +433,9 @@ impl Drill<'_> {
             .check_kept(self.plan, self.simulation, member_list.as_ref())
     }
 
-    fn dead_members(&self) -> Vec<NodeId> {
+    fn missing_members(&self) -> Vec<NodeId> {
         let members = self.member_list.nodes().iter().copied();
-        members.filter(|node| self.dead.contains(node)).collect()
+        members.filter(|node| self.missing.contains(node)).collect()
     }
 
     /// Lets the simulation run until the next poll of the status.

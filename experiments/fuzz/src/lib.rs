@@ -3,7 +3,7 @@
 //! It starts no process, and writes no report. A search ([`fuzz`]) takes each seed through these steps:
 //!
 //! 1. **Draw.** `scope.rs` turns the seed into a plan. `draw.rs` draws the cluster, the load and a few faults. For some seeds, `storm.rs` or
-//!    `rounds.rs` then replaces the faults by a dense schedule.
+//!    `rounds.rs` then replaces the faults by a dense schedule, and `variations.rs` adds a rare feature.
 //! 2. **Run.** `trial_run.rs` simulates the plan: first the load with its faults, then a *quiet phase* without either.
 //! 3. **Check.** `findings.rs` has `check_context.rs` check every promise that the plan makes. A promise holds, is broken, or is not judged.
 //!    An *obstacle* is the reason for not judging it, such as a fault that the promise does not cover.
@@ -69,6 +69,7 @@ mod stragglers;
 mod tombstones;
 mod trial_run;
 mod triggers;
+mod variations;
 mod version_order;
 mod write_order;
 

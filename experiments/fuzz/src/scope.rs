@@ -6,7 +6,7 @@ use super::key_variety::add_multi_key_operations;
 use super::plan_schema::{FAULT, plan_schema};
 use super::plugins::Plugin;
 use super::random::RandomChoices;
-use super::{assumptions, ranges, rounds, storm, stragglers, triggers};
+use super::{assumptions, ranges, rounds, storm, stragglers, triggers, variations};
 use anyhow::{anyhow, bail};
 use serde_json::Value;
 use std::time::Duration;
@@ -120,12 +120,50 @@ impl SearchScope {
 
     /// Draws the plan that a search with this scope tries for a seed. The error says why the seed gives no valid plan.
     pub(super) fn draw(&self, seed: u64, base: Option<&BasePlan>) -> Result<ValidPlan, String> {
-        let drawn = self.with_faults(seed, base)?;
-        if drawn.plan.log().is_none() || is_users_plan(base) {
+        let mut drawn = self.with_faults(seed, base)?;
+        if is_users_plan(base) {
             return Ok(drawn);
         }
+        drawn = self.with_ranges(seed, drawn);
+        let rng = &mut RandomChoices::of(seed, "fuzz variations");
+        drawn = self.vary(rng, drawn, variations::add_topics);
+        drawn = self.vary(rng, drawn, variations::share_sites);
+        // The user may have limited the kinds of faults.
+        if self.faults.is_empty() {
+            drawn = self.vary(rng, drawn, variations::add_join_during_cut);
+            drawn = self.vary(rng, drawn, variations::add_wrong_clock);
+        }
+        Ok(drawn)
+    }
 
-        // Some logs are converted to ranges of keys. So is a log that a setting has given ranges, which still needs splits and scans.
+    /// Applies one of the [`variations`] to a plan, unless the result is invalid or does not fit the scope.
+    fn vary(
+        &self,
+        rng: &mut RandomChoices,
+        drawn: ValidPlan,
+        variation: fn(&mut RandomChoices, &mut Value, &Plan) -> bool,
+    ) -> ValidPlan {
+        let mut candidate = drawn.candidate.clone();
+        if !variation(rng, &mut candidate.table, &drawn.plan) {
+            return drawn;
+        }
+        finalize(rng, candidate, &self.sets, &self.assumptions(&drawn.plan)).unwrap_or(drawn)
+    }
+
+    /// The limits that the plan's protocol or the scope puts on faults.
+    fn assumptions(&self, plan: &Plan) -> Vec<Assumption> {
+        let mut assumed = assumptions::declared(plan);
+        if self.spares_crashes {
+            assumed.push(Assumption::NoCrashes);
+        }
+        assumed
+    }
+
+    /// Converts some logs to ranges of keys. That includes a log that a setting has given ranges, which still needs splits and scans.
+    fn with_ranges(&self, seed: u64, drawn: ValidPlan) -> ValidPlan {
+        if drawn.plan.log().is_none() {
+            return drawn;
+        }
         let has_ranges = |plan: &Plan| {
             plan.log()
                 .is_some_and(|log| log.partition_by == PartitionBy::Range)
@@ -133,13 +171,13 @@ impl SearchScope {
         let rng = &mut RandomChoices::of(seed, "fuzz ranges");
         let gets_ranges = rng.with_probability(ranges::PROBABILITY) || has_ranges(&drawn.plan);
         if !gets_ranges {
-            return Ok(drawn);
+            return drawn;
         }
         let mut candidate = drawn.candidate.clone();
         ranges::convert_to_ranges(rng, &mut candidate.table);
         match finalize(rng, candidate, &self.sets, &[]) {
-            Ok(converted) if has_ranges(&converted.plan) => Ok(converted),
-            _ => Ok(drawn),
+            Ok(converted) if has_ranges(&converted.plan) => converted,
+            _ => drawn,
         }
     }
 
@@ -155,10 +193,7 @@ impl SearchScope {
         if !sets.is_empty() {
             drawn = finalize(rng, drawn.candidate, sets, &[])?;
         }
-        let mut assumed = assumptions::declared(&drawn.plan);
-        if self.spares_crashes {
-            assumed.push(Assumption::NoCrashes);
-        }
+        let assumed = self.assumptions(&drawn.plan);
         // A user's plan keeps its kinds of operations.
         let add_keys = |table: &mut Value, plan: &Plan| {
             !is_users_plan && add_multi_key_operations(seed, table, plan)
@@ -350,6 +385,31 @@ mod tests {
         );
     }
 
+    /// If this fails, a variation makes invalid plans, and so is silently left out of every search.
+    #[test]
+    fn some_plans_have_topics_or_a_fault_on_a_node_that_has_joined() {
+        let scope = SearchScope::default();
+        let plans = Vec::from_iter(
+            (1..=60).map(|seed| scope.draw(2 * seed, Some(&BasePlan::Log)).unwrap()),
+        );
+        let has_retention = |drawn: &ValidPlan| {
+            drawn
+                .candidate
+                .table
+                .pointer("/replication/collections/0/retention")
+                .is_some()
+        };
+        assert!(plans.iter().any(has_retention));
+        let strikes_newcomer = |drawn: &ValidPlan| {
+            let strikes = tidemark_plan::machine::injections(&drawn.plan);
+            let strike = strikes
+                .iter()
+                .find(|strike| strike.span.name == "after the join");
+            strike.is_some_and(|strike| strike.nodes.contains(&drawn.plan.spares()[0]))
+        };
+        assert!(plans.iter().any(strikes_newcomer));
+    }
+
     /// If this fails, the search tries no ranges, or drawing them changes the rest of a seed's plan.
     #[test]
     fn some_logs_get_ranges_and_keep_their_faults() {
@@ -357,8 +417,9 @@ mod tests {
         let base = Some(&BasePlan::Log);
         let mut with_ranges = 0;
         for seed in 1..=30 {
-            let plans = [scope.with_faults(seed, base), scope.draw(seed, base)];
-            let [mut before, mut after] = plans.map(|drawn| drawn.unwrap().candidate.table);
+            let drawn = scope.with_faults(seed, base).unwrap();
+            let mut before = drawn.candidate.table.clone();
+            let mut after = scope.with_ranges(seed, drawn).candidate.table;
             if after["replication"]["partition_by"] == "range" {
                 with_ranges += 1;
                 for key in ["replication", "workload"] {

@@ -1,4 +1,4 @@
-//! What happens in a drill: which change begins, and which nodes die when.
+//! What happens in a drill: which change begins, and which nodes go missing when and how.
 
 use crate::random::RandomChoices;
 use std::collections::BTreeSet;
@@ -9,17 +9,26 @@ use tidemark_replica::config::partitioner_of;
 use tidemark_replica::membership_config::ChangePhase;
 use tidemark_replica::partitioner::{MemberList, MembershipChange};
 
-/// The script of one drill: a membership change, and the nodes that die before or during it.
+/// The script of one drill: a membership change, and the nodes that go missing before or during it.
 pub(super) struct Scenario {
     pub(super) change: MembershipChange,
-    /// The nodes that die for good.
     pub(super) victims: BTreeSet<NodeId>,
-    pub(super) death: Death,
+    pub(super) fate: Fate,
+    pub(super) timing: Timing,
 }
 
-/// When the victims of a drill die, relative to its membership change.
+/// What happens to the victims of a drill.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Death {
+pub(super) enum Fate {
+    /// They die for good.
+    Death,
+    /// The only victim is cut off from all other nodes until the change has ended. It still answers the operator.
+    Isolation,
+}
+
+/// When the victims of a drill go missing, relative to its membership change.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Timing {
     Before,
     During(ChangePhase),
 }
@@ -70,22 +79,36 @@ impl Scenario {
             return None;
         }
 
-        let death = rng.one_of(&[
-            Death::Before,
-            Death::Before,
-            Death::During(ChangePhase::Announced),
-            Death::During(ChangePhase::Moving),
-            Death::During(ChangePhase::Settling),
-            Death::During(ChangePhase::Closing),
+        let timing = rng.one_of(&[
+            Timing::Before,
+            Timing::Before,
+            Timing::During(ChangePhase::Announced),
+            Timing::During(ChangePhase::Moving),
+            Timing::During(ChangePhase::Settling),
+            Timing::During(ChangePhase::Closing),
         ]);
+        // The other side of a cut must have most members.
+        let mut fate = Fate::Death;
+        if members.len() >= 3 && rng.with_probability(0.4) {
+            fate = Fate::Isolation;
+            let any_member = rng.one_of(members);
+            victims = [match change {
+                MembershipChange::Replace { old, .. } => old,
+                MembershipChange::Join(_) | MembershipChange::Leave(_) => {
+                    rng.one_of(&[members[0], any_member])
+                }
+            }]
+            .into();
+        }
         Some(Self {
             change,
             victims,
-            death,
+            fate,
+            timing,
         })
     }
 
-    /// True if the change must complete without the operator's help, once the failure detector has noticed the death.
+    /// True if the change must complete without the operator's help, once the failure detector has noticed.
     pub(super) fn may_complete_alone(&self, plan: &Plan, member_list: &MemberList) -> bool {
         let is_one_member = self.victims.len() == 1
             && self
@@ -122,12 +145,16 @@ impl fmt::Display for Scenario {
         let victims: Vec<_> = self.victims.iter().map(NodeId::to_string).collect();
         let victims = victims.join(" and ");
         let change = self.change;
-        match self.death {
-            Death::Before => write!(f, "{victims} died for good before the change {change}"),
-            Death::During(step) => {
+        let fate = match self.fate {
+            Fate::Death => "died for good",
+            Fate::Isolation => "was cut off",
+        };
+        match self.timing {
+            Timing::Before => write!(f, "{victims} {fate} before the change {change}"),
+            Timing::During(step) => {
                 write!(
                     f,
-                    "{victims} died for good while the change {change} was {}",
+                    "{victims} {fate} while the change {change} was {}",
                     step.name()
                 )
             }

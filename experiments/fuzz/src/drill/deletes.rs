@@ -1,0 +1,99 @@
+//! The last step of a drill: an ordinary change must bring back no deleted key, even if an operator has overridden an earlier change.
+
+use super::scenario::possible_changes;
+use super::{Drill, MAX_POLLS, Response};
+use bytes::Bytes;
+use std::collections::BTreeMap;
+use tidemark_core::event::Operation;
+use tidemark_replica::config::partitioner_of;
+use tidemark_replica::partitioner::MembershipChange;
+use tidemark_sim::ReadAndWrite;
+
+impl Drill<'_> {
+    /// Lets one more node join or leave, and deletes the keys in `written` while their former replicas still keep them. Fails if one of
+    /// them comes back. Checks nothing unless deletes leave no tombstone, and nothing else could bring a key back.
+    pub(super) fn check_deletes(&mut self, written: &[Operation]) -> Result<(), String> {
+        let plan = self.plan;
+        let is_telling = self.has_overridden
+            && self.missing_members().is_empty()
+            && plan.deletion.kind == "hard"
+            && plan.quorums().is_some()
+            && plan.repair.iter().all(|repair| repair.kind != "hint");
+        let mut changes = possible_changes(plan, &self.member_list);
+        changes.retain(|change| match change {
+            MembershipChange::Join(node) => !self.missing.contains(node),
+            MembershipChange::Leave(_) => true,
+            MembershipChange::Replace { .. } => false,
+        });
+        let clients: BTreeMap<_, _> = written
+            .iter()
+            .map(|write| (&write.key, write.id.issuer()))
+            .collect();
+        if !is_telling
+            || changes.is_empty()
+            || !self.wait_until_strays_are_gone(clients.keys().copied())
+        {
+            return Ok(());
+        }
+
+        let change = self.rng.one_of(&changes);
+        self.has_overridden = false;
+        self.begin(change)?;
+        self.finish(change, Response::Wait)?;
+        let mut requests = Vec::from_iter(clients.into_iter().map(|(key, client)| ReadAndWrite {
+            client,
+            key: key.clone(),
+        }));
+        self.simulation.read_and_delete(&requests);
+        // A read's repair may still be on its way.
+        self.pause();
+        requests.retain(|request| !self.is_on_a_replica(&request.key));
+        self.wait_until_strays_are_gone(requests.iter().map(|request| &request.key));
+        match requests
+            .iter()
+            .find(|request| self.is_on_a_replica(&request.key))
+        {
+            Some(request) if !self.has_overridden => {
+                let key = String::from_utf8_lossy(&request.key);
+                Err(format!(
+                    "{key} was deleted on all its replicas after the later change {change}, and came back"
+                ))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Waits until only their replicas hold these keys, and no node is believed to be down. Returns false if that does not happen.
+    fn wait_until_strays_are_gone<'a>(
+        &mut self,
+        keys: impl Iterator<Item = &'a Bytes> + Clone,
+    ) -> bool {
+        let Ok(placement) = partitioner_of(&self.plan.config(), &self.member_list) else {
+            return false;
+        };
+        (0..MAX_POLLS).any(|_| {
+            self.pause();
+            let has_strays = keys.clone().any(|key| {
+                let replicas = placement.preference(key, self.plan.replicas());
+                self.simulation
+                    .copies(key)
+                    .keys()
+                    .any(|node| !replicas.contains(node))
+            });
+            !has_strays
+                && self
+                    .simulation
+                    .answers()
+                    .values()
+                    .all(|status| status.down.is_empty())
+        })
+    }
+
+    fn is_on_a_replica(&self, key: &Bytes) -> bool {
+        let copies = self.simulation.copies(key);
+        partitioner_of(&self.plan.config(), &self.member_list).is_ok_and(|placement| {
+            let replicas = placement.preference(key, self.plan.replicas());
+            replicas.iter().any(|node| copies.contains_key(node))
+        })
+    }
+}
