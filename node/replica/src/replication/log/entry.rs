@@ -6,11 +6,21 @@
 
 use crate::storage::{DiskFull, MULTI_KEY_RECORD, Storage, TOPIC_ENTRY_RECORD};
 use bytes::Bytes;
+use std::collections::BTreeSet;
 use tidemark_core::wire::log_entry::Body;
 use tidemark_core::wire::{LogEntry, LogWrite};
 
 /// Builds the entry that holds these writes. At most one of them may change each key, because their versions get the same clock.
 pub(super) fn of_writes(term: u64, writes: Vec<LogWrite>) -> LogEntry {
+    // A host would take the second version for one that it has stored already, and keep the first.
+    let changed_keys = writes
+        .iter()
+        .filter(|write| write.changes)
+        .map(|write| &write.key);
+    invariant!(
+        BTreeSet::from_iter(changed_keys.clone()).len() == changed_keys.count(),
+        "an entry changes each key at most once"
+    );
     let (first, more_writes) = match <[LogWrite; 1]>::try_from(writes) {
         Ok([only]) if only.topic.is_none() => (only, Vec::new()),
         Ok(topic_write) => (guard(), topic_write.into()),

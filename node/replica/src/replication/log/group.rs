@@ -267,6 +267,7 @@ impl RaftGroup {
         context: &mut Context<'_>,
         shared: &mut GroupContext,
     ) -> Result<Option<PartitionSplit>, DiskFull> {
+        // A later leader may replace an entry that is not committed. Its write would then stay in this host's keys, and in no other's.
         invariant!(
             self.applied <= self.commit && self.commit <= self.raft_log.last().index,
             "only committed entries are applied, and the log has every committed entry"
@@ -429,6 +430,8 @@ impl RaftGroup {
         let Some(index) = self.raft_log.compaction_index(self.applied, options) else {
             return;
         };
+        // After a restart, the host applies only the entries that are left. It would never store the write of one that went too early.
+        invariant!(index <= self.applied, "only applied entries are compacted");
         let now = context.now.elapsed;
 
         // Compaction waits for such a split, and for a live follower that needs the entries: each compaction would restart its snapshot.

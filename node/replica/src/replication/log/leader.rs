@@ -161,6 +161,11 @@ impl RaftGroup {
         let now = context.now.elapsed;
         let id = context.id;
         let term = self.raft_log.term();
+        // The candidate has counted its own vote. If that vote is not on record, it could give it to a second leader of this term.
+        invariant!(
+            self.raft_log.vote() == Some(id),
+            "a leader has voted for itself in its term"
+        );
         let first_index = self.raft_log.last().index + 1;
         let other_hosts = self.raft_log.shape().into_iter().flat_map(hosts);
         let other_hosts = other_hosts.filter(|host| *host != id);
@@ -213,6 +218,14 @@ impl RaftGroup {
         shared: &mut GroupContext,
         entry: LogEntry,
     ) -> Result<u64, DiskFull> {
+        // Followers take two entries with the same term and index for the same entry. That is true only if one node makes them all.
+        invariant!(
+            self.is_leader() && entry.term == self.raft_log.term(),
+            "only the leader of a term makes its entries"
+        );
+        if let Some(Body::Shape(shape)) = &entry.body {
+            self.check_change_of_hosts(shape);
+        }
         let storage = &mut *context.local_store.storage;
         let appended = self.raft_log.append(storage, entry);
         if appended.is_err() {
@@ -260,6 +273,7 @@ impl RaftGroup {
     pub(super) fn advance_commit(&mut self) {
         if let Role::Leader(leader) = &self.role {
             let index = leader.committable(&self.raft_log);
+            // An entry of an earlier term can be on most hosts and still be replaced, as Figure 8 of the Raft paper shows.
             invariant!(
                 index <= self.commit || self.raft_log.term_at(index) == Some(self.raft_log.term()),
                 "a leader counts replicas only for entries of its own term (Raft §5.4.2)"

@@ -253,7 +253,9 @@ impl RaftLog {
         term: u64,
         vote: Option<NodeId>,
     ) -> Result<(), DiskFull> {
+        // In an earlier term, this host could vote again, or follow a leader that has been deposed.
         invariant!(term >= self.term(), "terms never decrease");
+        // Any two majorities share a host. If it voted twice, one term could have two leaders, whose entries look alike.
         invariant!(
             term > self.term() || self.vote().is_none_or(|earlier| Some(earlier) == vote),
             "a host votes for one candidate in a term"
@@ -302,6 +304,7 @@ impl RaftLog {
 
     /// Removes the entries after the index `keep`, because they conflict with the leader's log.
     pub(super) fn truncate(&mut self, storage: &mut dyn Storage, keep: u64) {
+        // Their writes are in the stored keys already, and nothing could take them back.
         invariant!(
             keep >= self.base_index(),
             "compacted entries are never removed"

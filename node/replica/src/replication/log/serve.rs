@@ -269,6 +269,11 @@ impl RaftGroup {
             .pop_front_if(|read| is_ready(read) || read.deadline <= now)
         {
             if is_ready(&read) {
+                // Until then, the keys may lack a write that an earlier leader has acknowledged (Raft §8).
+                invariant!(
+                    leader.first_index <= applied,
+                    "a leader answers reads only after its first entry is applied"
+                );
                 ready.push((read.requester, read.request));
             }
         }

@@ -119,6 +119,32 @@ impl RaftGroup {
         let _ = self.propose(context, shared, Some(Body::Shape(shape)));
     }
 
+    /// Checks the invariants that make it safe to propose `next` as the partition's shape without joint consensus.
+    pub(super) fn check_change_of_hosts(&self, next: &LogShape) {
+        let Some(current) = self.raft_log.shape() else {
+            return;
+        };
+        // If two lists differ by one host, every majority of one meets every majority of the other. With a larger difference, each list
+        // could elect its own leader.
+        let added = hosts(next).filter(|host| !is_host(current, *host));
+        let removed = hosts(current).filter(|host| !is_host(next, *host));
+        invariant!(
+            added.count() + removed.count() <= 1,
+            "a change adds or removes one host"
+        );
+        // Two changes in flight are a larger difference too.
+        invariant!(
+            current.index <= self.commit,
+            "the last change is committed before the next"
+        );
+        // An earlier leader's change may be in flight without being in this log. Once an entry of this term is committed, no host with
+        // such a change can win an election (Ongaro, "Bug in single-server membership changes", raft-dev, 2015).
+        invariant!(
+            self.raft_log.term_at(self.commit) == Some(self.raft_log.term()),
+            "a leader commits an entry of its term before it changes the hosts"
+        );
+    }
+
     /// At a leader, returns the nodes that should host the partition, and starts to replicate to them. A preferred node that was passed
     /// over stays a follower, so that its return is noticed.
     fn choose_hosts(&mut self, context: &Context<'_>, shared: &GroupContext) -> Vec<NodeId> {

@@ -199,6 +199,11 @@ impl StoredTopic {
     }
 
     fn save(&self, storage: &mut dyn Storage) -> Result<(), DiskFull> {
+        // Otherwise readers would be promised records that are erased, or the next append would reuse an offset.
+        invariant!(
+            self.erased_until <= self.bounds.first && self.bounds.first <= self.bounds.end,
+            "a topic has all records within its bounds"
+        );
         let state = TopicState {
             bounds: Some(self.bounds),
             erased_until: self.erased_until,

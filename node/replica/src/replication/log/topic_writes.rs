@@ -34,6 +34,11 @@ impl RaftGroup {
                 bounds.appended_unix_ms = bounds
                     .appended_unix_ms
                     .max(unix_ms_before(context, Duration::ZERO));
+                // The newest record is the key's value. Without it, a get would return a record that no read by offset finds.
+                invariant!(
+                    bounds.first < bounds.end,
+                    "the retention keeps the record that is appended"
+                );
             } else {
                 bounds.first = bounds.end;
             }
@@ -66,6 +71,12 @@ impl RaftGroup {
         if first == topic.bounds.first {
             return false;
         }
+
+        // Bounds that shrank would promise readers records that are erased, and the newest record is the key's value.
+        invariant!(
+            topic.bounds.first < first && first < topic.bounds.end,
+            "the retention removes only old records, and never the newest"
+        );
 
         // An entry that is not applied yet may already remove these records.
         let latest = self.latest_bounds(context, [topic.key.clone()].into())[&topic.key];

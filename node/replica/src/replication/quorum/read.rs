@@ -227,6 +227,7 @@ impl PendingRead {
             Ok(response) => self.answers.push(TargetAnswer { target, response }),
             Err(refusal) => self.on_target_error(context, request_number, from, refusal),
         }
+        // An answer that the network duplicates must not count twice, or fewer than R replicas could be a quorum that misses a write.
         invariant!(
             self.answers.len() + self.refused_by.len() <= self.asked_count,
             "each replica that was asked counts once"
@@ -329,6 +330,7 @@ impl PendingRead {
         context: &mut Context<'_>,
         merged: &Versions,
     ) -> Option<DependentWrite> {
+        // Only a whole read quorum is sure to share a replica with every write quorum.
         invariant!(
             self.answers_meet(context, &self.quorum.required, |_| true),
             "a read replies only with a quorum"

@@ -52,6 +52,7 @@ impl RequestState {
     pub(super) fn set_route(&mut self, route: Route, share_fallbacks: bool) {
         self.replicas = route.replicas;
         self.targets = route.targets;
+        // A node that is listed twice could be a quorum by itself, and its one disk would then hold the only copy of a write.
         invariant!(
             self.targets
                 .iter()

@@ -345,6 +345,7 @@ impl PendingWrite {
                 self.last_refusal = Some(refusal);
             }
         }
+        // A refusal that counted twice would fail a write that can still reach its quorum.
         invariant!(
             self.acknowledged_by.len() + self.refused_by.len() <= self.request.targets.len(),
             "each target of a write counts once"
@@ -367,6 +368,13 @@ impl PendingWrite {
             && self.acknowledgements.meets(&goal)
             && self.has_quorum(context)
         {
+            // If a duplicated acknowledgement counted, fewer than W nodes would have the write, and a read quorum could miss it.
+            invariant!(
+                (0..self.acknowledged_by.len())
+                    .all(|index| !self.acknowledged_by[..index]
+                        .contains(&self.acknowledged_by[index])),
+                "a write quorum consists of distinct nodes"
+            );
             let reply = self.take_reply();
             let seen_by_session =
                 planted!("session-forgets-writes", &Versions::new(), &self.versions);

@@ -95,6 +95,7 @@ pub(in crate::replication::quorum) fn stamp(
     } else {
         versioning.update(&stored_versions, new_write)
     };
+    // Otherwise this node would keep a version that no other replica takes, and no repair could ever make them equal.
     invariant!(
         versioning.accepts_versions(&stamped.sent),
         "peers accept the clocks of a new write"
