@@ -8,6 +8,8 @@
 //!   `repair=blocking` repairs before the reply. `replication=sloppy versioning=vector deletion=keep storage=model` choose strategies.
 //!   Quorum options are set by name, others by path: `deletion.pace.every=5s`. With `down=n3@2s`, all nodes believe from 2s on that n3 is
 //!   down.
+//! - `cluster replication=raft n=3 spares=1`: a replicated log, with an election timeout of 1s and a heartbeat every 500ms.
+//!   `change n3>n4 via n1` orders a change of members, and `quietly` before any command hides its output.
 //! - `c1 put x a via n1`, `c1 get x via n1`, `c1 delete x via n1`, optionally followed by `seen=c1.1` (use the context of that operation's
 //!   answer), `quorum=2`, `primaries=2`, `durable=2`, `timeout=100ms`, `siblings` (return siblings), `unnamed` (send no operation id) or
 //!   `local` (get only the node's own versions).
@@ -23,15 +25,17 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::Path;
+use std::time::Duration;
 use tidemark_core::event::Event;
 use tidemark_core::id::{Actor, NodeId, OperationId};
 use tidemark_core::message::Message;
 use tidemark_core::registry::{Options, find};
-use tidemark_core::span::Span;
+use tidemark_core::span::{Period, Span};
 use tidemark_core::wire;
+use tidemark_core::wire::log_entry;
 use tidemark_core::wire::sweep::Body;
 use tidemark_replica::config::StrategyChoice;
-use tidemark_replica::input::Output;
+use tidemark_replica::input::{Input, Output};
 use tidemark_replica::request::{
     Answer, CallId, ReadQuorumOptions, Reply, Request, RequestKind, ReturnSiblings,
     WriteQuorumOptions,
@@ -144,6 +148,18 @@ impl Stage {
         if let Some(kind) = option(words, "replication") {
             config.replication.kind = kind.to_owned();
         }
+        if config.replication.kind == "raft" {
+            let options =
+                json!({ "n": shape.n, "election": "1s", "heartbeat": "500ms", "timeout": "5s" });
+            config.replication.options = serde_json::from_value(options).expect("it is a table");
+            config.repair.clear();
+            // Repeated announcements of the members would bury the log's messages.
+            config.handover.retry = Period(Duration::from_secs(60));
+        }
+        let spares = 1..=number("spares", 0);
+        config.spares = spares
+            .map(|spare| NodeId::node(shape.nodes + spare))
+            .collect();
         config.storage = choice(words, "storage", config.storage);
         let down = words.iter().filter_map(|word| word.strip_prefix("down="));
         let down: serde_json::Map<_, _> = down
@@ -174,6 +190,17 @@ impl Stage {
 
     fn obey(&mut self, words: &[&str]) {
         match words {
+            ["quietly", command @ ..] => {
+                self.obey(command);
+                self.said.clear();
+            }
+            ["change", change, "via", node] => {
+                self.said
+                    .push(format!("an operator orders {change} at {node}"));
+                let order = Input::Enrol(CallId(u64::MAX), Some(parse(change)));
+                let outputs = self.cluster.handle(parse(node), order);
+                self.tell(&outputs);
+            }
             ["deliver", "all"] => {
                 while !self.cluster.bag.is_empty() {
                     self.deliver(0);
@@ -386,7 +413,8 @@ impl Stage {
                     let chore = chore.as_str().unwrap_or_default();
                     format!("notes {chore}{of}{}", peer.unwrap_or_default())
                 }
-                Output::Enrolled(_, enrolled) => format!("members {enrolled:?}"),
+                Output::Enrolled(_, Ok(_)) => "accepts the order".to_owned(),
+                Output::Enrolled(_, Err(refusal)) => format!("refuses: {}", refusal.message),
                 Output::Note(other) => format!("notes {other:?}"),
             };
             self.said.push(format!("  {line}"));
@@ -486,13 +514,37 @@ impl Stage {
                 let wanted = m.wanted.iter().map(|key| String::from_utf8_lossy(key));
                 (0, format!("wants {}", wanted.collect::<Vec<_>>().join(" ")))
             }
-            // `tests/core/log/` covers these.
-            Message::Append(_)
-            | Message::AppendReply(_)
-            | Message::Snapshot(_)
-            | Message::Vote(_)
-            | Message::VoteReply(_)
-            | Message::Leader(_) => (0, String::new()),
+            Message::Append(m) => {
+                let entries: Vec<_> = m.entries.iter().map(log_entry).collect();
+                let place = format!("after {} of term {}", m.previous_index, m.previous_term);
+                let take_over = if m.take_over { ", take over" } else { "" };
+                (
+                    0,
+                    format!(
+                        "term {}: [{}] {place}, commit {}{take_over}",
+                        m.term,
+                        entries.join(", "),
+                        m.commit
+                    ),
+                )
+            }
+            Message::AppendReply(m) => (
+                0,
+                format!("term {}: {:?} at {}", m.term, m.verdict(), m.index),
+            ),
+            Message::Snapshot(m) => (0, format!("term {}: {} keys", m.term, m.keys.len())),
+            Message::Vote(m) => (
+                0,
+                format!(
+                    "term {}: the log ends at {} of term {}",
+                    m.term, m.last_index, m.last_term
+                ),
+            ),
+            Message::VoteReply(m) => {
+                let answer = if m.granted { "granted" } else { "refused" };
+                (0, format!("term {}: {answer}", m.term))
+            }
+            Message::Leader(m) => (0, format!("term {}", m.term)),
         };
         // A request's number: its slot, and how often that has been used.
         let number = match request {
@@ -646,6 +698,22 @@ fn clock(entries: &[(Actor, u64)]) -> String {
         .map(|(actor, counter)| format!("{actor}:{counter}"))
         .collect();
     format!("{{{}}}", entries.join(" "))
+}
+
+/// Formats a log entry as its term and what it holds.
+fn log_entry(entry: &wire::LogEntry) -> String {
+    let content = match &entry.body {
+        Some(log_entry::Body::Write(write)) => OperationId::from_bits(write.operation).to_string(),
+        Some(log_entry::Body::Shape(shape)) => {
+            let hosts = shape
+                .hosts
+                .iter()
+                .map(|bits| NodeId::from_bits(*bits as u16));
+            format!("hosts {}", list(&Vec::from_iter(hosts)))
+        }
+        None => "empty".to_owned(),
+    };
+    format!("{}: {content}", entry.term)
 }
 
 /// Formats a replica's refusal, if any.
