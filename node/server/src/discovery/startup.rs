@@ -47,6 +47,12 @@ pub enum DiscoveryError {
     /// The node's plan differs from the cluster's. Holds the key, its value here, and its value in the cluster.
     #[error("{0} is {1} in this node's plan, but {2} in its cluster; give all nodes the same plan")]
     OtherPlan(String, String, String),
+    /// The node's plan differs from the one that its data folder records. Holds the key, its value here, and its value in the folder.
+    #[error(
+        "{0} is {1} in this node's plan, but {2} in its cluster, according to peers.json; give all nodes the same plan, or delete that \
+        file if it is damaged, and give --join the address of another member"
+    )]
+    OtherStoredPlan(String, String, String),
     /// Another process, at the given address, runs under this node's name.
     #[error("another process is {0} at {1}; choose another --id")]
     NameTaken(NodeId, SocketAddr),
@@ -168,7 +174,7 @@ async fn find_cluster(
     stored: Option<PeersFile>,
 ) -> Result<Option<ExistingCluster>, DiscoveryError> {
     if let Some(stored) = stored {
-        check_plan(config, &stored.settings)?;
+        check_plan(config, &stored.settings, DiscoveryError::OtherStoredPlan)?;
         let origin = stored.settings.origin;
         match options.introducer {
             Some(introducer) if introducer != options.address => {
@@ -239,7 +245,7 @@ async fn ask_introducer(
     let reply = reply.map_err(|_| DiscoveryError::Silent(introducer))??;
     let theirs =
         serde_json::from_str(&reply.settings).map_err(|error| refused(error.to_string()))?;
-    check_plan(config, &theirs)?;
+    check_plan(config, &theirs, DiscoveryError::OtherPlan)?;
     let addresses = AddressBook::read(&reply.addresses).map_err(refused)?;
     Ok(ExistingCluster {
         origin: theirs.origin,
@@ -278,8 +284,12 @@ fn check_founder(id: NodeId, origin: &ClusterOrigin) -> Result<(), DiscoveryErro
     }
 }
 
-/// Refuses a configuration that differs from the cluster's.
-fn check_plan(config: &Config, cluster: &SharedSettings) -> Result<(), DiscoveryError> {
+/// Refuses a configuration that differs from the cluster's. `error` makes the refusal from a key and its two values.
+fn check_plan(
+    config: &Config,
+    cluster: &SharedSettings,
+    error: fn(String, String, String) -> DiscoveryError,
+) -> Result<(), DiscoveryError> {
     let differences = SharedSettings::of(config, None).differences(cluster);
     let Some(SettingDifference { key, mine, theirs }) = differences.into_iter().next() else {
         return Ok(());
@@ -291,11 +301,7 @@ fn check_plan(config: &Config, cluster: &SharedSettings) -> Result<(), Discovery
             value.to_string()
         }
     };
-    Err(DiscoveryError::OtherPlan(
-        key,
-        describe(mine),
-        describe(theirs),
-    ))
+    Err(error(key, describe(mine), describe(theirs)))
 }
 
 /// Why a node that the configuration does not list cannot join; `None` if it can.
