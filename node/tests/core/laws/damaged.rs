@@ -82,6 +82,54 @@ fn a_write_that_was_torn_off_the_end_is_no_damage() {
     }
 }
 
+/// If this fails, a crash or a power loss raises a false alarm with some setting of `sync`, or loses a write that was synced.
+#[test]
+fn a_crash_or_a_power_loss_is_no_damage() {
+    let crashes = std::env::var("CRASHES").map_or(3, |crashes| crashes.parse().unwrap());
+    let mut rng = random::stream(1, "crashes", NodeId::node(1));
+    // A node syncs after every batch, after some, or never.
+    for (sync, batches_per_sync) in [("batch", 1), ("interval", 2), ("off", usize::MAX)] {
+        let options = json!({ "sync": sync });
+        for _ in 0..crashes {
+            let folder = tempfile::tempdir().unwrap();
+            let mut engine = open(folder.path(), options.clone()).unwrap();
+            let mut synced = files_in(folder.path());
+            let mut synced_rounds = 0;
+            let rounds = 1 + below(&mut rng, ROUNDS);
+            for round in 1..=rounds {
+                write_round(&mut *engine, round);
+                engine.commit().unwrap();
+                if round < rounds && round % batches_per_sync == 0 {
+                    engine.sync().unwrap();
+                    (synced, synced_rounds) = (files_in(folder.path()), round);
+                }
+            }
+
+            // A crash leaves the files as they are. A power loss tears the journal somewhere after what was synced.
+            let after_crash = files_in(folder.path());
+            let mut after_power_loss = after_crash.clone();
+            let journal = after_power_loss.get_mut(Path::new(JOURNAL)).unwrap();
+            let synced_bytes = synced[Path::new(JOURNAL)].len();
+            let kept_bytes = synced_bytes + below(&mut rng, journal.len() - synced_bytes);
+            journal[kept_bytes..].fill(0);
+            for (files, least_rounds) in [(after_crash, rounds), (after_power_loss, synced_rounds)]
+            {
+                let folder = folder_with(&files);
+                let engine = open(folder.path(), options.clone()).unwrap();
+                // Every round writes this record.
+                let newest =
+                    engine.record(format!("{}{}", RECORD_PREFIXES[0], ROUNDS - 1).as_bytes());
+                let kept_rounds =
+                    (1..=rounds).find(|round| newest == Some(value(ROUNDS - 1, *round)));
+                assert!(
+                    kept_rounds.unwrap_or(0) >= least_rounds,
+                    "{sync}: {kept_rounds:?} of {rounds} rounds"
+                );
+            }
+        }
+    }
+}
+
 /// If this fails, damage goes unnoticed once the engine has begun a new journal, or the removal of an old journal counts as damage.
 #[test]
 fn the_newest_of_several_journals_is_checked() {
