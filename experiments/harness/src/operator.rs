@@ -76,6 +76,11 @@ pub fn route(answers: &Answers, mut order: MembershipOrder) -> Result<RoutedOrde
             // Only a node that knows the change can take it back.
             OrderAction::Cancel => {
                 let node = stranded.leader;
+                // If that node is being replaced, it takes a member on the other side for the registrar.
+                order
+                    .without
+                    .extend(stranded.reply.registrar.parse::<NodeId>());
+                order.without.remove(&node);
                 return Ok(RoutedOrder { node, order });
             }
             // For the others, the change has yet to begin.
@@ -157,9 +162,11 @@ fn side_overview(answers: &Answers) -> Option<RollReply> {
     // Without a failure detector, nodes need a while to notice silence, and none of them watches the registrar.
     let is_silent = |name: &&String| name.parse().is_ok_and(|node| !answers.contains_key(&node));
     let needed_nodes = reply.awaited.iter().chain([&reply.registrar]);
-    // If a cut leaves two equal halves, both count as connected, and each blames the other.
+    // A cut may leave both sides connected: if they are equal, or only the registrar has noticed it. The other side blames this one.
     let reported_blockers = newest_answers(answers)
-        .filter(|(_, other)| other.registrar == reply.registrar)
+        .filter(|(node, other)| {
+            other.registrar == reply.registrar && !reports_unreachable(reply, *node)
+        })
         .flat_map(|(_, other)| &other.blocked_by);
     overview.blocked_by = reported_blockers
         .chain(needed_nodes.filter(is_silent))

@@ -265,7 +265,7 @@ pub struct MembershipStatus {
     pub roll: MembershipConfig,
     /// The members that the node believes to be down.
     pub down: Vec<NodeId>,
-    /// The members to which the node has long announced its configuration without an answer.
+    /// The nodes to which the node has long announced its configuration without an answer.
     pub silent: Vec<NodeId>,
     /// The member that the node believes to be the registrar, which leads membership changes.
     pub registrar: Option<NodeId>,

@@ -6097,7 +6097,7 @@ pub struct RollReply {
     /// The changes that were cancelled and have not begun again. If `change` is among them, it is being taken back.
     #[prost(string, repeated, tag = "13")]
     pub cancelled: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The members to which this node has long sent its list of members without an answer. It needs no failure detector to know them.
+    /// The nodes to which this node has long sent its list of members without an answer. It needs no failure detector to know them.
     #[prost(string, repeated, tag = "14")]
     pub silent: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }

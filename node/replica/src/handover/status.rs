@@ -19,7 +19,7 @@ impl Handover {
             blocked_by,
             roll: view.members_config().clone(),
             down: down.copied().collect(),
-            silent: self.silent_members(context),
+            silent: self.silent_nodes(context),
             registrar: coordinator::registrar(context),
             awaited: self.coordinator.pending_for_next_step(context),
             moved_percent: self
@@ -28,10 +28,10 @@ impl Handover {
         }
     }
 
-    /// The members to which this node has announced its configuration for a long time, without an answer.
-    fn silent_members(&self, context: &Context<'_>) -> Vec<NodeId> {
-        let members = context.view.nodes().iter().copied();
-        members
+    /// The nodes to which this node has announced its configuration for a long time, without an answer.
+    fn silent_nodes(&self, context: &Context<'_>) -> Vec<NodeId> {
+        let nodes = context.view.known().iter().copied();
+        nodes
             .filter(|node| self.coordinator.is_silent(context, *node, self.patience))
             .collect()
     }
