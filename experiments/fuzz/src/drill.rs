@@ -191,7 +191,8 @@ impl Drill<'_> {
             ])
         };
         self.finish(change, response)?;
-        if !self.has_overridden {
+        // A log drops its old copies as soon as a partition has moved, whatever the operator decides later.
+        if !self.has_overridden || self.plan.log().is_some() {
             self.writes.forget_writes_on_dead_nodes();
         }
         if completes_alone {

@@ -46,6 +46,16 @@ pub(super) fn hinders_repairs(plan: &Plan) -> Option<NotJudgedReason> {
             "messages take more than a tenth of the quiet phase",
         ));
     }
+    // A heavy tail shows only in the rarest delays, and one message can hold up all later ones on its link.
+    if plan
+        .network
+        .iter()
+        .any(|rule| delay(rule, 0.9999) > Some(plan.settle.0))
+    {
+        return Some(not_settled(
+            "some messages take longer than the whole quiet phase",
+        ));
+    }
     // TCP's wait before a retransmission doubles with every loss, so after a fault it can be as long as the fault was.
     let has_tcp = plan.network.iter().any(|rule| rule.kind == "tcp");
     let may_wait = has_tcp && plan.settle.0 < 2 * plan.duration.0.min(LONGEST_BACKOFF);
@@ -129,6 +139,10 @@ mod tests {
             ),
             (json!({ "status": "unavailable", "probability": 0.1 }), true),
             (json!({ "latency": { "constant": "2s" } }), false),
+            (
+                json!({ "latency": { "pareto": { "scale": "9us", "shape": 0.5 } } }),
+                false,
+            ),
             (json!({ "loss": 0.5 }), false),
         ] {
             let plan = Plan::simulated(json!({

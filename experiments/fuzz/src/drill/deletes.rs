@@ -1,11 +1,14 @@
 //! The last step of a drill: an ordinary change must bring back no deleted key, even if an operator has overridden an earlier change.
 
 use super::scenario::possible_changes;
-use super::{Drill, MAX_POLLS, Response};
+use super::{Drill, MAX_POLLS, names};
+use crate::network::round_trip;
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use std::time::Duration;
 use tidemark_core::event::Operation;
 use tidemark_replica::config::partitioner_of;
+use tidemark_replica::membership_order::MembershipOrder;
 use tidemark_replica::partitioner::MembershipChange;
 use tidemark_sim::ReadAndWrite;
 
@@ -37,30 +40,55 @@ impl Drill<'_> {
         }
 
         let change = self.rng.one_of(&changes);
-        self.has_overridden = false;
-        self.begin(change)?;
-        self.finish(change, Response::Wait)?;
+        // The usual polls are too far apart: the keys must be deleted before `handover.keep` is over.
+        let short_pause = plan.handover.keep.0 / 10;
+        if !self.complete_ordinary_change(change, short_pause) {
+            return Ok(());
+        }
         let mut requests = Vec::from_iter(clients.into_iter().map(|(key, client)| ReadAndWrite {
             client,
             key: key.clone(),
         }));
         self.simulation.read_and_delete(&requests);
         // A read's repair may still be on its way.
-        self.pause();
+        self.simulation
+            .wait(short_pause + 2 * round_trip(plan, 0.99));
         requests.retain(|request| !self.is_on_a_replica(&request.key));
         self.wait_until_strays_are_gone(requests.iter().map(|request| &request.key));
         match requests
             .iter()
             .find(|request| self.is_on_a_replica(&request.key))
         {
-            Some(request) if !self.has_overridden => {
+            Some(request) => {
                 let key = String::from_utf8_lossy(&request.key);
                 Err(format!(
                     "{key} was deleted on all its replicas after the later change {change}, and came back"
                 ))
             }
-            Some(_) | None => Ok(()),
+            None => Ok(()),
         }
+    }
+
+    /// Orders a change, and polls until all nodes know that it is complete. Returns false if that does not happen.
+    fn complete_ordinary_change(
+        &mut self,
+        change: MembershipChange,
+        poll_interval: Duration,
+    ) -> bool {
+        if self
+            .simulation
+            .order(MembershipOrder::begin(change))
+            .is_err()
+        {
+            return false;
+        }
+        self.member_list.extend([change]);
+        let members = names(self.member_list.nodes());
+        (0..MAX_POLLS).any(|_| {
+            self.simulation.wait(poll_interval);
+            let answers = self.simulation.answers();
+            answers.values().all(|status| status.members == members)
+        })
     }
 
     /// Waits until only their replicas hold these keys, and no node is believed to be down. Returns false if that does not happen.
