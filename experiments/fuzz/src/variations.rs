@@ -52,7 +52,10 @@ pub(super) fn add_join_during_cut(rng: &mut RandomChoices, table: &mut Value, pl
     let victims = rng.one_of(&[json!(newcomer), json!("some"), json!("all")]);
     let mut part_of_load = |from, to| time_text(plan.duration.0.mul_f64(rng.between(from, to)));
     let faults = [
-        json!({ "name": "cut during the join", "at": part_of_load(0.1, 0.3), "for": part_of_load(0.2, 0.6), "partition": { "isolate": isolated } }),
+        json!({
+            "name": "cut during the join", "at": part_of_load(0.1, 0.3), "for": part_of_load(0.2, 0.6),
+            "partition": { "isolate": isolated },
+        }),
         json!({ "at": part_of_load(0.2, 0.5), "join": newcomer }),
         json!({ "name": "after the join", "at": part_of_load(0.5, 0.85), "restart_after": part_of_load(0.001, 0.1), kind: victims }),
     ];

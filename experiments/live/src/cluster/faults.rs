@@ -46,8 +46,8 @@ struct ActiveFault {
     span: FaultSpan,
     /// True if the fault ends by itself, because it was given a duration.
     has_end: bool,
-    /// False while the fault waits for its `jitter`.
-    has_struck: bool,
+    /// When the fault is to be applied: at once, or after its `jitter`. `None` once that has happened.
+    due: Option<Duration>,
 }
 
 impl FaultTable {
@@ -123,7 +123,7 @@ impl FaultTable {
     fn strike_if_due(&mut self, target: &mut dyn FaultTarget) -> anyhow::Result<()> {
         for index in 0..self.standing.len() {
             let fault = &self.standing[index];
-            if fault.has_struck || fault.span.from > target.now() {
+            if fault.due.is_none_or(|due| due > target.now()) {
                 continue;
             }
             match &fault.injection {
@@ -131,7 +131,7 @@ impl FaultTable {
                 None => self.load(target)?,
             }
             target.note(Event::Fault(Box::new(fault.span.clone())));
-            self.standing[index].has_struck = true;
+            self.standing[index].due = None;
         }
         Ok(())
     }
@@ -151,7 +151,7 @@ impl FaultTable {
                 .collect();
             self.folder.write_manual_faults(&self.plan.fault)?;
         }
-        for fault in expired.into_iter().filter(|fault| fault.has_struck) {
+        for fault in expired.into_iter().filter(|fault| fault.due.is_none()) {
             fault.conclude(target)?;
         }
         Ok(())
@@ -226,11 +226,13 @@ impl FaultTable {
         if let Some(injection) = &injection {
             self.check_planned(injection)?;
         }
+        let mut due = Duration::ZERO;
         if let (Some(Fault::Machine(fault)), Some(injection)) =
             (new_plan.fault.last_mut(), &injection)
         {
             // State the nodes and the delay that were drawn, so that resolving the plan again does not draw others.
             if fault.jitter.take().is_some() {
+                due = injection.span.from;
                 fault.at = Span(injection.span.from).scaled(1.0 / self.plan.time_scale);
             }
             fault.name = Some(injection.span.name.clone());
@@ -248,7 +250,7 @@ impl FaultTable {
             injection,
             span,
             has_end,
-            has_struck: false,
+            due: Some(due),
         });
         Ok(&self.standing[self.standing.len() - 1])
     }

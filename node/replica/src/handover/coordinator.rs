@@ -134,7 +134,7 @@ impl ChangeCoordinator {
         self.reports.insert(from, report);
     }
 
-    /// Sends the configuration to nodes that have not confirmed it or are still moving keys.
+    /// Sends the configuration to the nodes that have not confirmed it, are still moving keys, or have not been heard for a while.
     pub(super) fn timeout(&mut self, context: &mut Context<'_>, options: &HandoverOptions) {
         if self.announce_at.is_none_or(|due| due > context.now.elapsed) {
             return;
@@ -147,7 +147,7 @@ impl ChangeCoordinator {
             self.announce_at = None;
             return;
         }
-        // While one node is awaited, the others are asked again now and then. Only their answers show whether that node or this one is cut off.
+        // While one node is awaited, the others are asked again now and then. Their answers show whether that node or this one is cut off.
         let recent = context
             .now
             .elapsed

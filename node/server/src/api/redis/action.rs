@@ -85,7 +85,7 @@ pub(super) struct StoreRequest {
 /// Makes a command's reply from the store's reply.
 pub(super) enum ReplyBuilder {
     /// Builds the reply from what a read found.
-    Read(Box<dyn FnOnce(&ReadResult) -> Result<Frame, Error> + Send + Sync>),
+    Read(BuildReadReply),
     /// Builds the reply from the outcome of an update.
     Update(fn(UpdateOutcome) -> Frame),
     /// Replies with the string that the key held before the update, or null.
@@ -93,6 +93,8 @@ pub(super) enum ReplyBuilder {
     /// Replies with the new total of a hash field, as `HINCRBY` does.
     FieldTotal,
 }
+
+type BuildReadReply = Box<dyn FnOnce(&ReadResult) -> Result<Frame, Error> + Send + Sync>;
 
 /// What a read found.
 pub(super) struct ReadResult {
