@@ -187,9 +187,8 @@ fn a_change_that_only_a_cut_off_member_knows_is_blocked_by_it() {
             );
             if is_cancelled {
                 cluster.order(OrderAction::Cancel, &[]);
-                cluster.until("n1 is passed over", |reply| {
-                    reply.number == 0 && reply.change.is_empty()
-                });
+                let status = cluster.status();
+                assert_eq!((status.number, &status.change[..]), (0, ""));
                 cluster.begin("-n4", if detector.is_empty() { &["n1"] } else { &[] });
             } else {
                 cluster.order(OrderAction::Proceed, &["n1"]);

@@ -25,8 +25,8 @@ use tidemark_core::wire;
 pub(super) struct ChangeCoordinator {
     /// The latest report of each node that has confirmed the current configuration.
     reports: BTreeMap<NodeId, ProgressReport>,
-    /// When this node began to ask for these reports; `None` if it has yet to ask.
-    asking_since: Option<Duration>,
+    /// For each node that owes an answer, when it was first asked. A new step does not change that a node is silent.
+    unanswered_since: BTreeMap<NodeId, Duration>,
     /// When to send the configuration to the nodes that have not confirmed it; `None` if this node is not announcing it.
     announce_at: Option<Duration>,
     /// True if a node that leaves is awaited even while it is believed to be down. This is needed if one fallback can be a write quorum by
@@ -47,7 +47,7 @@ impl ChangeCoordinator {
     pub(super) fn new(awaits_leaver: bool) -> Self {
         Self {
             reports: BTreeMap::new(),
-            asking_since: None,
+            unanswered_since: BTreeMap::new(),
             announce_at: None,
             awaits_leaver,
         }
@@ -56,15 +56,16 @@ impl ChangeCoordinator {
     /// Clears the confirmations for a new step. If this node is the registrar, it then announces the configuration.
     pub(super) fn reset(&mut self, context: &Context<'_>) {
         self.reports.clear();
-        self.asking_since = Some(context.now.elapsed);
         self.announce_at = must_announce_as_registrar(context).then_some(context.now.elapsed);
+        if !self.is_announcing() {
+            self.unanswered_since.clear();
+        }
     }
 
     /// Clears the confirmations, and announces the configuration even if this node is not the registrar. A node does this after it has made
     /// a configuration itself, and after a restart.
     pub(super) fn reset_and_announce(&mut self, context: &Context<'_>) {
         self.reports.clear();
-        self.asking_since = Some(context.now.elapsed);
         self.announce_at = Some(context.now.elapsed);
     }
 
@@ -72,15 +73,11 @@ impl ChangeCoordinator {
     pub(super) fn take_over_if_registrar(&mut self, context: &Context<'_>) {
         if !self.is_announcing() && must_announce_as_registrar(context) {
             self.announce_at = Some(context.now.elapsed);
-            self.asking_since = Some(context.now.elapsed);
         }
     }
 
     /// Makes the next timeout due at once, so that the configuration is sent to the nodes that have not confirmed it.
     pub(super) fn announce_now(&mut self) {
-        if !self.is_announcing() {
-            self.asking_since = None;
-        }
         self.announce_at = Some(Duration::ZERO);
     }
 
@@ -119,6 +116,7 @@ impl ChangeCoordinator {
         from: NodeId,
         reply: &wire::MembersReply,
     ) {
+        self.unanswered_since.remove(&from);
         if reply.number != context.view.members_config().number {
             return;
         }
@@ -139,12 +137,12 @@ impl ChangeCoordinator {
         if self.announce_at.is_none_or(|due| due > context.now.elapsed) {
             return;
         }
-        self.asking_since.get_or_insert(context.now.elapsed);
         let mut peers = all_peers(context);
         let is_change_over = context.view.members_config().under_way.is_none();
         let is_finished = |node: &NodeId| self.has_moved_keys(*node);
         if is_change_over && peers.iter().all(is_finished) {
             self.announce_at = None;
+            self.unanswered_since.clear();
             return;
         }
         // While one node is awaited, the others are asked again now and then. Their answers show whether that node or this one is cut off.
@@ -161,6 +159,9 @@ impl ChangeCoordinator {
         });
         self.announce_at = Some(context.now.elapsed + options.retry.0);
         for node in peers {
+            self.unanswered_since
+                .entry(node)
+                .or_insert(context.now.elapsed);
             send_config(context, node);
         }
     }
@@ -204,15 +205,8 @@ impl ChangeCoordinator {
         node: NodeId,
         patience: Duration,
     ) -> bool {
-        let is_changing = context.view.members_config().under_way.is_some();
-        let is_being_asked = self.is_announcing()
-            && node != context.id
-            && (is_changing || !self.has_moved_keys(node));
-        let silent_since = self
-            .reports
-            .get(&node)
-            .map_or(self.asking_since, |report| Some(report.received_at));
-        is_being_asked && silent_since.is_some_and(|since| since + patience <= context.now.elapsed)
+        let since = self.unanswered_since.get(&node);
+        since.is_some_and(|since| *since + patience <= context.now.elapsed)
     }
 
     /// The nodes that keep the change from its next step because they are down, or have not answered for at least the duration
