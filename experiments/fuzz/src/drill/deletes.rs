@@ -2,7 +2,6 @@
 
 use super::scenario::possible_changes;
 use super::{Drill, MAX_POLLS, names};
-use crate::network::round_trip;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,10 +16,12 @@ impl Drill<'_> {
     /// them comes back. Checks nothing unless deletes leave no tombstone, and nothing else could bring a key back.
     pub(super) fn check_deletes(&mut self, written: &[Operation]) -> Result<(), String> {
         let plan = self.plan;
+        let Some(quorums) = plan.quorums() else {
+            return Ok(());
+        };
         let is_telling = self.has_overridden
             && self.missing_members().is_empty()
             && plan.deletion.kind == "hard"
-            && plan.quorums().is_some()
             && plan.repair.iter().all(|repair| repair.kind != "hint");
         let mut changes = possible_changes(plan, &self.member_list);
         changes.retain(|change| match change {
@@ -51,8 +52,7 @@ impl Drill<'_> {
         }));
         self.simulation.read_and_delete(&requests);
         // A read's repair may still be on its way.
-        self.simulation
-            .wait(short_pause + 2 * round_trip(plan, 0.99));
+        self.simulation.wait(short_pause + 2 * quorums.timeout.0);
         requests.retain(|request| !self.is_on_a_replica(&request.key));
         self.wait_until_strays_are_gone(requests.iter().map(|request| &request.key));
         match requests
