@@ -42,7 +42,7 @@ pub enum Incident {
         /// When an operation of the kind `operation` last succeeded, in seconds since the run began.
         at_s: f64,
     },
-    /// A node served no request, although no fault prevented it from serving.
+    /// A node served no request since its start or its latest restart, although no fault prevented it from serving.
     SilentNode {
         /// The name of the silent node.
         node: String,
@@ -245,7 +245,7 @@ impl Incident {
             Self::SilentNode { node } => (
                 ReasonKind::SilentNode,
                 format!(
-                    "the node {node} served no request since it started, not even while nothing was wrong"
+                    "the node {node} served no request since it last started, not even while nothing was wrong"
                 ),
                 "make it answer, or send it no requests",
             ),
