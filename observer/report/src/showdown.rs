@@ -11,7 +11,7 @@ use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::oracle::Verdict;
 use tidemark_stats::words::{count, counted};
 use tidemark_sweep::RunSummary;
-use tidemark_sweep::words::{seeds, spread, value};
+use tidemark_sweep::words::{bounds, seeds, value};
 
 /// The results of running several systems under the same faults, and the verdicts on what their authors claimed.
 #[derive(Clone, Debug)]
@@ -222,7 +222,7 @@ impl CountedEstimate {
         let interval = if is_point {
             String::new()
         } else {
-            spread(&self.estimate)
+            bounds(&self.estimate)
         };
         format!("{}{interval}, {}", self.value(), self.counts())
     }
@@ -255,3 +255,24 @@ pub const FIGURES: [(&str, &str); 6] = [
 ];
 pub(crate) const QUESTION: &str = "What does each system do to its clients under the same faults?";
 const NOT_POSSIBLE: &str = "not possible";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, a percentile without an upper bound gives its number of observations twice.
+    #[test]
+    fn an_open_interval_is_followed_by_one_count() {
+        let estimate = Estimate {
+            metric: "latency_put_ok_p99_ms".to_owned(),
+            value: Some(4.0),
+            low: Some(3.5),
+            high: Some(f64::INFINITY),
+            seeds: 5,
+            runs: 5,
+            count: 1089,
+        };
+        let figure = CountedEstimate::new(estimate, &BTreeMap::new());
+        assert_eq!(figure.in_full(), "4\u{a0}ms [3.5, ∞], of 1,089");
+    }
+}

@@ -15,11 +15,17 @@ pub fn estimate(estimate: &Estimate) -> String {
 /// Formats a figure's confidence interval, to be shown after its value. If the interval has no upper end, the number of observations
 /// follows.
 pub fn spread(estimate: &Estimate) -> String {
-    let ends = interval(estimate, end(estimate));
+    let ends = bounds(estimate);
     match estimate.high {
         Some(f64::INFINITY) => format!("{ends} of {}", count(estimate.count)),
         Some(_) | None => ends,
     }
+}
+
+/// Formats a figure's confidence interval, for a place that shows the number of observations anyway.
+#[must_use]
+pub fn bounds(estimate: &Estimate) -> String {
+    interval(estimate, end(estimate))
 }
 
 /// Formats a figure without its interval.
