@@ -688,6 +688,49 @@ fn a_write_that_never_arrives_is_never_fresh() {
     assert!(estimate[1].from_arrivals_ms.missing().is_some());
 }
 
+/// If this fails, a write whose arrival a killed node never reported counts as one that never arrived, although reads returned it.
+#[test]
+fn a_gap_in_the_history_leaves_out_the_writes_whose_arrivals_it_may_hide() {
+    let calm_pair = |number: u32| {
+        let [start, arrival, end] = [0, 1, 2].map(|offset| 40 + 10 * number + offset);
+        let [read_start, read_arrival, read_end] = [start, arrival, end].map(|time| time + 5);
+        format!(
+            "c2.{number} put k{number} {start}..{end}
+             received {arrival} c2.{number} g1 n2 Store
+             received {read_arrival} c3.{number} g1 n2 Fetch
+             c3.{number} get k{number} {read_start}..{read_end} on n2 -> c2.{number}\n"
+        )
+    };
+    let counts = |gap: &str, calm_pairs: u32| {
+        let calm: String = (1..=calm_pairs).map(calm_pair).collect();
+        let figures = figures(&format!(
+            "started 0
+             c1.1 put a 0..2                   # never arrives at n2, and is read before the gap
+             received 1 c1.1 g1 n1 Store
+             received 4 c1.2 g1 n2 Fetch
+             c1.2 get a 3..5 on n2
+             c1.3 put b 11..13                 # is read during the gap
+             c1.4 get b 14..16 on n2 by n2 -> c1.3
+             c1.5 put c 17..21                 # completes after the gap
+             {gap}
+             received 31 c1.6 g1 n2 Fetch
+             c1.6 get c 30..32 on n2 -> c1.5
+             {calm}
+             ended 1000"
+        ));
+        let arrivals = figures.freshness.arrivals.known();
+        arrivals.map(|arrivals| (arrivals.pairs, arrivals.never, arrivals.unmatched))
+    };
+    assert_eq!(counts("", 50), Some((53, 3, 0)));
+    assert_eq!(counts("gap observer 10..20 0", 50), Some((53, 3, 0)));
+    assert_eq!(counts("gap n2~1 10..20 0", 50), Some((51, 1, 2)));
+    assert_eq!(counts("gap n2~1 10..20 7", 50), Some((51, 1, 2)));
+    assert_eq!(counts("gap n3~1 10..20 0", 50), Some((52, 2, 1)));
+    // Two of 13 pairs are too many to leave out.
+    assert_eq!(counts("gap n2~1 10..20 0", 10), None);
+    assert_eq!(counts("", 10), Some((13, 3, 0)));
+}
+
 #[test]
 fn the_freshness_curve_counts_by_age() {
     let figures = figures(

@@ -46,8 +46,8 @@ pub struct Arrivals {
     pub pairs: u64,
     /// The number of write–read pairs in which the write never reached any replica that answered the read.
     pub never: u64,
-    /// The number of pairs of a write and the first read after it that are left out. For these, it is unknown when the read reached the
-    /// replicas that answered.
+    /// The number of pairs of a write and the first read after it that are left out. For these, it is unknown when the write or the
+    /// read reached the replicas that answered. For example, a replica was killed before it could report the arrival.
     pub unmatched: u64,
     /// The share of writes whose next read would have been fresh even if it had started right after the write completed.
     pub at_zero: Rate,

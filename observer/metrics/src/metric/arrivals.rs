@@ -6,6 +6,10 @@
 //! replicas was never visible. Reads that start more than 30 s of the plan's time after the write are not paired with it, nor
 //! are reads of a deleted key whose tombstone has been collected.
 //!
+//! A gap in the history, such as the last moments of a killed node, may hide an arrival. So a pair is left out if a gap ends between
+//! the write's start and the read's return. It is also left out if the read returned during the gap of a replica that the write is not
+//! known to have reached. The other pairs stand for the calm parts of the run, so there is no estimate if gaps affect many pairs.
+//!
 //! Reference: P. Bailis et al., “Probabilistically bounded staleness”, VLDB 2012 (the WARS model).
 
 use super::freshness::{EDGES, PROBABILITIES};
@@ -16,8 +20,8 @@ use crate::tally::{BlockCounts, whole_share};
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Event, Operation};
-use tidemark_core::id::{NodeId, OperationId};
+use tidemark_core::event::{DetailLevel, Event, EventGap, Operation};
+use tidemark_core::id::{Actor, NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_core::span::Span;
 use tidemark_core::time::nanoseconds;
@@ -45,6 +49,10 @@ pub(crate) struct Arrivals {
     closed: SystematicSample<TStar>,
     /// How many pairs of a write and its first read were left out, because it is unknown when the read reached the replicas.
     unmatched: u64,
+    /// How many pairs were left out, because a gap in the history may hide the write's arrival.
+    in_gaps: u64,
+    /// When the latest gap in the history ended.
+    gap_until: Option<Duration>,
     /// True once any arrival at a replica has been seen.
     knows_arrivals: bool,
     /// True if reads have used custom messages, which a replication strategy defines itself. A message that a read's coordinator receives
@@ -71,6 +79,8 @@ struct WriteReadPair {
     block: u32,
     /// When the write was acknowledged.
     complete: Duration,
+    /// When the read returned.
+    returned: Duration,
     /// The replicas that the write has yet to reach, and how long the read took to reach each.
     awaited: ArrivalTimes,
     /// How long after the write the read would have had to start to be fresh (t*), given the replicas that the write has reached so far.
@@ -161,10 +171,12 @@ impl Metric for Arrivals {
                         operation,
                         &times,
                         place.block,
-                        seen.memory,
+                        seen,
                     );
                 }
             }
+            // Sources send their events again when the observer is back, so its downtime hides nothing.
+            Event::Gap(gap) if gap.source != EventGap::OBSERVER => self.allow_for_gap(gap),
             _ => {}
         }
     }
@@ -176,6 +188,11 @@ impl Metric for Arrivals {
         };
         if let Some(reason) = run.lacks(DetailLevel::Arrivals) {
             return missing(reason);
+        }
+        if self.has_too_many_gaps() {
+            return missing(
+                "gaps in the history, as from killed nodes, hide too many arrivals".to_owned(),
+            );
         }
         let mut pairs: Vec<TStar> = self.pairs().collect();
         pairs.sort_unstable();
@@ -200,7 +217,7 @@ impl Metric for Arrivals {
         let figures = Figures {
             pairs: sorted_ns.len() as u64,
             never: (sorted_ns.len() - finite.len()) as u64,
-            unmatched: self.unmatched,
+            unmatched: self.unmatched + self.in_gaps,
             at_zero: fresh_at(Span::default()),
             fresh_at: (self.ages.iter())
                 .map(|(name, age)| (name.clone(), fresh_at(*age)))
@@ -240,9 +257,19 @@ impl Arrivals {
             .chain(open.map(WriteReadPair::t_star))
     }
 
+    /// True if gaps in the history affect so many pairs that the others do not stand for the whole run.
+    fn has_too_many_gaps(&self) -> bool {
+        let kept = (self.pairs().count() * self.closed.step()) as u64;
+        self.in_gaps as f64 > MAX_SHARE_IN_GAPS * (kept + self.in_gaps) as f64
+    }
+
     /// The distribution of t* over all writes that a read followed: how long after the write that read would have had to start to be fresh.
+    /// It is empty if gaps in the history hide too many arrivals.
     pub(crate) fn t_star(&self) -> Distribution {
         let mut times = Distribution::default();
+        if self.has_too_many_gaps() {
+            return times;
+        }
         for pair in self.pairs() {
             times.add(pair.ns.min(spread::NEVER));
         }
@@ -268,6 +295,19 @@ impl Arrivals {
         }
     }
 
+    /// Takes note of a gap in the history. A gap is reported at its end, so reads that returned during it are already paired. If the gap
+    /// is a node's, such a pair is left out if it still waits for the write's arrival at that node.
+    fn allow_for_gap(&mut self, gap: &EventGap) {
+        self.gap_until = self.gap_until.max(Some(gap.until));
+        let Ok(node) = gap.source.parse().map(Actor::node) else {
+            return;
+        };
+        let in_doubt = self.open.extract_if(.., |_, pair| {
+            pair.returned >= gap.from && pair.awaited.iter().any(|(awaited, _)| *awaited == node)
+        });
+        self.in_gaps += in_doubt.count() as u64;
+    }
+
     /// Pairs a write with `read`, to compute how long after the write the read would have had to start to be fresh. Does nothing if the
     /// write is already paired with an earlier read. `reached` says when the read arrived at which nodes.
     fn pair(
@@ -277,13 +317,19 @@ impl Arrivals {
         read: &Operation,
         reached: &ArrivalTimes,
         block: u32,
-        memory: Duration,
+        seen: &ObservedEvent<'_>,
     ) {
         let WriteArrivals {
             times: arrived,
             is_paired,
-        } = self.writes.touch(read.returned, memory, write);
+        } = self.writes.touch(read.returned, seen.memory, write);
         if std::mem::replace(is_paired, true) {
+            return;
+        }
+        if let Some(gap_until) = self.gap_until
+            && seen.judge.start_of_write(write).unwrap_or(complete) <= gap_until
+        {
+            self.in_gaps += 1;
             return;
         }
         let delay_to = |node: &NodeId| {
@@ -305,6 +351,7 @@ impl Arrivals {
         let mut pair = WriteReadPair {
             block,
             complete,
+            returned: read.returned,
             awaited,
             t_star: None,
         };
@@ -385,6 +432,8 @@ impl WriteReadPair {
     }
 }
 
+/// The largest share of pairs that gaps in the history may affect. Leaving them out can change a share of fresh reads by at most this much.
+const MAX_SHARE_IN_GAPS: f64 = 0.05;
 /// Stands for an infinite wait until a read is fresh. It is used if the write reached none of the replicas that answered the read.
 const NEVER: u64 = u64::MAX;
 /// The quantiles of t* (the time until a read sees a write) are reported in this many equal steps: at 0, 1/1000, …, 1.

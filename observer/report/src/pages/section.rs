@@ -110,7 +110,7 @@ pub(super) fn freshness(figures: &Figures, plots: &[Plot]) -> Markup {
             @if let Some(arrivals) = arrivals {
                 " The estimate from arrivals follows " (count(arrivals.pairs)) " writes to the replicas that answered the next read. "
                 (count(arrivals.never)) " of these writes reached none of those replicas, or only through a later repair."
-                @if arrivals.unmatched > 0 { " " (count(arrivals.unmatched)) " more writes are left out, because it is not known when the next read reached its replicas." }
+                @if arrivals.unmatched > 0 { " " (count(arrivals.unmatched)) " more writes are left out, because it is not known when they or the next read reached the replicas." }
             }
         }
     }
