@@ -725,7 +725,7 @@ fn a_gap_in_the_history_leaves_out_the_writes_whose_arrivals_it_may_hide() {
     assert_eq!(counts("gap observer 10..20 0", 50), Some((53, 3, 0)));
     assert_eq!(counts("gap n2~1 10..20 0", 50), Some((51, 1, 2)));
     assert_eq!(counts("gap n2~1 10..20 7", 50), Some((51, 1, 2)));
-    assert_eq!(counts("gap n3~1 10..20 0", 50), Some((52, 2, 1)));
+    assert_eq!(counts("gap n3~1 10..20 0", 50), Some((53, 3, 0)));
     // Two of 13 pairs are too many to leave out.
     assert_eq!(counts("gap n2~1 10..20 0", 10), None);
     assert_eq!(counts("", 10), Some((13, 3, 0)));

@@ -6,9 +6,8 @@
 //! replicas was never visible. Reads that start more than 30 s of the plan's time after the write are not paired with it, nor
 //! are reads of a deleted key whose tombstone has been collected.
 //!
-//! A gap in the history, such as the last moments of a killed node, may hide an arrival. So a pair is left out if a gap ends between
-//! the write's start and the read's return. It is also left out if the read returned during the gap of a replica that the write is not
-//! known to have reached. The other pairs stand for the calm parts of the run, so there is no estimate if gaps affect many pairs.
+//! A gap in a node's events, such as its last moments before it was killed, may hide an arrival. A pair is left out if its result depends
+//! on such an arrival. There is no estimate if that concerns many pairs, because the others would not stand for the whole run.
 //!
 //! Reference: P. Bailis et al., “Probabilistically bounded staleness”, VLDB 2012 (the WARS model).
 
@@ -51,8 +50,8 @@ pub(crate) struct Arrivals {
     unmatched: u64,
     /// How many pairs were left out, because a gap in the history may hide the write's arrival.
     in_gaps: u64,
-    /// When the latest gap in the history ended.
-    gap_until: Option<Duration>,
+    /// When the latest gap in each node's events ended.
+    gap_ends: BTreeMap<NodeId, Duration>,
     /// True once any arrival at a replica has been seen.
     knows_arrivals: bool,
     /// True if reads have used custom messages, which a replication strategy defines itself. A message that a read's coordinator receives
@@ -175,8 +174,7 @@ impl Metric for Arrivals {
                     );
                 }
             }
-            // Sources send their events again when the observer is back, so its downtime hides nothing.
-            Event::Gap(gap) if gap.source != EventGap::OBSERVER => self.allow_for_gap(gap),
+            Event::Gap(gap) => self.allow_for_gap(gap),
             _ => {}
         }
     }
@@ -295,17 +293,24 @@ impl Arrivals {
         }
     }
 
-    /// Takes note of a gap in the history. A gap is reported at its end, so reads that returned during it are already paired. If the gap
-    /// is a node's, such a pair is left out if it still waits for the write's arrival at that node.
+    /// Takes note of a gap, if it is in a node's events. A gap is reported at its end, so reads that returned during it are already paired.
+    /// Such a pair is left out if it still waits for the write's arrival at that node.
     fn allow_for_gap(&mut self, gap: &EventGap) {
-        self.gap_until = self.gap_until.max(Some(gap.until));
         let Ok(node) = gap.source.parse().map(Actor::node) else {
             return;
         };
+        self.gap_ends.insert(node, gap.until);
         let in_doubt = self.open.extract_if(.., |_, pair| {
             pair.returned >= gap.from && pair.awaited.iter().any(|(awaited, _)| *awaited == node)
         });
         self.in_gaps += in_doubt.count() as u64;
+    }
+
+    /// True if one of the replicas that the pair waits for has had a gap in its events since `write_start`.
+    fn may_miss_arrival(&self, pair: &WriteReadPair, write_start: Duration) -> bool {
+        let awaited = pair.awaited.iter();
+        let mut gap_ends = awaited.filter_map(|(node, _)| self.gap_ends.get(node));
+        gap_ends.any(|gap_end| write_start <= *gap_end)
     }
 
     /// Pairs a write with `read`, to compute how long after the write the read would have had to start to be fresh. Does nothing if the
@@ -324,12 +329,6 @@ impl Arrivals {
             is_paired,
         } = self.writes.touch(read.returned, seen.memory, write);
         if std::mem::replace(is_paired, true) {
-            return;
-        }
-        if let Some(gap_until) = self.gap_until
-            && seen.judge.start_of_write(write).unwrap_or(complete) <= gap_until
-        {
-            self.in_gaps += 1;
             return;
         }
         let delay_to = |node: &NodeId| {
@@ -358,8 +357,11 @@ impl Arrivals {
         for (node, at) in arrived {
             pair.arrive(*node, at.time());
         }
+        let write_start = seen.judge.start_of_write(write).unwrap_or(complete);
         if pair.is_closed() {
             self.closed.add(pair.t_star());
+        } else if self.may_miss_arrival(&pair, write_start) {
+            self.in_gaps += 1;
         } else {
             self.open.insert(write, pair);
         }
