@@ -1,4 +1,4 @@
-//! Garage, CouchDB and MongoDB under a short cut. `experiments/install-store` installs them.
+//! Garage, CouchDB and MongoDB under a short fault. `experiments/install-store` installs them.
 
 use super::measuring::of;
 use super::namespaces::run;
@@ -13,7 +13,7 @@ use tidemark_test_support::missing::missing;
 /// If this fails, Garage's siblings or causality tokens are misread, or the cut does not reach it.
 #[test]
 fn garage_keeps_the_writes_of_both_sides_as_siblings() {
-    let Some(found) = cut(
+    let Some(found) = under_fault(
         "garage",
         "garage",
         &["system.mode=dangerous", "duration=12s"],
@@ -97,7 +97,7 @@ fn garage_is_measured_through_its_client_program() {
 /// If this fails, the cut closes no connection of CouchDB, or its conflicts are not read.
 #[test]
 fn a_node_of_couchdb_that_is_alone_answers_with_old_data() {
-    let Some(found) = cut("couchdb", "couchdb", &["duration=12s", "client.rate=10"]) else {
+    let Some(found) = under_fault("couchdb", "couchdb", &["duration=12s", "client.rate=10"]) else {
         return;
     };
     assert!(
@@ -110,20 +110,16 @@ fn a_node_of_couchdb_that_is_alone_answers_with_old_data() {
 /// If this fails, reads do not go to the secondary that the plan chooses, or sessions are not continued.
 #[test]
 fn only_a_causal_session_of_mongodb_reads_its_writes_from_a_secondary() {
+    // A cut would not do. MongoDB may let n2 replicate from n3, and then the cut leaves no write acknowledged for a read to miss.
+    let n3_lags = "fault=[{ links = ['n1 -> n3', 'n2 -> n3'], latency = { constant = '500ms' } }]";
     for is_causal in [false, true] {
         let causal = format!("system.causal={is_causal}");
         let concerns = [
             "system.write_concern=majority",
             "system.read_concern=majority",
         ];
-        let sets = [
-            &causal,
-            concerns[0],
-            concerns[1],
-            "fault[0].partition.isolate=n3",
-            "duration=7s",
-        ];
-        let Some(found) = cut("mongodb", "mongod", &sets) else {
+        let sets = [&causal, concerns[0], concerns[1], n3_lags, "duration=7s"];
+        let Some(found) = under_fault("mongodb", "mongod", &sets) else {
             return;
         };
         let broken = &found["guarantees"][0];
@@ -137,8 +133,8 @@ fn only_a_causal_session_of_mongodb_reads_its_writes_from_a_secondary() {
     }
 }
 
-/// Runs a store's plan with a cut from 3 s to 7 s; `None` if the store is not installed.
-fn cut(store: &str, program: &str, sets: &[&str]) -> Option<Value> {
+/// Runs a store's plan with its fault from 3 s to 7 s; `None` if the store is not installed.
+fn under_fault(store: &str, program: &str, sets: &[&str]) -> Option<Value> {
     if installed(&[program], vec![installed_by_script(store)]).is_none() {
         missing(store, ".ci/stores");
         return None;
@@ -150,7 +146,7 @@ fn cut(store: &str, program: &str, sets: &[&str]) -> Option<Value> {
         "workload.keys=4",
         "client.timeout=3s",
     ];
-    Some(run(store, "namespaces", &[&short, sets].concat()))
+    Some(run(store, "namespaces", &[sets, &short].concat()))
 }
 
 fn count(found: &Value, phase: usize, figure: &str) -> u64 {
