@@ -265,7 +265,9 @@ pub fn hold_since(first: &str, list: &str, names: &Names) {
 
 /// The commits of the releases that have lists of names and data folders among the fixtures, oldest first. Release 4c88252 is left out,
 /// because its fixtures have only results and Rust paths.
-pub const RELEASES: [&str; 5] = ["56c0e26", "c332a785", "86f5875d", "d5fcf137", "81925dc1"];
+pub const RELEASES: [&str; 6] = [
+    "56c0e26", "c332a785", "86f5875d", "d5fcf137", "81925dc1", "4a77daf1",
+];
 
 /// The release `first` and all later ones, oldest first.
 pub fn releases_since(first: &str) -> &'static [&'static str] {
@@ -274,4 +276,4 @@ pub fn releases_since(first: &str) -> &'static [&'static str] {
 }
 
 /// The releases that have the strategy API, oldest first.
-pub const WITH_STRATEGIES: [&str; 3] = ["86f5875d", "d5fcf137", "81925dc1"];
+pub const WITH_STRATEGIES: [&str; 4] = ["86f5875d", "d5fcf137", "81925dc1", "4a77daf1"];

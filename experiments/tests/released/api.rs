@@ -32,6 +32,10 @@ mod of_81925dc1 {
     include!("generated/81925dc1.rs");
 }
 
+mod of_4a77daf1 {
+    include!("generated/4a77daf1.rs");
+}
+
 mod signatures {
     include!("generated/signatures.rs");
 }

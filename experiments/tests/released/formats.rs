@@ -1,14 +1,17 @@
 //! The files that have a format of their own are read whole: the history in formats 2 and 4, `counterexample.json`, `timeline.json`,
-//! `life.toml` and `peers.json`.
+//! `life.toml`, `peers.json` and `synced-journals`.
 
 use crate::{TestFolder, releases_since};
 use serde_json::Value;
 use std::fs::{self, File};
+use std::process::Command;
 use tidemark_core::event::Event;
 use tidemark_history::{EventReader, FILES};
 use tidemark_metrics::timeline::Timeline;
 use tidemark_report::pages::counterexample::Counterexample;
+use tidemark_test_support::output::{spaced, text_of};
 use tidemark_test_support::ports::ReservedAddress;
+use tidemark_test_support::program;
 use tidemark_test_support::released::Node;
 
 /// If this fails, the rows of an operation on several keys are no longer tied together.
@@ -17,6 +20,7 @@ fn operations_on_several_keys_stay_whole() {
     for (fixture, reads, fractured_read) in [
         ("format-4/several-keys", 23.0_f64, "c10.7-9"),
         ("81925dc1/several-keys", 41.0, "c15.5-8"),
+        ("4a77daf1/several-keys", 41.0, "c15.5-8"),
     ] {
         let place = TestFolder::with(fixture);
         place.said("observe results/latest");
@@ -200,6 +204,29 @@ fn nodes_that_joined_find_their_cluster_in_their_folders() {
         assert!(announcement.contains("n1, n7"), "{announcement}");
         assert_eq!(n1.values("cart --r 2"), ["apples"]);
         assert_eq!(n7.values("cart --local"), ["apples"]);
+    }
+}
+
+/// Only `synced-journals` tells a journal that has lost its end from one that a crash has torn. `nodes.rs` opens the intact folders.
+///
+/// If this fails, a node ignores the record of an earlier release, and starts without writes that it had acknowledged.
+#[test]
+fn a_journal_is_checked_against_its_stored_record() {
+    for release in releases_since("4a77daf1") {
+        let place = TestFolder::with(&format!("{release}/quorum"));
+        let journal = place.path("quorum-data/0.jnl");
+        let journal = File::options().write(true).open(journal).unwrap();
+        journal.set_len(100).unwrap();
+
+        // A node that accepts the folder would run forever.
+        let mut node = Command::new("timeout");
+        node.args(["60", program()]).current_dir(place.path(""));
+        node.args("node --id n1 --plan quorum.toml --data quorum-data".split(' '));
+        let refusal = spaced(&text_of(&node.output().unwrap()));
+        assert!(
+            refusal.contains("0.jnl no longer has the"),
+            "{release}: {refusal}"
+        );
     }
 }
 

@@ -2,14 +2,18 @@
 
 use crate::{RELEASES, TestFolder, releases_since};
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use tidemark_test_support::output::spaced;
 use tidemark_test_support::released::WITH_STRATEGIES;
 
 /// If this fails, the history of an old run cannot be read, or gives other figures than it did.
 #[test]
 fn a_run_is_observed_again_with_the_same_figures() {
     for (fixture, plan, operations, stale) in [
+        ("4a77daf1/sim", "sim/small", 96, (2, 57)),
+        ("4a77daf1/real", "real/small", 96, (2, 57)),
+        ("4a77daf1/zones", "results/zones", 151, (3, 95)),
         ("81925dc1/sim", "sim/small", 96, (2, 57)),
         ("81925dc1/real", "real/small", 96, (2, 58)),
         ("d5fcf137/sim", "sim/small", 96, (2, 57)),
@@ -85,6 +89,31 @@ fn the_goodput_of_an_old_run_is_compared_as_it_is_counted_today() {
     assert_eq!(old["value"], new["value"]);
 }
 
+/// In the fixture, a write waits for all four replicas of its key, so the history names them.
+///
+/// If this fails, a stored plan has lost its zones or weights, or they place keys on other nodes, where a data folder does not have them.
+#[test]
+fn zones_and_weights_place_keys_where_they_did() {
+    let place = TestFolder::with("4a77daf1/zones");
+    let replicas = |out: &str| -> BTreeMap<String, BTreeSet<String>> {
+        let operations = place.rows(&format!("{out}/latest/ops.csv")).into_iter();
+        let writes = operations.filter(|row| row["kind"] == "put" && row["outcome"] == "ok");
+        let nodes = |names: &str| names.split(' ').map(str::to_owned).collect();
+        writes
+            .map(|write| (write["key"].clone(), nodes(&write["answered"])))
+            .collect()
+    };
+    let stored = replicas("results");
+    assert_eq!(stored.len(), 12);
+
+    let summary = place.said("run results/latest --out again");
+    assert_eq!(replicas("again"), stored);
+    // The plan's fault names the zone `east/b`.
+    assert!(spaced(&summary).contains("n3 and n7 crash"), "{summary}");
+    place.said("run results/latest --set partitioner.weights.n1=1 --out lighter");
+    assert_ne!(replicas("lighter"), stored);
+}
+
 /// If this fails, the keys of an old history are read with an escape that their release did not write.
 #[test]
 fn a_cluster_by_hand_keeps_its_keys_and_its_stale_read() {
@@ -123,6 +152,8 @@ fn a_run_of_an_outside_protocol_is_observed_without_it() {
 #[test]
 fn a_verdict_keeps_its_fields_and_values() {
     for (fixture, out) in [
+        ("4a77daf1/verdict", "results"),
+        ("4a77daf1/sim", "sim"),
         ("81925dc1/verdict", "results"),
         ("81925dc1/sim", "sim"),
         ("d5fcf137/verdict", "results"),
@@ -151,6 +182,7 @@ fn a_verdict_keeps_its_fields_and_values() {
 #[test]
 fn a_sweep_is_observed_plotted_and_compared_with_the_figures_that_it_has() {
     for (fixture, plan) in [
+        ("4a77daf1/sweep", "sweep/varied"),
         ("81925dc1/sweep", "sweep/varied"),
         ("d5fcf137/sweep", "sweep/varied"),
         ("86f5875d/sweep", "sweep/varied"),
@@ -281,6 +313,7 @@ fn a_corpus_and_the_shards_of_a_search_are_read_whole() {
         ("86f5875d/fuzz", 4),
         ("d5fcf137/fuzz", 4),
         ("81925dc1/fuzz", 4),
+        ("4a77daf1/fuzz", 4),
     ] {
         let place = TestFolder::with(fixture);
         let file = fs::read(place.path("fuzz/fuzz/random/corpus.json")).unwrap();
