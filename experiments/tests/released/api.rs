@@ -1,5 +1,5 @@
 //! Programs that use the crates of a release still compile. The compiler is the test: it fails on a path, method, field or variant
-//! that is gone, and on a new field or variant that would break a literal or a `match`.
+//! that is gone, and on a new field or variant that would break a literal or a `match`. `enums.py` lists all enums of a release.
 
 #![allow(
     unused,
