@@ -6,6 +6,7 @@
 // Two other crates compile the fixture files again, so those files refer to this crate by its name, not as `crate`.
 extern crate self as tidemark_test_support;
 
+pub mod cargo;
 pub mod figures;
 pub mod manual;
 pub mod missing;

@@ -20,6 +20,10 @@ impl ReservedAddress {
             Self(socket)
         })
     }
+
+    pub fn port(&self) -> u16 {
+        self.0.local_addr().unwrap().as_socket().unwrap().port()
+    }
 }
 
 impl fmt::Display for ReservedAddress {

@@ -1,11 +1,16 @@
-//! What Cargo compiles for each command, and with which settings. The tests ask Cargo for its plan, and compile nothing.
+//! What Cargo compiles for each command, and with which settings. The tests ask Cargo for its plan, and compile none of the
+//! workspace.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::process::Command;
+use tidemark_test_support::cargo::cargo_in;
+use tidemark_test_support::output::text_of;
+use tidemark_test_support::released::TestFolder;
 
 /// If this fails, `cargo test --workspace` compiles the program a second time. Most likely a dev-dependency switches on a further
 /// feature of a library of the program. Switch that feature on in `experiments/Cargo.toml` too.
@@ -64,34 +69,27 @@ fn release_builds_have_none_of_the_settings_for_development() {
 /// If this fails, unit tests take twice as long to compile, or the program or a benchmark is no longer optimized.
 #[test]
 fn only_tests_of_a_development_build_lose_their_optimization() {
-    let config = fs::read_to_string(format!("{WORKSPACE}/.cargo/config.toml")).unwrap();
-    let config: toml::Table = config.parse().unwrap();
-    let script = config["build"]["rustc-workspace-wrapper"].as_str().unwrap();
-    for (arguments, level) in [
-        (
-            "-C opt-level=2 --test --out-dir target/debug/deps -L x",
-            "0",
-        ),
-        (
-            "-C opt-level=2 --crate-type lib --out-dir target/debug/deps -L x",
-            "2",
-        ),
-        (
-            "-C opt-level=2 --test --out-dir target/release/deps -L x",
-            "2",
-        ),
-    ] {
-        // In the compiler's place, `echo` shows the arguments. The compiler would take the last level.
-        let mut wrapper = Command::new(format!("{WORKSPACE}/{script}"));
-        let output = wrapper
-            .arg("echo")
-            .args(arguments.split(' '))
-            .output()
-            .unwrap();
-        let passed = String::from_utf8(output.stdout).unwrap();
-        let (_, last) = passed.rsplit_once("opt-level=").unwrap();
-        assert!(last.starts_with(level), "{passed}");
-    }
+    let folder = TestFolder::empty();
+    symlink(format!("{WORKSPACE}/.cargo"), folder.path(".cargo")).unwrap();
+    fs::write(folder.path("Cargo.toml"), OPTIMIZED_CRATE).unwrap();
+    // Cargo leaves debug assertions to the compiler's default here, which turns them on only if it does not optimize.
+    let probe = "#[cfg(debug_assertions)] compile_error!(\"not optimized\");";
+    fs::write(folder.path("lib.rs"), probe).unwrap();
+
+    let is_optimized = |command: &str, wrapper: Option<&str>| {
+        let mut cargo = cargo_in(&folder.path(""));
+        cargo.args(command.split(' '));
+        cargo.envs(wrapper.map(|wrapper| ("RUSTC_WRAPPER", wrapper)));
+        let output = cargo.output().unwrap();
+        let is_refused = text_of(&output).contains("error: not optimized");
+        assert_eq!(output.status.success(), !is_refused, "{output:?}");
+        !is_refused
+    };
+    assert!(is_optimized("build", None));
+    assert!(is_optimized("test --no-run --release", None));
+    assert!(!is_optimized("test --no-run", None));
+    // The manual names this way to switch the script off.
+    assert!(is_optimized("test --no-run", Some("")));
 }
 
 /// The calls of the compiler that a command of Cargo makes in an empty `target`, without their order.
@@ -190,3 +188,10 @@ struct Profile {
 }
 
 const WORKSPACE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+/// The manifest of a crate with the settings that the profile `dev` has for the crates that it optimizes.
+const OPTIMIZED_CRATE: &str = r#"
+package = { name = "probe", edition = "2024" }
+lib.path = "lib.rs"
+workspace = {}
+profile.dev = { opt-level = 2, debug-assertions = false }
+"#;

@@ -1,8 +1,9 @@
-//! Tests that start processes, and mostly wait for them.
+//! Tests that start processes, and wait for them much of the time.
 
 mod acknowledged;
 mod beyond;
 mod by_hand;
+mod checkouts;
 mod deployment;
 mod fronts;
 mod heal;

@@ -400,6 +400,7 @@ const TOP: &[&str] = &[
     ".cargo",
     ".ci",
     ".git",
+    ".gitattributes",
     ".github",
     ".gitignore",
     "target",
