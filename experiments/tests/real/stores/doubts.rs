@@ -1,7 +1,9 @@
 //! A measurement that writes stops or refuses where it could do harm, and its metrics do not go stale.
 
 use super::measuring::of;
-use super::servers::{Etcd, MySql, Postgres, RedisServer, balancer, folder, output, unprivileged};
+use super::servers::{
+    Etcd, MySql, Postgres, RedisServer, balancer, folder, output, psql, unprivileged,
+};
 use super::{Server, free_port, is_installed, until};
 use rustix::process::Signal;
 use std::fs;
@@ -118,8 +120,7 @@ fn the_table_stays_while_a_standby_has_a_long_query() {
     };
     let standby = primary.standby("");
     let urls = [primary.url("postgres"), standby.url("postgres")];
-    let _query =
-        super::Server::start(Command::new("psql").args(["-Xc", "SELECT pg_sleep(600)", &urls[1]]));
+    let _query = super::Server::start(psql().args(["-Xc", "SELECT pg_sleep(600)", &urls[1]]));
     let is_running =
         || standby.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "1";
     until("the query runs", is_running);

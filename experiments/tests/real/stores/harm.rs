@@ -1,8 +1,9 @@
 //! `tidemark measure` does no harm to a store that others use, and says what it could not measure.
 
+use super::servers::psql;
 use super::{Redis, Server, is_installed, tidemark, until};
 use rustix::process::{Pid, Signal, kill_process};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use tempfile::TempDir;
 use tidemark_analysis::record::ClusterRecord;
 use tidemark_core::id::NodeId;
@@ -166,8 +167,7 @@ fn postgres_is_not_written_to_where_a_publication_would_take_the_table() {
         [url(1), url(2)]
     };
     let sql = |database: &str, statement: &str| {
-        let mut psql = Command::new("psql");
-        let done = psql
+        let done = psql()
             .args(["-XAtqc", statement, &urls(database)[0]])
             .output()
             .unwrap();
@@ -175,12 +175,7 @@ fn postgres_is_not_written_to_where_a_publication_would_take_the_table() {
         String::from_utf8(done.stdout).unwrap()
     };
     sql("postgres", "CREATE DATABASE shop");
-    let has_arrived = || {
-        Command::new("psql")
-            .args(["-Xc", "", &urls("shop")[1]])
-            .output()
-            .unwrap()
-    };
+    let has_arrived = || psql().args(["-Xc", "", &urls("shop")[1]]).output().unwrap();
     until("the standby has the database", || {
         has_arrived().status.success()
     });

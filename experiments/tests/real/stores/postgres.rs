@@ -1,7 +1,7 @@
 //! `tidemark measure` on Postgres as people run it.
 
 use super::measuring::of;
-use super::servers::{Postgres, balancer, certify, output, unprivileged};
+use super::servers::{Postgres, balancer, certify, output, psql, unprivileged};
 use super::{Server, free_port, is_installed, until};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs;
@@ -377,7 +377,7 @@ fn a_long_transaction_on_a_standby_is_left_alone() {
     let hold = format!(
         "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM {table}; SELECT pg_sleep(600)"
     );
-    let _backup = Server::start(Command::new("psql").args(["-Xc", &hold, &urls[1]]));
+    let _backup = Server::start(psql().args(["-Xc", &hold, &urls[1]]));
     let sleepers = "FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
     let is_holding = || standby.sql(&format!("SELECT count(*) {sleepers}")) == "1";
     until("it holds its lock", is_holding);

@@ -1,10 +1,9 @@
 //! `tidemark measure --read-only`, as a user who may only monitor, while an application writes.
 
 use super::measuring::{Measure, of};
-use super::servers::{Etcd, MySql, Postgres, RedisServer, balancer, forwarder};
+use super::servers::{Etcd, MySql, Postgres, RedisServer, balancer, forwarder, psql};
 use super::{Server, free_port, slow_link, until};
 use rustix::process::{Pid, Signal, kill_process};
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use tidemark_test_support::output::{DEV_BUILD_WARNING, is_dev_build, spaced};
 
@@ -398,7 +397,7 @@ fn metrics_stay_current_before_the_result() {
         );
         let urls = [&primary, &far, &near].map(|server| server.url("postgres"));
         let load = "DO 'BEGIN FOR i IN 1..9000 LOOP INSERT INTO orders DEFAULT VALUES; COMMIT; PERFORM pg_sleep(0.02); END LOOP; END'";
-        let _application = Server::start(Command::new("psql").args(["-Xc", load, &urls[0]]));
+        let _application = Server::start(psql().args(["-Xc", load, &urls[0]]));
         let measuring = watch(
             &urls,
             &format!("--for {length} --every 2s --metrics m.prom"),

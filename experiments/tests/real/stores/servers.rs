@@ -28,14 +28,24 @@ pub(super) fn folder() -> TempDir {
     folder
 }
 
+/// The client of Postgres. Tests start it many times a second. On Debian, the `psql` on the PATH is a script in Perl that only finds the
+/// real program, and takes five times its CPU time.
+pub(super) fn psql() -> Command {
+    let programs = debian_postgres_folders().map(|folder| folder.join("psql"));
+    let real = programs.filter(|program| program.exists()).max();
+    Command::new(real.unwrap_or_else(|| "psql".into()))
+}
+
+/// The folders in which Debian keeps the programs of Postgres, one for each version.
+fn debian_postgres_folders() -> impl Iterator<Item = PathBuf> {
+    let versions = Path::new("/usr/lib/postgresql").read_dir();
+    let versions = versions.into_iter().flatten().flatten();
+    versions.map(|version| version.path().join("bin"))
+}
+
 /// A program that runs in this folder, and not as root.
 pub(super) fn unprivileged(program: &str, folder: &Path) -> Command {
-    let debian = Path::new("/usr/lib/postgresql")
-        .read_dir()
-        .into_iter()
-        .flatten();
-    let debian = debian.flatten().map(|version| version.path().join("bin"));
-    let program = installed(&[program], debian.collect()).unwrap();
+    let program = installed(&[program], debian_postgres_folders().collect()).unwrap();
     let mut command = Command::new(&program);
     if geteuid().is_root() {
         command = Command::new("setpriv");
@@ -177,7 +187,7 @@ impl Postgres {
     }
 
     pub(super) fn ask(&self, user: &str, statement: &str) -> Result<String, String> {
-        let mut psql = Command::new("psql");
+        let mut psql = psql();
         psql.args([
             "-XAtqw",
             "-U",
@@ -194,8 +204,7 @@ impl Postgres {
     /// Runs a statement in a transaction that stays open.
     pub(super) fn hold(&self, statement: &str) -> Server {
         let hold = format!("BEGIN; {statement}; SELECT pg_sleep(600)");
-        let session =
-            Server::start(Command::new("psql").args(["-Xc", &hold, &self.url("postgres")]));
+        let session = Server::start(psql().args(["-Xc", &hold, &self.url("postgres")]));
         until("the transaction is open", || {
             self.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "1"
         });
