@@ -63,9 +63,10 @@ fn a_wrong_store_is_found_with_a_small_plan_that_only_it_fails() {
         (forgets, Promise::SurvivesCrash),
     ] {
         let (folder, promise) = (folder(), promise.text());
-        let (_, found) = search(&request(folder.path(), 400, plant));
-        let first = |found: &&FailingSeed| found.broken.keys().next() == Some(&promise);
-        let found = found.iter().find(first);
+        // Every finding is shrunk, which takes long. So the 400 seeds are tried ten at a time, until one shows the mistake.
+        let searches = (0..40).map(|_| search(&request(folder.path(), 10, plant)));
+        let mut findings = searches.flat_map(|(_, findings)| findings);
+        let found = findings.find(|found| found.broken.keys().next() == Some(&promise));
         let found = found.unwrap_or_else(|| panic!("no plan broke this: {promise}"));
         let path = found.path.to_str().expect("the path is text");
         let (_, plan) = load(path, "sim", &[]).expect("it is an ordinary plan");
