@@ -160,5 +160,8 @@ for line in sys.stdin:
     else:
         serve(message)
     if "lockstep" in traits:
-        wake = message.get("now", 0) if "restless" in traits else None
+        now = message.get("now", 0)
+        # A restless node asks to be woken at once. That is costly, and two seconds are
+        # enough to show that time passes all the same.
+        wake = now if "restless" in traits and now < 2 else None
         send(message["dest"], "tidemark", {"type": "idle", "wake": wake})
