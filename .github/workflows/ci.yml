@@ -1,4 +1,4 @@
-# Runs every part of `.ci/run`. Parts that share a build share a job.
+# Runs every part of `.ci/run all`. Parts that share a build share a job.
 name: CI
 
 on:
@@ -19,16 +19,16 @@ jobs:
       fail-fast: false
       matrix:
         parts:
-          - style scripts io_free bare_node docs package
+          - style scripts io_free bare_node rustdoc docs package
           - first_tier
-          - second_tier
-          - planted studies
+          - real more_real
+          - long more_long studies planted
           - rest notebooks wheel
     container:
       # `.ci/stores` installs Debian's packages, as root.
       image: rust:1.95-bookworm
-      # The second tier needs FUSE and namespaces. Some of its servers keep their data in /dev/shm, which has 64 MB by default.
-      options: --init ${{ matrix.parts == 'second_tier' && '--privileged --shm-size=1g' || '' }}
+      # The tests on real processes need FUSE and namespaces. Some of their servers keep their data in /dev/shm, which has 64 MB by default.
+      options: --init ${{ contains(matrix.parts, 'real') && '--privileged --shm-size=1g' || '' }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -44,7 +44,7 @@ jobs:
       # Some tests give up root, and Ubuntu 24.04 then denies them all rights in a user namespace. The setting belongs to the runner's
       # kernel, so Docker's `--sysctl` does not accept it, but a privileged container can change it. The runner ends with the job.
       - name: Allow user namespaces without root
-        if: matrix.parts == 'second_tier'
+        if: contains(matrix.parts, 'real')
         run: |
           sysctl --ignore --write kernel.apparmor_restrict_unprivileged_userns=0
           # If they are still forbidden, fail before the long build.
