@@ -2,8 +2,8 @@
 
 use crate::tidy::cycles::cycles;
 use crate::tidy::rules::{
-    NOTES, PROGRAM_VARIABLE, arrows, dead, dependencies, edge, globs, leftovers, lists, name,
-    opening, program, siblings, size, top, unwraps,
+    NOTES, PROGRAM_VARIABLE, arrows, dead, dependencies, edge, globs, idle_tests, leftovers, lists,
+    name, opening, program, siblings, size, top, unwraps,
 };
 use crate::tidy::source::{Offence, Source};
 
@@ -272,4 +272,29 @@ fn a_released_type_in_the_working_code_is_found() {
         "open ones",
     );
     assert!(said(edge, "node/src/compat/config.rs", released).is_empty());
+}
+
+/// If this fails, a test that never runs goes unnoticed, or one that runs is refused.
+#[test]
+fn a_test_in_a_target_without_tests_is_found() {
+    let found = |text: &str, tested_roots: &[&str]| {
+        let sources = [
+            Source::new("experiments/sim/src/lib.rs", "mod queue;"),
+            Source::new("experiments/sim/src/queue.rs", text),
+            Source::new("experiments/tests/sim/main.rs", "#[test]\nfn runs() {}"),
+        ];
+        let tested_roots = ["experiments/tests/sim/main.rs"].iter().chain(tested_roots);
+        let tested_roots = Vec::from_iter(tested_roots.map(ToString::to_string));
+        let offences = idle_tests(&sources, &tested_roots);
+        Vec::from_iter(offences.iter().map(ToString::to_string))
+    };
+    for attribute in ["test", "tokio::test", "tokio::test(start_paused = true)"] {
+        let text =
+            format!("#[cfg(test)]\nmod tests {{\n    #[{attribute}]\n    fn idle() {{}}\n}}");
+        let offences = found(&text, &[]);
+        assert_eq!(offences.len(), 1, "{attribute}: {offences:?}");
+        assert!(offences[0].starts_with("experiments/sim/src/queue.rs:3: "));
+        assert_eq!(found(&text, &["experiments/sim/src/lib.rs"]), [""; 0]);
+    }
+    assert_eq!(found("// #[test]\nfn test() {}", &[]), [""; 0]);
 }

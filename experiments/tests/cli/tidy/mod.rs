@@ -6,6 +6,7 @@ mod breaches;
 mod cycles;
 mod rules;
 mod source;
+mod targets;
 mod texts;
 
 use rules::SEAMS;
@@ -184,6 +185,12 @@ fn every_strategy_is_a_kind_in_a_plan() {
 #[test]
 fn every_file_is_compiled() {
     report(rules::dead(sources()));
+}
+
+/// If this fails, a test stands where no command runs it, so it can never fail.
+#[test]
+fn every_test_is_in_a_target_whose_tests_run() {
+    report(rules::idle_tests(sources(), &targets::tested_roots(&top())));
 }
 
 #[test]

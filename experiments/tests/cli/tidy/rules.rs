@@ -315,21 +315,22 @@ pub(crate) fn lists(sources: &[Source], listed: &[(&str, Vec<&str>)]) -> Vec<Off
 
 /// Every file is reached from the first file of a crate.
 pub(crate) fn dead(sources: &[Source]) -> Vec<Offence> {
-    let mut reached: BTreeSet<&str> = BTreeSet::new();
-    let mut next: Vec<&Source> = sources.iter().filter(|source| source.is_crate()).collect();
-    while let Some(source) = next.pop() {
-        if !reached.insert(&source.path) {
-            continue;
-        }
-        for places in source.modules().iter().map(|module| source.places(module)) {
-            next.extend(sources.iter().filter(|other| places.contains(&other.path)));
-        }
-    }
-    let dead = sources
-        .iter()
-        .filter(|source| !reached.contains(source.path.as_str()));
+    let dead = unreached(sources, Source::is_crate);
     dead.map(|source| source.offence(1, "no mod declares it: it is never compiled"))
         .collect()
+}
+
+/// Every test is reached from one of `tested_roots`, the first files of the targets whose tests run.
+pub(crate) fn idle_tests(sources: &[Source], tested_roots: &[String]) -> Vec<Offence> {
+    let mut offences = Vec::new();
+    for source in unreached(sources, |source| tested_roots.contains(&source.path)) {
+        let lines = (1..).zip(source.code.lines());
+        let tests = lines.filter(|(_, code)| has_test_attribute(code));
+        let rule = "this test never runs, because its target has `harness = false`, or `test = false` as examples do by default; \
+                    move the test, or change the target in Cargo.toml";
+        offences.extend(tests.map(|(line, _)| source.offence(line, rule)));
+    }
+    offences
 }
 
 /// Nothing stands at the top of the repository except `TOP`.
@@ -352,22 +353,48 @@ impl Arrow {
     }
 }
 
+/// The files that are no root, and to which no chain of `mod` declarations leads from one.
+fn unreached(
+    sources: &[Source],
+    is_root: impl Fn(&Source) -> bool,
+) -> impl Iterator<Item = &Source> {
+    let mut reached: BTreeSet<&str> = BTreeSet::new();
+    let mut next: Vec<&Source> = sources.iter().filter(|source| is_root(source)).collect();
+    while let Some(source) = next.pop() {
+        if !reached.insert(&source.path) {
+            continue;
+        }
+        for places in source.modules().iter().map(|module| source.places(module)) {
+            next.extend(sources.iter().filter(|other| places.contains(&other.path)));
+        }
+    }
+    sources
+        .iter()
+        .filter(move |source| !reached.contains(source.path.as_str()))
+}
+
+/// Whether a line of code has `#[test]`, or a library's form of it, such as `#[tokio::test(start_paused = true)]`.
+fn has_test_attribute(code: &str) -> bool {
+    let attributes = code.split("#[").skip(1);
+    let mut paths = attributes.filter_map(|attribute| attribute.split([']', '(']).next());
+    paths.any(|path| path == "test" || path.ends_with("::test"))
+}
+
 /// The strategies of a seam by name: a file with an `ENTRY`, or a folder with such a `mod.rs`. Other files are parts that
 /// strategies share.
 fn strategies<'a>(
     folder: &'a str,
     sources: &'a [Source],
 ) -> impl Iterator<Item = (&'a str, &'a Source)> {
-    sources
-        .iter()
-        .filter(|source| !source.is_test() && source.code.contains("const ENTRY:"))
-        .filter_map(move |source| {
-            let file = source.path.strip_prefix(folder)?.strip_prefix('/')?;
-            let name = file
-                .strip_suffix("/mod.rs")
-                .or_else(|| file.strip_suffix(".rs"))?;
-            (name != "mod" && !name.contains('/')).then_some((name, source))
-        })
+    let in_folder = sources.iter().filter_map(move |source| {
+        let file = source.path.strip_prefix(folder)?.strip_prefix('/')?;
+        let name = file
+            .strip_suffix("/mod.rs")
+            .or_else(|| file.strip_suffix(".rs"))?;
+        (name != "mod" && !name.contains('/')).then_some((name, source))
+    });
+    // Searching the code comes last, because it takes far longer than comparing paths.
+    in_folder.filter(|(_, source)| !source.is_test() && source.code.contains("const ENTRY:"))
 }
 
 const LONGEST: usize = 500;
