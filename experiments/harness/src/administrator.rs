@@ -6,7 +6,7 @@
 //! not lost because a node is down or another change is under way. Network faults do not affect its messages, so it also reaches nodes that
 //! are cut off from most members, and must skip them.
 
-use crate::operator::{is_outnumbered, reports_unreachable};
+use crate::operator::reports_unreachable;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 use tidemark_core::event::{FaultSpan, FaultTargets, FaultType};
@@ -14,6 +14,7 @@ use tidemark_core::id::NodeId;
 use tidemark_core::wire::RollReply;
 use tidemark_plan_language::Plan;
 use tidemark_plan_language::faults::members::{ScheduledChange, steps};
+use tidemark_replica::majority::is_cut_off;
 use tidemark_replica::partitioner::MembershipChange;
 
 /// A request of the administrator to a node: to begin a membership change, or to report the members.
@@ -193,7 +194,7 @@ impl MembershipAdmin {
     fn is_from_cut_off_node(&self, reply: &RollReply) -> bool {
         let members = reply.members.iter().filter_map(|name| name.parse().ok());
         let answering: Vec<NodeId> = members.filter(|node| !self.silent.contains(node)).collect();
-        is_outnumbered(&answering, |member| reports_unreachable(reply, member))
+        is_cut_off(&answering, |member| reports_unreachable(reply, member))
     }
 
     /// Handles an answer from a node that is cut off from most members. That node can neither carry out `change` nor report its progress,

@@ -8,7 +8,7 @@
 mod sides;
 
 pub use sides::Sides;
-pub(crate) use sides::{is_outnumbered, reports_unreachable};
+pub(crate) use sides::reports_unreachable;
 
 use std::collections::BTreeMap;
 use tidemark_core::id::{NodeId, Role};

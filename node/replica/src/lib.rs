@@ -27,6 +27,7 @@ pub mod input;
 pub mod level;
 pub mod limits;
 pub mod local_store;
+pub mod majority;
 pub mod membership;
 pub mod membership_config;
 pub mod membership_order;

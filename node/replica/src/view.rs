@@ -205,12 +205,6 @@ impl ClusterView {
         self.nodes.contains(&node) && !self.coming.contains(&node)
     }
 
-    /// True if more than half of the members are believed to be up. That can hold on at most one side of a network partition.
-    pub(crate) fn has_majority(&self) -> bool {
-        let members = self.members_config.roster.nodes();
-        2 * members.iter().filter(|node| self.is_up(**node)).count() > members.len()
-    }
-
     /// Adds a node that the plan does not list. Returns `true` if it is new.
     pub(crate) fn introduce(&mut self, node: NodeId) -> bool {
         let is_new = !self.known.contains(&node) && !self.gateways.contains(&node);

@@ -4,7 +4,7 @@
 use super::Answers;
 use tidemark_core::id::NodeId;
 use tidemark_core::wire::RollReply;
-use tidemark_replica::planted;
+use tidemark_replica::{majority, planted};
 
 /// The nodes' membership reports, split by the side of a network partition that they come from.
 pub struct Sides {
@@ -23,7 +23,7 @@ impl Sides {
         members.retain(|node| answers[node].members.contains(&node.to_string()));
         let is_cut_off = |node: NodeId| {
             // A link is broken if either end says so: a node that cannot send may still hear the others.
-            is_outnumbered(&members, |member| {
+            majority::is_cut_off(&members, |member| {
                 reports_unreachable(&answers[&node], member)
                     || reports_unreachable(&answers[&member], node)
             })
@@ -36,12 +36,6 @@ impl Sides {
             .partition(|(node, _)| has_largest_side && is_cut_off(*node));
         Self { connected, cut_off }
     }
-}
-
-/// True if more than half of `members` are out of a node's reach. `members` are the members that answer the operator.
-pub(crate) fn is_outnumbered(members: &[NodeId], is_out_of_reach: impl Fn(NodeId) -> bool) -> bool {
-    let out_of_reach = members.iter().filter(|member| is_out_of_reach(**member));
-    2 * out_of_reach.count() > members.len()
 }
 
 /// True if the sender of `reply` believes `node` to be down, or has long waited for its answer.

@@ -13,6 +13,7 @@
 
 use super::{ChangeRefusal, HandoverOptions, send_config};
 use crate::context::Context;
+use crate::majority::{has_majority, may_be_cut_off};
 use crate::membership_config::MembershipConfig;
 use crate::partitioner::MembershipChange;
 use std::collections::{BTreeMap, BTreeSet};
@@ -408,13 +409,7 @@ pub(super) fn may_skip_absent_members(context: &Context<'_>) -> bool {
         return true;
     }
     // This node may be the one that is cut off. If it went on alone, it could undo what the others decide meanwhile.
-    if 2 * view
-        .nodes()
-        .iter()
-        .filter(|node| !view.is_up(**node))
-        .count()
-        > view.nodes().len()
-    {
+    if may_be_cut_off(view) {
         return false;
     }
     let are_fewer_than_a_quorum = absent.len() <= context.may_leave_behind;
@@ -422,7 +417,7 @@ pub(super) fn may_skip_absent_members(context: &Context<'_>) -> bool {
     let has_dead_member = !view.dead.is_empty();
     // Such a ring needs a majority instead, or both sides of a partition would remove each other.
     (are_fewer_than_a_quorum || has_dead_member)
-        && (!view.removes_dead_members || view.has_majority())
+        && (!view.removes_dead_members || has_majority(view))
 }
 
 /// All other nodes and gateways, members or not.

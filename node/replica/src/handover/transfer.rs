@@ -20,6 +20,7 @@ use super::{HandoverOptions, cursor};
 use crate::admission::BackgroundThrottle;
 use crate::context::Context;
 use crate::hash_ordered_map::place;
+use crate::majority::has_majority;
 use crate::versioning::{bytes_of, digest};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -308,7 +309,7 @@ impl KeyTransfer {
     fn abandon_dead_recipients(&mut self, context: &mut Context<'_>) {
         let view = &context.view;
         let is_removal_waiting = view.dead.iter().any(|node| view.coming().contains(node));
-        if self.strays.is_some() || !is_removal_waiting || !view.has_majority() {
+        if self.strays.is_some() || !is_removal_waiting || !has_majority(view) {
             return;
         }
         let down: Vec<NodeId> = self
