@@ -145,16 +145,19 @@ impl MembershipConfig {
         next.number = self.number.saturating_add(OVERRIDE_LEAD);
         next.roster.overrides.without.extend(without);
         next.roster.overrides.offers_strays = true;
+        next.check_follows(self, OVERRIDE_LEAD);
         next
     }
 
     /// Raises this configuration's number so that it replaces a competing configuration, which a cut-off node has made. `rival` is the
     /// number of that configuration.
-    pub(crate) fn outranking(mut self, rival: u64) -> Self {
-        self.number = self.number.max(rival.saturating_add(OVERRIDE_LEAD));
+    pub(crate) fn outranking(&self, rival: u64) -> Self {
+        let mut next = self.clone();
+        next.number = self.number.max(rival.saturating_add(OVERRIDE_LEAD));
         // The other side may have taken writes for keys that it does not own under this configuration.
-        self.roster.overrides.offers_strays = true;
-        self
+        next.roster.overrides.offers_strays = true;
+        next.check_follows(self, 0);
+        next
     }
 
     /// The configuration that cancels the change under way, without waiting for the nodes in `without`.
@@ -171,7 +174,40 @@ impl MembershipConfig {
         } else {
             next.end_change();
         }
+        next.check_follows(self, OVERRIDE_LEAD);
         next
+    }
+
+    /// Asserts what every transition from `previous` to this configuration must keep true. The number must rise by at least `lead`.
+    fn check_follows(&self, previous: &Self, lead: u64) {
+        invariant!(
+            self.number >= previous.number.saturating_add(lead),
+            "a configuration's number leads that of the one before it"
+        );
+        let step_of = |config: &Self| config.under_way.map(|pending| pending.step);
+        let is_complete =
+            step_of(previous) == Some(ChangePhase::Closing) && self.under_way.is_none();
+        invariant!(
+            is_complete || self.roster.nodes() == previous.roster.nodes(),
+            "the members change only after the last step"
+        );
+        let reads_after = |config: &Self| step_of(config).is_some_and(ChangePhase::reads_after);
+        invariant!(
+            !reads_after(self)
+                || reads_after(previous)
+                || step_of(previous) == Some(ChangePhase::Moving),
+            "reads go to the new holders only after the keys have moved"
+        );
+        if previous.under_way.is_some() && self.under_way.is_none() {
+            invariant!(
+                is_complete || previous.is_cancelling() || !reads_after(previous),
+                "writes go to the new holders for as long as reads do"
+            );
+            invariant!(
+                self.without().is_empty(),
+                "an operator gives up nodes for one change only"
+            );
+        }
     }
 
     fn end_change(&mut self) {
@@ -185,14 +221,16 @@ impl MembershipConfig {
         let mut members = self.roster.clone();
         // An earlier attempt at the same change may have been cancelled. This attempt must not count as cancelled too.
         members.overrides.cancelled.remove(&change);
-        Self {
+        let next = Self {
             number: self.number + 1,
             roster: members,
             under_way: Some(PendingChange {
                 change,
                 step: ChangePhase::Announced,
             }),
-        }
+        };
+        next.check_follows(self, 1);
+        next
     }
 
     /// The configuration of the next step, or the same configuration if no change is in progress.
@@ -211,6 +249,7 @@ impl MembershipConfig {
             next.roster = self.coming();
             next.end_change();
         }
+        next.check_follows(self, 1);
         next
     }
 
@@ -220,12 +259,14 @@ impl MembershipConfig {
         if self.number != other.number || self == other {
             return None;
         }
-        let mut winner = std::cmp::max_by_key(self, other, |config| config.to_bytes()).clone();
+        let chosen = std::cmp::max_by_key(self, other, |config| config.to_bytes());
+        let mut winner = chosen.clone();
         // Replicas refuse requests that are two numbers behind, so coordinators that still use either configuration cannot do harm.
         winner.number = self.number.saturating_add(2);
         // An override that loses may have left writes on nodes that do not own them.
         winner.roster.overrides.offers_strays =
             self.roster.overrides.offers_strays || other.roster.overrides.offers_strays;
+        winner.check_follows(chosen, 2);
         Some(winner)
     }
 
@@ -309,6 +350,31 @@ mod tests {
             assert_eq!(ended.roster.nodes(), first.roster.nodes(), "{step:?}");
             assert!(!ended.begin(join).is_cancelling(), "{step:?}");
             config = config.next();
+        }
+    }
+
+    /// If this fails, the assertions accept a transition that can lose a write or make a read stale.
+    #[test]
+    fn wrong_transitions_are_caught() {
+        let first = MembershipConfig::of(MemberList::of((1..=3).map(NodeId::node)));
+        let announced = first.begin(MembershipChange::Join(NodeId::node(4)));
+        let settling = announced.next().next();
+        let closing = settling.next();
+        let mut still_without = closing.next();
+        still_without
+            .roster
+            .overrides
+            .without
+            .insert(NodeId::node(2));
+        for (previous, next) in [
+            (&announced, announced.clone()),
+            (&announced, settling.clone()),
+            (&announced, closing.next()),
+            (&settling, first.outranking(9)),
+            (&closing, still_without),
+        ] {
+            let outcome = std::panic::catch_unwind(|| next.check_follows(previous, 1));
+            assert!(outcome.is_err(), "{previous:?} to {next:?}");
         }
     }
 
