@@ -6,7 +6,7 @@
 //! not lost because a node is down or another change is under way. Network faults do not affect its messages, so it also reaches nodes that
 //! are cut off from most members, and must skip them.
 
-use crate::operator::reports_unreachable;
+use crate::operator::MembershipReport;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 use tidemark_core::event::{FaultSpan, FaultTargets, FaultType};
@@ -158,7 +158,8 @@ impl MembershipAdmin {
         let was_poll = request.change.is_none();
         current.due = now + self.retry / POLLS_PER_RETRY;
 
-        let reply = match answer {
+        let parse = |reply| MembershipReport::parse(&reply).map_err(|error| error.to_string());
+        let reply = match answer.and_then(parse) {
             Ok(reply) => reply,
             Err(reason) => {
                 current.last_error = reason;
@@ -191,10 +192,10 @@ impl MembershipAdmin {
     }
 
     /// True if more than half of the members that answer the administrator are unreachable for the node that sent `reply`.
-    fn is_from_cut_off_node(&self, reply: &RollReply) -> bool {
-        let members = reply.members.iter().filter_map(|name| name.parse().ok());
+    fn is_from_cut_off_node(&self, reply: &MembershipReport) -> bool {
+        let members = reply.members.iter().copied();
         let answering: Vec<NodeId> = members.filter(|node| !self.silent.contains(node)).collect();
-        is_cut_off(&answering, |member| reports_unreachable(reply, member))
+        is_cut_off(&answering, |member| reply.cannot_reach(member))
     }
 
     /// Handles an answer from a node that is cut off from most members. That node can neither carry out `change` nor report its progress,
@@ -204,7 +205,7 @@ impl MembershipAdmin {
         now: Duration,
         change: MembershipChange,
         sender: NodeId,
-        reply: &RollReply,
+        reply: &MembershipReport,
     ) {
         let is_newly_cut_off = self.cut_off.insert(sender);
         self.next_node += 1;
@@ -221,9 +222,9 @@ impl MembershipAdmin {
     }
 
     /// True if `reply` says that an operator has cancelled this attempt at `change`.
-    fn shows_cancellation(&self, reply: &RollReply, change: MembershipChange) -> bool {
+    fn shows_cancellation(&self, reply: &MembershipReport, change: MembershipChange) -> bool {
         // Only a newer configuration counts, because an earlier attempt at the same change may have been cancelled too.
-        reply.cancelled.contains(&change.to_string()) && reply.number > self.ended_at_version
+        reply.cancelled.contains(&change) && reply.number > self.ended_at_version
     }
 
     /// Moves on to another node, after one has answered with an older configuration than the newest known.
@@ -244,13 +245,13 @@ impl MembershipAdmin {
         now: Duration,
         change: MembershipChange,
         sender: NodeId,
-        reply: &RollReply,
+        reply: &MembershipReport,
     ) -> Option<MembershipRequest> {
         if self.shows_cancellation(reply, change) {
             self.end(now, Some("cancelled"));
             return None;
         }
-        if !reply.change.is_empty() {
+        if reply.change.is_some() {
             // This change is under way, or another one that comes first.
             self.give_up_after_max_polls(now);
             return None;
@@ -260,13 +261,13 @@ impl MembershipAdmin {
             return None;
         }
 
-        let mut registrar = reply.registrar.parse().ok();
+        let mut registrar = reply.registrar;
         // Without a failure detector, a node remains the registrar even if it is dead or cut off. So any other member may begin the change
         // that replaces it.
         if let MembershipChange::Replace { old, .. } = change
             && registrar == Some(old)
             && (self.silent.contains(&old) || self.cut_off.contains(&old))
-            && reply.members.contains(&sender.to_string())
+            && reply.members.contains(&sender)
         {
             registrar = Some(sender);
         }
@@ -375,8 +376,8 @@ fn change_span(
 }
 
 /// True if the member list shows the result of the change.
-fn is_done(change: MembershipChange, members: &[String]) -> bool {
-    let is_member = |node: NodeId| members.contains(&node.to_string());
+fn is_done(change: MembershipChange, members: &[NodeId]) -> bool {
+    let is_member = |node: NodeId| members.contains(&node);
     match change {
         MembershipChange::Join(node) => is_member(node),
         MembershipChange::Leave(node) => !is_member(node),

@@ -5,12 +5,14 @@
 //! During a network partition, the operator may reach both sides, and their reports may disagree. The operator believes the side with most
 //! members (`sides`). A change that only the other side knows of is *stranded*: it counts as blocked by the nodes that know of it.
 
+mod report;
 mod sides;
 
+pub use report::{MalformedReport, MembershipReport};
 pub use sides::Sides;
-pub(crate) use sides::reports_unreachable;
 
-use std::collections::BTreeMap;
+use sides::Reports;
+use std::collections::{BTreeMap, BTreeSet};
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::wire::RollReply;
 use tidemark_replica::membership_order::{MembershipOrder, OrderAction};
@@ -34,11 +36,10 @@ pub enum RoutingError {
     /// No node answers, not counting the nodes that the operator's request excludes from the change.
     #[error("no node answers that could take the request")]
     NoAnswer,
-    /// The registrar (the member that coordinates membership changes) does not answer, and the operator has not asked to go on without it.
+    /// The registrar does not answer, and the operator has not asked to go on without it.
     #[error("{0} manages the members, but it is down or does not answer")]
     SilentRegistrar(NodeId),
-    /// The registrar (the member that coordinates membership changes) cannot reach most members, and the operator has not asked to go on
-    /// without it.
+    /// The registrar cannot reach most members, and the operator has not asked to go on without it.
     #[error("{0} manages the members, but it is cut off from most of them")]
     CutOffRegistrar(NodeId),
     /// The operator's request excludes every node on the majority side of a network partition, so no node is left to carry it out.
@@ -53,37 +54,39 @@ pub enum RoutingError {
 #[must_use]
 pub fn overview(answers: &Answers) -> Option<RollReply> {
     let sides = Sides::of(answers);
-    let mut overview = side_overview(&sides.connected)?;
-    if let Some(stranded) = StrandedChange::find(&sides, &overview) {
-        overview.change.clone_from(&stranded.reply.change);
-        overview.step.clone_from(&stranded.reply.step);
-        overview.cancelled.clone_from(&stranded.reply.cancelled);
-        overview.blocked_by = stranded.known_to.iter().map(NodeId::to_string).collect();
+    let (leader, leading) = leading_report(&sides.connected)?;
+    let mut overview = answers[&leader].clone();
+    if let Some(stranded) = StrandedChange::find(&sides, leading) {
+        let reply = &answers[&stranded.leader];
+        overview.change.clone_from(&reply.change);
+        overview.step.clone_from(&reply.step);
+        overview.cancelled.clone_from(&reply.cancelled);
+        overview.blocked_by = names(stranded.known_to);
+    } else if leading.change.is_some() {
+        overview.blocked_by = names(blockers(&sides.connected, leading));
     }
     Some(overview)
 }
 
-/// Finds the node that must get an operator's request. That is the registrar (the member that coordinates membership changes) on the
-/// majority side of any network partition. If the request excludes the registrar, it is another node on that side.
+/// Finds the node that must get an operator's request. That is the registrar on the majority side of any network partition. If the
+/// request excludes the registrar, it is another node on that side.
 ///
 /// # Errors
 /// No suitable node answers.
 pub fn route(answers: &Answers, mut order: MembershipOrder) -> Result<RoutedOrder, RoutingError> {
     let sides = Sides::of(answers);
-    let overview = side_overview(&sides.connected).ok_or(RoutingError::NoAnswer)?;
+    let (_, leading) = leading_report(&sides.connected).ok_or(RoutingError::NoAnswer)?;
     let numbers = answers.values().map(|reply| reply.number);
     order.after = numbers.max().unwrap_or_default();
 
-    if let Some(stranded) = StrandedChange::find(&sides, &overview) {
+    if let Some(stranded) = StrandedChange::find(&sides, leading) {
         match order.action {
             // Only a node that knows of the change can cancel it.
             OrderAction::Cancel => {
                 let node = stranded.leader;
                 // If the change replaces this node, the node regards a member on the majority side as the registrar. It must not wait for
                 // that member.
-                order
-                    .without
-                    .extend(stranded.reply.registrar.parse::<NodeId>());
+                order.without.extend(sides.cut_off[&node].registrar);
                 order.without.remove(&node);
                 return Ok(RoutedOrder { node, order });
             }
@@ -92,7 +95,7 @@ pub fn route(answers: &Answers, mut order: MembershipOrder) -> Result<RoutedOrde
             OrderAction::Begin(_) => {}
         }
     }
-    if let Ok(registrar) = overview.registrar.parse::<NodeId>() {
+    if let Some(registrar) = leading.registrar {
         if sides.connected.contains_key(&registrar) && !order.without.contains(&registrar) {
             let node = registrar;
             return Ok(RoutedOrder { node, order });
@@ -110,12 +113,12 @@ pub fn route(answers: &Answers, mut order: MembershipOrder) -> Result<RoutedOrde
         }
     }
 
-    let mut candidates = sides.connected;
+    let mut candidates = sides.connected.clone();
     candidates.retain(|node, _| !order.excludes(*node));
     // Members are preferred to spare nodes: `false` sorts first.
-    let node = newest_answers(&candidates)
+    let node = newest_reports(&candidates)
         .map(|(node, _)| node)
-        .min_by_key(|node| !overview.members.contains(&node.to_string()));
+        .min_by_key(|node| !leading.members.contains(node));
     match node {
         Some(node) => Ok(RoutedOrder { node, order }),
         None if sides.cut_off.is_empty() => Err(RoutingError::NoAnswer),
@@ -124,80 +127,64 @@ pub fn route(answers: &Answers, mut order: MembershipOrder) -> Result<RoutedOrde
 }
 
 /// A membership change that the minority side of a network partition has begun, while the majority side knows of no change.
-struct StrandedChange<'a> {
+struct StrandedChange {
     change: MembershipChange,
     /// The node that leads the change, as far as the cut-off nodes are concerned.
     leader: NodeId,
-    /// The membership report of `leader`, the node that leads the change on the minority side of the partition.
-    reply: &'a RollReply,
     known_to: Vec<NodeId>,
 }
 
-impl<'a> StrandedChange<'a> {
-    /// Finds a membership change that only the nodes on the minority side of a network partition know of. `connected` summarises the
-    /// answers of all other nodes.
-    fn find(sides: &'a Sides, connected: &RollReply) -> Option<Self> {
-        let (leader, reply) = leading_answer(&sides.cut_off)?;
-        let is_stranded = connected.change.is_empty()
-            && reply.number > connected.number
-            && !reply.cancelled.contains(&reply.change);
+impl StrandedChange {
+    /// Finds such a change. `connected` is the leading report of the majority side.
+    fn find(sides: &Sides, connected: &MembershipReport) -> Option<Self> {
+        let (leader, report) = leading_report(&sides.cut_off)?;
+        let is_stranded = connected.change.is_none()
+            && report.number > connected.number
+            && !report.is_cancelling();
         if !is_stranded {
             return None;
         }
-        let informed = newest_answers(&sides.cut_off).map(|(node, _)| node);
+        let informed = newest_reports(&sides.cut_off).map(|(node, _)| node);
         Some(Self {
-            change: reply.change.parse().ok()?,
+            change: report.change?,
             leader,
-            reply,
             known_to: informed
-                .filter(|node| connected.members.contains(&node.to_string()))
+                .filter(|node| connected.members.contains(node))
                 .collect(),
         })
     }
 }
 
-/// Summarises the answers from one side of a network partition. A node that is not in `answers` counts as not answering.
-fn side_overview(answers: &Answers) -> Option<RollReply> {
-    let (_, reply) = leading_answer(answers)?;
-    let mut overview = reply.clone();
-    if overview.change.is_empty() {
-        return Some(overview);
-    }
-
+/// The nodes that block the change in the `leading` report. A node that is not in `connected` counts as not answering.
+fn blockers(connected: &Reports, leading: &MembershipReport) -> BTreeSet<NodeId> {
     // Without a failure detector, nodes need a while to notice silence, and none of them watches the registrar.
-    let is_silent = |name: &&String| name.parse().is_ok_and(|node| !answers.contains_key(&node));
-    let needed_nodes = reply.awaited.iter().chain([&reply.registrar]);
+    let needed_nodes = leading.awaited.iter().chain(&leading.registrar);
+    let silent_nodes = needed_nodes.filter(|node| !connected.contains_key(node));
     // Both sides of a partition may count as connected: if they have the same size, or only the registrar has noticed the partition. The
     // other side would report this side as the blocker, so its reports are ignored.
-    let reported_blockers = newest_answers(answers)
+    let reported_blockers = newest_reports(connected)
         .filter(|(node, other)| {
-            other.registrar == reply.registrar && !reports_unreachable(reply, *node)
+            other.registrar == leading.registrar && !leading.cannot_reach(*node)
         })
         .flat_map(|(_, other)| &other.blocked_by);
-    overview.blocked_by = reported_blockers
-        .chain(needed_nodes.filter(is_silent))
-        .cloned()
-        .collect();
-    overview
-        .blocked_by
-        .sort_by_key(|name| name.parse::<NodeId>().ok());
-    overview.blocked_by.dedup();
-    Some(overview)
+    reported_blockers.chain(silent_nodes).copied().collect()
 }
 
-/// Picks an answer with the newest membership configuration. It prefers that of the registrar, which coordinates the change, because only
-/// the registrar knows which nodes the change waits for.
-fn leading_answer(answers: &Answers) -> Option<(NodeId, &RollReply)> {
-    let registrar =
-        newest_answers(answers).find(|(node, reply)| reply.registrar == node.to_string());
-    registrar.or_else(|| newest_answers(answers).next())
+/// Picks a report with the newest membership configuration. It prefers the registrar's, which alone says what the change waits for.
+fn leading_report(reports: &Reports) -> Option<(NodeId, &MembershipReport)> {
+    let registrar = newest_reports(reports).find(|(node, report)| report.registrar == Some(*node));
+    registrar.or_else(|| newest_reports(reports).next())
 }
 
-/// The answers of the nodes that have the newest configuration. Gateways are left out.
-fn newest_answers(answers: &Answers) -> impl Iterator<Item = (NodeId, &RollReply)> {
-    let node_answers = answers.iter().filter(|(node, _)| node.role() == Role::Node);
-    let number = node_answers.clone().map(|(_, reply)| reply.number).max();
-    node_answers
-        .filter(move |(_, reply)| Some(reply.number) == number)
-        .map(|(node, reply)| (*node, reply))
+/// The reports of the nodes that have the newest configuration. Gateways are left out.
+fn newest_reports(reports: &Reports) -> impl Iterator<Item = (NodeId, &MembershipReport)> {
+    let of_nodes = reports.iter().filter(|(node, _)| node.role() == Role::Node);
+    let number = of_nodes.clone().map(|(_, report)| report.number).max();
+    of_nodes
+        .filter(move |(_, report)| Some(report.number) == number)
+        .map(|(node, report)| (*node, report))
+}
+
+fn names(nodes: impl IntoIterator<Item = NodeId>) -> Vec<String> {
+    nodes.into_iter().map(|node| node.to_string()).collect()
 }

@@ -22,7 +22,7 @@ use std::time::Duration;
 use tidemark_core::event::Operation;
 use tidemark_core::id::NodeId;
 use tidemark_core::wire::RollReply;
-use tidemark_harness::operator::overview;
+use tidemark_harness::operator::{MembershipReport, overview};
 use tidemark_plan_language::Plan;
 use tidemark_plan_language::faults::members::steps;
 use tidemark_replica::membership_config::ChangePhase;
@@ -370,19 +370,19 @@ impl Drill<'_> {
     /// The command with which the operator reacts to this membership status; `None` if the operator keeps waiting.
     fn unblocking_order(&self, status: &RollReply, response: Response) -> Option<MembershipOrder> {
         // The operator never gives up on a node that the others can reach.
-        let missing = names(&self.missing);
+        let status = MembershipReport::parse(status).ok()?;
         let is_blocked_by_missing_only = !status.blocked_by.is_empty()
-            && status.blocked_by.iter().all(|node| missing.contains(node));
+            && status
+                .blocked_by
+                .iter()
+                .all(|node| self.missing.contains(node));
         if !is_blocked_by_missing_only {
             return None;
         }
         // The missing nodes that block the change, and that the operator has not given up yet.
-        let is_undecided = |node: &NodeId| {
-            let name = node.to_string();
-            status.blocked_by.contains(&name) && !status.without.contains(&name)
-        };
-        let undecided: Vec<_> = self.missing.iter().copied().filter(is_undecided).collect();
-        let is_cancelling = status.cancelled.contains(&status.change);
+        let mut undecided = status.blocked_by.clone();
+        undecided.retain(|node| !status.without.contains(node));
+        let is_cancelling = status.is_cancelling();
         let cancel = MembershipOrder::new(OrderAction::Cancel, []);
         match response {
             Response::Wait => None,

@@ -9,7 +9,7 @@ use tidemark_console::program::program;
 use tidemark_console::terminal::print;
 use tidemark_core::id::NodeId;
 use tidemark_core::wire::RollReply;
-use tidemark_harness::operator::{Answers, Sides, overview};
+use tidemark_harness::operator::{Answers, MembershipReport, Sides, overview};
 use tidemark_live::control;
 use tidemark_live::interactive::node_selector::option;
 use tidemark_live::standalone::StandaloneCluster;
@@ -133,21 +133,13 @@ impl ClusterLocation {
         }
         // A member that is known to be down does not keep a change from beginning.
         let connected = Sides::of(&answers).connected;
-        let is_obstacle = |name: &&str| {
-            let is_silent = |node| {
-                let is_heard = connected.contains_key(&node)
-                    && !membership.silent.iter().any(|silent| silent == name);
-                !is_heard && !order.excludes(node)
-            };
-            name.parse().is_ok_and(is_silent) && !membership.down.iter().any(|down| down == name)
+        let report = MembershipReport::parse(&membership).ok()?;
+        let is_obstacle = |node: &&NodeId| {
+            let is_heard = connected.contains_key(node) && !report.silent.contains(node);
+            !is_heard && !order.excludes(**node) && !report.down.contains(node)
         };
-        let silent: Vec<_> = membership
-            .members
-            .iter()
-            .map(String::as_str)
-            .filter(is_obstacle)
-            .collect();
-        let silent = silent.join(",");
+        let obstacles = report.members.iter().filter(is_obstacle);
+        let silent = Vec::from_iter(obstacles.map(NodeId::to_string)).join(",");
         let is_beginning = matches!(order.action, OrderAction::Begin(_));
         (is_beginning && !silent.is_empty()).then(|| {
             format!("to go on without the members that cannot be reached, add --without {silent}")
