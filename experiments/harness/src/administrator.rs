@@ -50,6 +50,8 @@ pub struct MembershipAdmin {
     requests_sent: u64,
     /// How long to wait for an answer.
     retry: Duration,
+    /// The administrator gives up no change before this time, which is the planned end of the run.
+    patient_until: Duration,
     /// Changes that have begun or ended and were not reported yet.
     reports: Vec<FaultSpan>,
 }
@@ -73,7 +75,10 @@ impl MembershipAdmin {
     #[must_use]
     pub fn of(plan: &Plan) -> Self {
         let nodes = [plan.nodes(), plan.spares()].concat();
-        Self::new(nodes, plan.handover.retry.0, steps(plan))
+        Self {
+            patient_until: plan.duration.0.saturating_add(plan.settle.0),
+            ..Self::new(nodes, plan.handover.retry.0, steps(plan))
+        }
     }
 
     /// An administrator that asks `nodes` for the changes in `steps`, and waits up to `retry` for each answer.
@@ -91,6 +96,7 @@ impl MembershipAdmin {
             next_node: 0,
             requests_sent: 0,
             retry,
+            patient_until: Duration::ZERO,
             reports: Vec::new(),
         }
     }
@@ -156,7 +162,13 @@ impl MembershipAdmin {
             .take_if(|request| request.number == number)?;
         let change = current.step.change;
         let was_poll = request.change.is_none();
-        current.due = now + self.retry / POLLS_PER_RETRY;
+        // The end of a change that takes very long need not be known as precisely.
+        let polls_per_retry = if current.polls < MAX_POLLS {
+            POLLS_PER_RETRY
+        } else {
+            1
+        };
+        current.due = now + self.retry / polls_per_retry;
 
         let parse = |reply| MembershipReport::parse(&reply).map_err(|error| error.to_string());
         let reply = match answer.and_then(parse) {
@@ -316,10 +328,10 @@ impl MembershipAdmin {
         request
     }
 
-    /// Ends the current change as failed, if it has been polled [`MAX_POLLS`] times.
+    /// Ends the current change as failed, if it has been polled [`MAX_POLLS`] times and has outlasted the plan.
     fn give_up_after_max_polls(&mut self, now: Duration) {
         let is_hopeless = |current: &ActiveChange| current.polls >= MAX_POLLS;
-        if self.current.as_ref().is_some_and(is_hopeless) {
+        if now > self.patient_until && self.current.as_ref().is_some_and(is_hopeless) {
             self.end(now, Some("given up"));
         }
     }
@@ -391,6 +403,6 @@ const POLLS_PER_RETRY: u32 = 20;
 /// A limit on consecutive answers that show an outdated membership configuration. The limit is this number times the number of nodes. Once
 /// it is reached, the administrator assumes that the newest configuration is lost.
 const MAX_OUTDATED_ANSWERS_PER_NODE: usize = 100;
-/// How many times the administrator polls the nodes for one membership change before it gives up. With the default `retry` of 200 ms, that
-/// takes about ten minutes.
+/// How many times the administrator polls the nodes for one membership change before it may give up. With the default `retry` of 200 ms,
+/// that takes about ten minutes.
 const MAX_POLLS: u32 = 60_000;
