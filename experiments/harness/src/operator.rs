@@ -50,7 +50,8 @@ pub enum RoutingError {
 }
 
 /// Summarises the answers as one: the newest membership configuration of the nodes that can reach each other, with `blocked_by` listing
-/// every node that blocks the change in progress. Returns `None` if no node has answered.
+/// every node that blocks the change in progress. Between changes, `awaited` lists the members and gateways that have yet to learn that
+/// the last one is over. Returns `None` if no node has answered.
 #[must_use]
 pub fn overview(answers: &Answers) -> Option<RollReply> {
     let sides = Sides::of(answers);
@@ -64,6 +65,12 @@ pub fn overview(answers: &Answers) -> Option<RollReply> {
         overview.blocked_by = names(stranded.known_to);
     } else if leading.change.is_some() {
         overview.blocked_by = names(blockers(&sides.connected, leading));
+    } else {
+        let lagging = sides.connected.iter().filter(|(node, report)| {
+            let takes_part = leading.members.contains(node) || node.role() != Role::Node;
+            takes_part && report.change.is_some()
+        });
+        overview.awaited = names(lagging.map(|(node, _)| *node));
     }
     Some(overview)
 }

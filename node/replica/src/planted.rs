@@ -381,6 +381,10 @@ pub const CHANGE_BUGS: &[ChangeBug] = &[
         about: "orders and the status follow the first member, although it is cut off",
     },
     ChangeBug {
+        name: "only-the-registrar-ends-a-change",
+        about: "a member that has missed the end of a change asks only the registrar, although that is cut off",
+    },
+    ChangeBug {
         name: "handed-over-keys-are-strays",
         about: "after one override, every later change offers the old copies again, and so brings back deleted keys",
     },

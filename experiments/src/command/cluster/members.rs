@@ -78,7 +78,12 @@ impl ClusterLocation {
     pub(super) fn progress(&self, membership: &RollReply) -> String {
         let version = format!("membership version {}", membership.number);
         if membership.change.is_empty() {
-            return format!("{version}: no change is under way");
+            let state = format!("{version}: no change is under way");
+            if membership.awaited.is_empty() {
+                return state;
+            }
+            let lagging = membership.awaited.join(", ");
+            return format!("{state}, but the end of the last one has not reached {lagging} yet");
         }
         let step = if is_cancelling(membership) {
             "being cancelled"

@@ -49,6 +49,8 @@ impl Handover {
         }
         if peer_config.number > own_number {
             self.adopt(context, peer_config);
+        } else {
+            self.reminder.on_repeated_config(context, from);
         }
         // Always report, even if the configuration is not new: the earlier report may have been lost.
         self.report_to = Some(from);

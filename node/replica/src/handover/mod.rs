@@ -6,7 +6,8 @@
 //! 2. The registrar sends the configuration of the first step to all other nodes, in `Members` messages.
 //! 3. Each node stores the configuration and does the step's work, such as sending keys to their new holders (`transfer`). It reports its
 //!    progress in a `MembersReply`. A node that leaves confirms the last step only once it has no hints left.
-//! 4. When the nodes have confirmed the step, the registrar sends the configuration of the next one.
+//! 4. When the nodes have confirmed the step, the registrar sends the configuration of the next one. A node that hears nothing for
+//!    a while asks the others (`reminder`).
 //! 5. After the last step, each node drops the keys that it no longer owns (`cleanup`).
 //!
 //! Reference: see [`crate::membership_config`].
@@ -23,6 +24,7 @@ mod orders;
 mod receiver;
 mod recipients;
 mod refusal;
+mod reminder;
 mod status;
 mod transfer;
 
@@ -36,6 +38,7 @@ use cleanup::KeyCleanup;
 use coordinator::ChangeCoordinator;
 use former_keys::FormerKeys;
 use healing::HealingState;
+use reminder::Reminder;
 use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_core::message::Message;
@@ -63,8 +66,7 @@ pub struct Handover {
     report_to: Option<NodeId>,
     /// The last progress report that was sent to `report_to`. It is kept so that the same report is not sent twice.
     last_report: Option<wire::MembersReply>,
-    /// When to send the configuration to the leader of the change as a reminder, if the change is still at the same step by then.
-    remind_at: Option<Duration>,
+    reminder: Reminder,
     /// False until a node that has restarted has resumed its unfinished work and announced its configuration.
     has_recovered: bool,
     /// True if the leader of the change may have heard, before or since this node's last restart, that this node has moved its keys.
@@ -121,7 +123,7 @@ impl Handover {
             cleanup: None,
             report_to: None,
             last_report: None,
-            remind_at: None,
+            reminder: Reminder::new(retry),
             has_recovered: transfer_owner == TransferOwner::Nobody || is_first_start,
             // Reports are not stored, so the node must assume that it sent one before it restarted.
             may_have_reported: true,
@@ -219,7 +221,7 @@ impl Handover {
         }
         self.heal(context);
         self.coordinator.timeout(context, &self.options);
-        self.remind_registrar(context);
+        self.reminder.timeout(context);
         self.advance_if_confirmed(context);
         if let Some(transfer) = &mut self.transfer {
             transfer.timeout(context, &self.options, &self.former_keys);
@@ -244,7 +246,7 @@ impl Handover {
             self.coordinator.next_timeout(),
             self.transfer.as_ref().and_then(KeyTransfer::next_timeout),
             self.cleanup.as_ref().map(KeyCleanup::next_timeout),
-            self.remind_at,
+            self.reminder.next_timeout(),
             self.healing.as_ref().and_then(HealingState::next_timeout),
         ];
         timeouts.into_iter().fold(None, earlier)
@@ -302,7 +304,7 @@ impl Handover {
     /// Starts this node's work for the current configuration: a transfer of keys, or the cleanup if the change is over.
     fn start_step(&mut self, context: &mut Context<'_>) {
         self.coordinator.reset(context);
-        self.remind_at = self.next_reminder(context);
+        self.reminder.restart(context);
         if let Some(healing) = &mut self.healing {
             healing.update_deadlines(context);
         }
@@ -331,26 +333,6 @@ impl Handover {
                 self.cleanup = Some(KeyCleanup::new(due));
             }
         }
-    }
-
-    /// Sends the configuration to the leader of the membership change (the *registrar*) if a step takes long. A leader that has lost its
-    /// disk may not know of the change, or may have ended it without telling this node.
-    fn remind_registrar(&mut self, context: &mut Context<'_>) {
-        if self.remind_at.is_none_or(|due| due > context.now.elapsed) {
-            return;
-        }
-        self.remind_at = self.next_reminder(context);
-        if let Some(registrar) = coordinator::registrar(context)
-            && registrar != context.id
-        {
-            send_config(context, registrar);
-        }
-    }
-
-    /// When to remind the leader of the membership change next that the change is still under way; `None` if no change is under way.
-    fn next_reminder(&self, context: &Context<'_>) -> Option<Duration> {
-        let is_changing = context.view.members_config().under_way.is_some();
-        is_changing.then(|| context.now.elapsed + self.options.retry.0 * RETRIES_PER_REMINDER)
     }
 
     /// Advances the change to its next step, if this node leads it and all awaited nodes have confirmed the current step.
