@@ -2530,7 +2530,8 @@ pub struct MembersReply {
     /// Whether it has handed over every key that belongs to another node now and, in the last step of its leave, every hint.
     #[prost(bool, tag = "2")]
     pub moved: bool,
-    /// A node that should take keys from the sender, and is down or has long not answered.
+    /// A node that should take keys from the sender, and is down or has long not answered. The sender names itself if it cannot store a
+    /// newer member list.
     #[prost(uint32, optional, tag = "3")]
     pub blocked_by: ::core::option::Option<u32>,
 }
@@ -6088,7 +6089,7 @@ pub struct RollReply {
     /// The partitions of a replicated log, as this node knows them.
     #[prost(message, repeated, tag = "10")]
     pub partitions: ::prost::alloc::vec::Vec<PartitionHosts>,
-    /// The nodes that the running change needs, and that are down or have long not answered. Only the registrar knows all of them.
+    /// The nodes that the running change needs, and that are down, have a full disk or have long not answered. Only the registrar knows all.
     #[prost(string, repeated, tag = "11")]
     pub blocked_by: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The nodes that an operator has told the running change not to wait for.

@@ -110,7 +110,7 @@ impl ClusterLocation {
     fn ways_out(&self, membership: &RollReply) -> String {
         let blockers = membership.blocked_by.join(", ");
         let mut lines = vec![format!(
-            "it goes on as soon as it can reach {blockers} again; otherwise:"
+            "it goes on as soon as it can reach {blockers} again, and store data there; otherwise:"
         )];
         if !is_cancelling(membership) {
             lines.push(format!("to take it back: {}", self.command("cancel")));

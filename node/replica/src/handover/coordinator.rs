@@ -30,6 +30,8 @@ pub(super) struct ChangeCoordinator {
     /// For each node that has not answered the announced membership configuration, when it was first asked. These times are kept when the
     /// membership change goes on to its next step.
     unanswered_since: BTreeMap<NodeId, Duration>,
+    /// The nodes that answer, but cannot store the current configuration, as when their disks are full.
+    refusing: BTreeSet<NodeId>,
     /// When to send the configuration to the nodes that have not confirmed it; `None` if this node is not announcing it.
     announce_at: Option<Duration>,
     /// True if a membership change waits for a leaving node even while that node is believed to be down. This is needed if a write can
@@ -51,6 +53,7 @@ impl ChangeCoordinator {
         Self {
             reports: BTreeMap::new(),
             unanswered_since: BTreeMap::new(),
+            refusing: BTreeSet::new(),
             announce_at: None,
             awaits_leaver,
         }
@@ -115,7 +118,7 @@ impl ChangeCoordinator {
             .collect()
     }
 
-    /// Records a node's progress. A report about any configuration but the current one is ignored.
+    /// Records a node's progress. A report about any configuration but the current one confirms nothing.
     pub(super) fn on_progress_report(
         &mut self,
         context: &Context<'_>,
@@ -124,8 +127,12 @@ impl ChangeCoordinator {
     ) {
         self.unanswered_since.remove(&from);
         if reply.number != context.view.members_config().number {
+            if reply.blocked_by == Some(from.bits().into()) {
+                self.refusing.insert(from);
+            }
             return;
         }
+        self.refusing.remove(&from);
         let blocked_by = reply.blocked_by.and_then(|bits| {
             let mut members = context.view.nodes().iter().copied();
             members.find(|member| bits == u32::from(member.bits()))
@@ -215,8 +222,9 @@ impl ChangeCoordinator {
         since.is_some_and(|since| *since + patience <= context.now.elapsed)
     }
 
-    /// The nodes that block the next step of a membership change, because they are down or have not answered for at least `patience`. An
-    /// awaited node may also report that a new replica does not accept its keys. That replica is then included.
+    /// The nodes that block the next step of a membership change, because they are down, cannot store the configuration, or have not
+    /// answered for at least `patience`. An awaited node may also report that a new replica does not accept its keys. That replica is then
+    /// included.
     pub(super) fn blockers(&self, context: &Context<'_>, patience: Duration) -> BTreeSet<NodeId> {
         let mut blockers = BTreeSet::new();
         if context.view.members_config().under_way.is_none() {
@@ -230,7 +238,7 @@ impl ChangeCoordinator {
         }
         for node in self.pending_for_next_step(context) {
             let is_missing = !context.view.is_up(node) || self.is_silent(context, node, patience);
-            if is_missing || planted!("status-blames-the-living") {
+            if is_missing || self.refusing.contains(&node) || planted!("status-blames-the-living") {
                 blockers.insert(node);
             } else if let Some(recipient) =
                 self.reports.get(&node).and_then(|report| report.blocked_by)

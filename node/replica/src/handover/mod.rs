@@ -67,6 +67,8 @@ pub struct Handover {
     /// The last progress report that was sent to `report_to`. It is kept so that the same report is not sent twice.
     last_report: Option<wire::MembersReply>,
     reminder: Reminder,
+    /// True if this node could not adopt the last new configuration that it got, for example because its disk is full.
+    has_refused_config: bool,
     /// False until a node that has restarted has resumed its unfinished work and announced its configuration.
     has_recovered: bool,
     /// True if the leader of the change may have heard, before or since this node's last restart, that this node has moved its keys.
@@ -124,6 +126,7 @@ impl Handover {
             report_to: None,
             last_report: None,
             reminder: Reminder::new(retry),
+            has_refused_config: false,
             has_recovered: transfer_owner == TransferOwner::Nobody || is_first_start,
             // Reports are not stored, so the node must assume that it sent one before it restarted.
             may_have_reported: true,
@@ -288,6 +291,7 @@ impl Handover {
     fn adopt(&mut self, context: &mut Context<'_>, config: MembershipConfig) -> bool {
         let previous = context.view.members_config().clone();
         let is_adopted = context.adopt_members(config);
+        self.has_refused_config = !is_adopted;
         if is_adopted {
             // Replicas refuse requests by their number. If numbers could fall, a request that misses the new holders would pass again.
             invariant!(
@@ -378,9 +382,7 @@ impl Handover {
         let report = wire::MembersReply {
             number: context.view.members_config().number,
             moved: self.has_moved_everything(context),
-            blocked_by: self
-                .blocking_recipient(context)
-                .map(|node| node.bits().into()),
+            blocked_by: self.blocker(context).map(|node| node.bits().into()),
         };
         // A new blocker alone needs no report of its own: the registrar keeps asking until the keys have moved.
         let is_repeat = self

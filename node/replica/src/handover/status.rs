@@ -12,8 +12,8 @@ impl Handover {
         let view = &context.view;
         let down = view.nodes().iter().filter(|node| !view.is_up(**node));
         let mut blocked_by = self.coordinator.blockers(context, self.patience);
-        if let Some(recipient) = self.blocking_recipient(context) {
-            blocked_by.insert(recipient);
+        if view.members_config().under_way.is_some() {
+            blocked_by.extend(self.blocker(context));
         }
         MembershipStatus {
             blocked_by,
@@ -36,8 +36,12 @@ impl Handover {
             .collect()
     }
 
-    /// A node that blocks this node's key transfer, because it is absent or does not acknowledge the keys; `None` if there is none.
-    pub(super) fn blocking_recipient(&self, context: &Context<'_>) -> Option<NodeId> {
+    /// The node that keeps this one from finishing its step: this node itself if it cannot store the configuration, or else a recipient
+    /// that is absent or does not acknowledge the keys. `None` if there is none.
+    pub(super) fn blocker(&self, context: &Context<'_>) -> Option<NodeId> {
+        if self.has_refused_config {
+            return Some(context.id);
+        }
         self.transfer_of_change(context)?
             .blocking_recipient(context, self.patience)
     }
