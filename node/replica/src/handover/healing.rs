@@ -18,6 +18,7 @@
 //! own ring at once. The delay is that of Ceph's `mon_osd_down_out_interval`.
 
 use super::RETRIES_PER_REMINDER;
+use super::absence::may_skip_absent_members;
 use super::coordinator::{self, ChangeCoordinator};
 use crate::context::Context;
 use crate::membership_config::MembershipConfig;
@@ -106,7 +107,7 @@ impl HealingState {
 
         let may_begin_change = is_between_changes
             && coordinator::is_registrar(context)
-            && coordinator::may_skip_absent_members(context);
+            && may_skip_absent_members(context);
         let mut proposal = None;
         if may_begin_change {
             proposal = most_urgent_change(context, registrar);

@@ -12,6 +12,7 @@
 //!
 //! Reference: see [`crate::membership_config`].
 
+mod absence;
 mod batch;
 mod cleanup;
 mod coordinator;
