@@ -360,6 +360,12 @@ pub const BUGS: &[Bug] = &[
         breaks: Promise::KeepsAcknowledged,
         follows: &[Promise::FreshWhenQuorumsOverlap],
     },
+    Bug {
+        name: "replacement-does-not-wait",
+        about: "a dead node is replaced while the only other holder of a write is away",
+        breaks: Promise::FreshWhenQuorumsOverlap,
+        follows: &[],
+    },
 ];
 
 /// The deliberate bugs in how a membership change handles a node that never returns. They can be switched on to test Tidemark's checks.

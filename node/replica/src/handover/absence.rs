@@ -1,6 +1,10 @@
 //! Which nodes a membership change waits for, and which it may do without.
 //!
 //! A change may leave behind fewer members than a quorum, because some other member then has each acknowledged write.
+//!
+//! A replacement may always leave behind the node that it replaces, even with W = 1: the operator has given up what only that node has. But
+//! the operator has not given up a write that a second member has too. So while another member is absent, the replaced node counts like
+//! one that leaves.
 
 use crate::context::Context;
 use crate::majority::{has_majority, may_be_cut_off};
@@ -26,6 +30,28 @@ pub(super) fn is_gone_for_good(context: &Context<'_>, node: NodeId) -> bool {
     is_replaced && (config.roster.nodes().len() > 1 || context.view.is_absent(node))
 }
 
+/// The replaced node, if it counts like one that leaves because another member is down that the operator has not given up.
+fn needed_old_member(context: &Context<'_>) -> Option<NodeId> {
+    let config = context.view.members_config();
+    let MembershipChange::Replace { old, .. } = config.under_way?.change else {
+        return None;
+    };
+    let is_another_down = absent_members(context)
+        .iter()
+        .any(|node| !config.without().contains(node));
+    let is_needed = is_another_down
+        && is_gone_for_good(context, old)
+        && !planted!("replacement-does-not-wait")
+        && !planted!("replacement-loses-writes");
+    is_needed.then_some(old)
+}
+
+/// How many members the next step would leave behind.
+fn left_behind_count(context: &Context<'_>) -> usize {
+    let is_old_absent = needed_old_member(context).is_some_and(|old| context.view.is_absent(old));
+    absent_members(context).len() + usize::from(is_old_absent)
+}
+
 /// The members that are believed to be down, or that an operator has excluded from the change. A node that is being replaced does
 /// not count.
 pub(super) fn absent_members(context: &Context<'_>) -> Vec<NodeId> {
@@ -44,7 +70,7 @@ pub(super) fn absent_members(context: &Context<'_>) -> Vec<NodeId> {
 pub(super) fn indispensable_members(context: &Context<'_>) -> Vec<NodeId> {
     let config = context.view.members_config();
     let mut absent = absent_members(context);
-    let is_one_too_many = absent.len() == context.may_leave_behind.saturating_add(1);
+    let is_one_too_many = left_behind_count(context) == context.may_leave_behind.saturating_add(1);
     absent.retain(|node| !config.without().contains(node));
     // The node that joins is needed in any case. If its return is enough, the others block nothing.
     match config.newcomer() {
@@ -69,7 +95,7 @@ pub(super) fn may_skip_absent_members(context: &Context<'_>) -> bool {
     if may_be_cut_off(view) {
         return false;
     }
-    let are_fewer_than_a_quorum = absent.len() <= context.may_leave_behind;
+    let are_fewer_than_a_quorum = left_behind_count(context) <= context.may_leave_behind;
     // A ring that heals itself would never remove a dead member if it waited while more nodes keep dying.
     let has_dead_member = !view.dead.is_empty();
     // Such a ring needs a majority instead, or both sides of a partition would remove each other.
@@ -86,8 +112,8 @@ pub(super) fn all_peers(context: &Context<'_>) -> Vec<NodeId> {
 }
 
 /// The members and gateways that must confirm before the next step. Three kinds of node are left out: nodes that are believed to be
-/// down (they get the configuration when they return), a node that is being replaced, and nodes that an operator has excluded from
-/// the change.
+/// down (they get the configuration when they return), a node that is being replaced while no other member is down, and nodes that an
+/// operator has excluded from the change.
 pub(super) fn awaited_nodes(
     context: &Context<'_>,
     awaits_leaver: bool,
@@ -95,10 +121,12 @@ pub(super) fn awaited_nodes(
     let view = &context.view;
     let awaited_even_if_down =
         leaver(context).filter(|node| awaits_leaver && !view.dead.contains(node));
+    let needed_old = needed_old_member(context);
     all_peers(context).into_iter().filter(move |node| {
         let takes_part = view.nodes().contains(node) || view.gateways().contains(node);
         let is_excluded = view.members_config().without().contains(node);
-        let is_available = view.is_up(*node) && !is_gone_for_good(context, *node);
+        let is_available =
+            view.is_up(*node) && (!is_gone_for_good(context, *node) || needed_old == Some(*node));
         takes_part && !is_excluded && (is_available || Some(*node) == awaited_even_if_down)
     })
 }
