@@ -32,9 +32,6 @@ pub struct ClusterView {
     doubted_peers: BTreeMap<NodeId, PeerStatus>,
     /// True if dead members are removed automatically, and join again if they return.
     pub(crate) removes_dead_members: bool,
-    /// True if this node must hand a key that it no longer replicates to the key's replicas before it drops the key. It may have the only
-    /// copy, for example if it once believed itself to be the whole cluster.
-    pub(crate) offers_strays: bool,
     /// On the registrar, which leads membership changes: the nodes that have not answered it for a long time. They count as down,
     /// although other nodes may reach them.
     pub(crate) unreachable: BTreeSet<NodeId>,
@@ -84,7 +81,6 @@ impl ClusterView {
             build_partitioner: build,
             doubted_peers: BTreeMap::new(),
             removes_dead_members: false,
-            offers_strays: false,
             unreachable: BTreeSet::new(),
             dead: BTreeSet::new(),
             sites: Sites::default(),
@@ -210,7 +206,6 @@ impl ClusterView {
         let is_new = !self.known.contains(&node) && !self.gateways.contains(&node);
         if is_new {
             self.known.push(node);
-            self.offers_strays = true;
         }
         is_new
     }
@@ -263,7 +258,6 @@ impl ClusterView {
             self.preference_cache = PreferenceCache::default();
         }
 
-        self.offers_strays |= members_config.roster.overrides.offers_strays;
         self.nodes = members_config.roster.nodes().to_vec();
         let members: BTreeSet<_> = members_config.roster.nodes().iter().collect();
         let newcomers = coming.nodes().iter().filter(|node| !members.contains(node));

@@ -154,11 +154,12 @@ fn what_comes_late_is_given_up_again() {
                 let moved = wire::MoveKey {
                     key,
                     versions,
-                    digest: 0,
+                    ..wire::MoveKey::default()
                 };
                 Message::Move(wire::Move {
                     request: before << 32,
                     keys: vec![moved],
+                    strays: false,
                 })
             };
             let _ = (story.cluster).handle(n1, Input::Message(n2, message));

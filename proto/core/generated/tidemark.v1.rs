@@ -2543,6 +2543,9 @@ pub struct Move {
     pub request: u64,
     #[prost(message, repeated, tag = "2")]
     pub keys: ::prost::alloc::vec::Vec<MoveKey>,
+    /// Whether the sender drops these keys once all their holders have confirmed them.
+    #[prost(bool, tag = "3")]
+    pub strays: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct MoveKey {
@@ -2554,6 +2557,9 @@ pub struct MoveKey {
     /// A hash of the sender's versions, including their clocks.
     #[prost(fixed64, tag = "3")]
     pub digest: u64,
+    /// In an offer: a summary of the sender's clocks, from which the receiver can tell that its own copy is ahead. Empty: it cannot tell.
+    #[prost(bytes = "bytes", tag = "4")]
+    pub mark: ::prost::bytes::Bytes,
 }
 /// Confirms what was sent, and names the offered keys that the receiver lacks.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

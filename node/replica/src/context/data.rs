@@ -76,6 +76,7 @@ impl Context<'_> {
         operation: OperationId,
     ) -> Result<(), Refusal> {
         if replica == self.id || self.local_store.hints.limits().is_none() {
+            self.local_store.has_stood_in |= replica != self.id;
             return self.merge_and_store(key, versions, operation, Method::Store);
         }
         self.keep_hint(replica, key, versions, operation)

@@ -26,16 +26,29 @@ pub(super) fn config_number_of(batch: &wire::Move) -> u64 {
 
 /// Sends the keys of a batch with their current digests, but without their versions.
 pub(super) fn send_offer(context: &mut Context<'_>, to: NodeId, batch: &TransferBatch) {
-    let entries = batch.keys.iter().map(|key| wire::MoveKey {
-        key: key.clone(),
-        digest: stored_digest(context, key),
-        versions: Versions::new(),
+    let strays = is_of_strays(context);
+    let entries = batch.keys.iter().map(|key| {
+        let versions = context.load(key, OperationId::NONE).unwrap_or_default();
+        // A stray gets no more writes, so its holders are usually ahead. The mark saves them from requesting it.
+        let mark = strays.then(|| context.local_store.versioning.mark(&versions));
+        wire::MoveKey {
+            key: key.clone(),
+            digest: digest(&versions),
+            mark: mark.unwrap_or_default(),
+            versions: Versions::new(),
+        }
     });
     let offer = wire::Move {
         request: batch.number,
         keys: entries.collect(),
+        strays,
     };
     context.send(to, Message::Move(offer));
+}
+
+/// True if the batches that this node sends now consist of strays, as all batches between changes do.
+pub(super) fn is_of_strays(context: &Context<'_>) -> bool {
+    context.view.members_config().under_way.is_none()
 }
 
 /// The digest of this node's versions of a key. A damaged copy counts as having no versions.

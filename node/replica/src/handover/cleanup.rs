@@ -1,7 +1,8 @@
-//! Cleanup after a membership change: a node drops the keys that it no longer owns, a page at a time, and records the placement of
-//! the keys that it keeps.
+//! Cleanup after a membership change: a node goes through its keys, a page at a time, and records the placement of those that it keeps.
+//! It drops the others if they need no offer (`former_keys.rs`). Otherwise `transfer.rs` drops them, once their holders have confirmed them.
 
 use super::HandoverOptions;
+use super::former_keys::FormerKeys;
 use crate::context::Context;
 use bytes::Bytes;
 use std::time::Duration;
@@ -38,22 +39,22 @@ impl KeyCleanup {
     }
 
     /// Processes the next page of keys if it is due. Returns `true` after the last page.
-    pub(super) fn timeout(&mut self, context: &mut Context<'_>, options: &HandoverOptions) -> bool {
+    pub(super) fn timeout(
+        &mut self,
+        context: &mut Context<'_>,
+        options: &HandoverOptions,
+        former_keys: &FormerKeys,
+    ) -> bool {
         if self.next_page_at > context.now.elapsed {
             return false;
         }
-        // After an override, this node may have the only copy of a write that belongs elsewhere.
-        invariant!(
-            !context.view.members_config().roster.overrides.offers_strays,
-            "keys are dropped without an offer only if no change was ever overridden"
-        );
         let page_size = options.batch.max(1) as usize;
         let keys = context
             .local_store
             .storage
             .keys(0..=u64::MAX, self.cursor.as_ref(), page_size);
         for key in &keys {
-            self.keep_or_drop(context, key);
+            self.keep_or_drop(context, key, former_keys);
         }
         if let Some(last_key) = keys.last() {
             self.cursor = Some(last_key.clone());
@@ -70,9 +71,8 @@ impl KeyCleanup {
         is_last_page
     }
 
-    /// Drops `key` if this node is no longer one of its replicas. The key stays if a newer membership change is about to make this node a
-    /// replica again. If this node is still a replica, records the key's replicas in the history.
-    fn keep_or_drop(&mut self, context: &mut Context<'_>, key: &Bytes) {
+    /// Records the key's replicas in the history if this node is one of them. Otherwise drops the key, if it needs no offer.
+    fn keep_or_drop(&mut self, context: &mut Context<'_>, key: &Bytes, former_keys: &FormerKeys) {
         let holders = context.view.preference(key, context.replicas);
         if holders.contains(&context.id) {
             // Every holder records the placement, because the first one may not have received the key yet.
@@ -82,6 +82,9 @@ impl KeyCleanup {
         // The next change may have begun already. If it returns the key to this node, the key stays.
         let other_holders = context.view.other_side(key, context.replicas);
         if other_holders.is_some_and(|holders| holders.contains(&context.id)) {
+            return;
+        }
+        if !former_keys.needs_no_offer(context, key) {
             return;
         }
         let drop_result = context.overwrite(key, Vec::new(), OperationId::NONE, Method::Move);

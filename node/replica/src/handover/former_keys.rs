@@ -1,32 +1,51 @@
-//! Remembers which keys a node has already handed over, to tell them from *strays*: keys that it stores but does not own, and whose
-//! replicas may lack them. A membership change is *ordinary* if the node saw each of its steps, and no operator overrode it.
+//! Remembers which keys a node has handed over in *ordinary* membership changes: those of which it saw each step, and that no operator
+//! overrode.
 //!
-//! Once an operator has overridden a change, a node offers each key that it does not own to the key's holders before it drops the key.
-//! That saves a write that no holder has. But the offer comes late, and so brings the key back if it was deleted without a tombstone
-//! meanwhile. A key that the node has handed over in an ordinary change needs no such offer.
+//! A node offers a key that it does not own to the key's holders before it drops the key, because they may have lost it since the
+//! hand-over. But in some stores, such a late offer does harm. It brings back a deleted key whose tombstone is gone, or overwrites a newer
+//! value if the versioning cannot tell which copy is ahead. There, a key that was handed over is dropped without a second offer.
 //!
-//! This knowledge is not stored. After a restart, the node treats these keys as strays, which loses no write.
-//!
-//! So in the changes after an overridden one, only a node that restarts or misses a step can bring a deleted key back.
+//! This knowledge is not stored. After a restart, the node offers all keys that it does not own, which loses no write.
 
+use super::current_step;
 use crate::context::Context;
 use crate::membership_config::{ChangePhase, MembershipConfig};
-use crate::partitioner::{MembershipChange, Partitioner};
+use crate::partitioner::Partitioner;
 use std::sync::Arc;
 
 /// The keys that this node has handed over, but may not have dropped yet.
-#[derive(Default)]
 pub(super) struct FormerKeys {
     /// The partitioners that were in use before each of the latest membership changes; they tell which keys this node used to hold. No
     /// operator overrode these changes, and this node handed over its keys in each.
     placements: Vec<Arc<dyn Partitioner>>,
     /// True if this node has moved its keys in the change under way.
     has_moved_keys: bool,
+    /// True if a second offer of a key can do no harm.
+    pub(super) repeats_offers: bool,
 }
 
 impl FormerKeys {
+    pub(super) fn new(repeats_offers: bool) -> Self {
+        Self {
+            placements: Vec::new(),
+            has_moved_keys: false,
+            repeats_offers,
+        }
+    }
+
+    /// True if `key`, which this node does not own, is dropped without another offer.
+    pub(super) fn needs_no_offer(&self, context: &Context<'_>, key: &[u8]) -> bool {
+        let drops_unseen =
+            planted!("strays-are-dropped-unseen") || planted!("replacement-loses-writes");
+        drops_unseen || !self.repeats_offers && self.contains(context, key)
+    }
+
     /// True if this node has handed over `key`, and has not become its holder again.
     pub(super) fn contains(&self, context: &Context<'_>, key: &[u8]) -> bool {
+        // Any key may then have a write that came after its hand-over.
+        if context.local_store.has_stood_in {
+            return false;
+        }
         let held_key = |placement: &Arc<dyn Partitioner>| {
             let holders = placement.preference(key, context.replicas);
             holders.contains(&context.id)
@@ -50,31 +69,21 @@ impl FormerKeys {
         // A ring that heals itself goes on without members that may have the only copy of a write, as an operator's override does.
         let is_ordinary =
             *config == expected && config.without().is_empty() && !view.removes_dead_members;
-        if !is_ordinary || !view.offers_strays || planted!("handed-over-keys-are-strays") {
+        if !is_ordinary || planted!("handed-over-keys-are-strays") {
             self.forget();
-        } else if config.under_way.is_none() {
-            // No change waits for the keys of a node that is replaced: the operator has given them up.
-            let change = previous.under_way.map(|pending| pending.change);
-            let is_replaced =
-                matches!(change, Some(MembershipChange::Replace { old, .. }) if old == context.id);
-            if std::mem::take(&mut self.has_moved_keys) || is_replaced {
-                self.placements.extend(view.lists(&previous.roster).ok());
-            }
+        } else if config.under_way.is_none() && std::mem::take(&mut self.has_moved_keys) {
+            self.placements.extend(view.lists(&previous.roster).ok());
         }
     }
 
     /// Called when this node has finished a transfer of keys.
     pub(super) fn on_transfer_finished(&mut self, context: &Context<'_>) {
-        match context.view.members_config().under_way {
-            Some(pending) => self.has_moved_keys |= pending.step == ChangePhase::Moving,
-            // A transfer between changes drops all keys that the node does not own.
-            None => self.forget(),
-        }
+        self.has_moved_keys |= current_step(context) == Some(ChangePhase::Moving);
     }
 
     /// Forgets which keys were handed over. Every key that this node does not own must then be offered to its replicas before it is
     /// dropped.
     pub(super) fn forget(&mut self) {
-        *self = Self::default();
+        *self = Self::new(self.repeats_offers);
     }
 }

@@ -1,6 +1,5 @@
 //! Handles the messages of a membership change: configurations, progress reports, and keys that move.
 
-use super::batch::config_number_of;
 use super::{Handover, receiver, send_config};
 use crate::context::Context;
 use crate::membership_config::MembershipConfig;
@@ -19,7 +18,7 @@ impl Handover {
                 }
             },
             Message::MembersReply(report) => self.on_progress_report(context, from, &report),
-            Message::Move(batch) => self.on_keys(context, from, batch),
+            Message::Move(batch) => receiver::receive(context, from, batch),
             Message::MoveReply(reply) => {
                 if let Some(transfer) = &mut self.transfer {
                     transfer.on_reply(context, from, &reply);
@@ -72,19 +71,5 @@ impl Handover {
         }
         self.advance_if_confirmed(context);
         self.heal(context);
-    }
-
-    /// Handles keys that another node offers or sends to this one, because this node is to be their replica.
-    fn on_keys(&mut self, context: &mut Context<'_>, from: NodeId, batch: wire::Move) {
-        let sender_config = config_number_of(&batch);
-        // The sender drops a key that it does not own once it is acknowledged, so both nodes must agree on where the key belongs.
-        if context.view.offers_strays && sender_config != context.view.members_config().number {
-            send_config(context, from);
-            return;
-        }
-        for entry in &batch.keys {
-            self.on_key_received(context, &entry.key, sender_config);
-        }
-        receiver::receive(context, from, batch);
     }
 }

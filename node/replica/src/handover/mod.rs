@@ -8,7 +8,7 @@
 //!    progress in a `MembersReply`. A node that leaves confirms the last step only once it has no hints left.
 //! 4. When the nodes have confirmed the step, the registrar sends the configuration of the next one. A node that hears nothing for
 //!    a while asks the others (`reminder`).
-//! 5. After the last step, each node drops the keys that it no longer owns (`cleanup`).
+//! 5. After the last step, each node drops the keys that it no longer owns, once their holders confirm that they have them.
 //!
 //! Reference: see [`crate::membership_config`].
 
@@ -35,6 +35,7 @@ pub use refusal::ChangeRefusal;
 use crate::context::Context;
 use crate::membership_config::{ChangePhase, MembershipConfig};
 use crate::membership_order::MembershipOrder;
+use crate::partitioner::MembershipChange;
 use cleanup::KeyCleanup;
 use coordinator::ChangeCoordinator;
 use former_keys::FormerKeys;
@@ -89,6 +90,8 @@ pub(crate) struct QuorumFeatures {
     pub(crate) has_sessions: bool,
     /// Whether one node may stand in for several replicas, and so be a write quorum by itself.
     pub(crate) shares_fallbacks: bool,
+    /// True if tombstones are kept for ever, and the versioning can tell which of two copies is ahead (see `former_keys.rs`).
+    pub(crate) repeats_offers: bool,
     /// How long a write may be in flight. A node confirms a step only once its earlier writes have ended.
     pub(crate) request_timeout: Duration,
 }
@@ -122,7 +125,7 @@ impl Handover {
             coordinator: ChangeCoordinator::new(features.shares_fallbacks),
             healing: remove_after.map(|remove_after| HealingState::new(remove_after, retry)),
             transfer: None,
-            former_keys: FormerKeys::default(),
+            former_keys: FormerKeys::new(features.repeats_offers),
             cleanup: None,
             report_to: None,
             last_report: None,
@@ -134,6 +137,11 @@ impl Handover {
             moves_twice: features.has_sessions,
             patience: features.request_timeout + retry * RETRIES_UNTIL_BLOCKED,
         }
+    }
+
+    /// See [`QuorumFeatures::repeats_offers`].
+    pub(crate) fn repeats_offers(&self) -> bool {
+        self.former_keys.repeats_offers
     }
 
     /// Carries out an operator's order to begin, cancel or unblock a membership change.
@@ -189,17 +197,13 @@ impl Handover {
             return;
         }
 
-        if view.offers_strays
-            && let Some(transfer) = &mut self.transfer
-        {
-            // This may be the only copy of a write, so it goes to the key's holders before it is dropped.
-            self.former_keys.forget();
-            transfer.offer_again(context, key);
-        } else {
+        if self.former_keys.needs_no_offer(context, key) {
             let due = context.now.elapsed + self.options.keep.0;
             self.cleanup
                 .get_or_insert(KeyCleanup::new(due))
                 .restart_scan();
+        } else if let Some(transfer) = &mut self.transfer {
+            transfer.offer_again(context, key);
         }
     }
 
@@ -233,7 +237,7 @@ impl Handover {
         self.report_if_transfer_finished(context);
         self.report_progress(context);
         if let Some(cleanup) = &mut self.cleanup {
-            let is_finished = cleanup.timeout(context, &self.options);
+            let is_finished = cleanup.timeout(context, &self.options, &self.former_keys);
             if is_finished {
                 self.cleanup = None;
             }
@@ -299,11 +303,20 @@ impl Handover {
                 context.view.members_config().number > previous.number,
                 "a node adopts only newer configurations"
             );
+            if previous.under_way.is_none() && self.has_cleaned_up() {
+                context.local_store.has_stood_in = false;
+                self.former_keys.forget();
+            }
             self.former_keys.on_adoption(context, &previous);
             self.may_have_reported = false;
             self.start_step(context);
         }
         is_adopted
+    }
+
+    /// True if this node has dropped the keys of all earlier changes.
+    fn has_cleaned_up(&self) -> bool {
+        self.cleanup.is_none() && self.transfer.as_ref().is_none_or(KeyTransfer::is_finished)
     }
 
     /// Starts this node's work for the current configuration: a transfer of keys, or the cleanup if the change is over.
@@ -320,10 +333,6 @@ impl Handover {
         let config = context.view.members_config();
         // A member that the change goes on without may have died with keys that it had just received.
         let moves_twice = self.moves_twice || !config.without().is_empty();
-        if config.roster.overrides.offers_strays {
-            // The cleanup after an earlier change would drop keys without offering them to their holders.
-            self.cleanup = None;
-        }
         self.transfer = match current_step(context) {
             Some(ChangePhase::Moving) => Some(KeyTransfer::new(context)),
             Some(ChangePhase::Closing) if moves_twice => Some(KeyTransfer::new(context)),
@@ -332,11 +341,18 @@ impl Handover {
         if config.under_way.is_none() {
             // The old keys stay for a while, because late reads may still ask for them.
             let due = context.now.elapsed + self.options.keep.0;
-            if context.view.offers_strays {
-                self.transfer = Some(KeyTransfer::of_strays(context, due));
+            self.cleanup = Some(KeyCleanup::new(due));
+            // No change waits for a node that is replaced, so it may have keys left to hand over. It may also be switched off soon.
+            let is_replaced = matches!(
+                config.roster.history().last(),
+                Some(MembershipChange::Replace { old, .. }) if *old == context.id
+            );
+            let offers_at = if is_replaced {
+                context.now.elapsed
             } else {
-                self.cleanup = Some(KeyCleanup::new(due));
-            }
+                due
+            };
+            self.transfer = Some(KeyTransfer::of_strays(context, offers_at));
         }
     }
 
@@ -405,6 +421,12 @@ impl Handover {
         }
         match self.transfer_owner {
             TransferOwner::Nobody => true,
+            // Only a ring that heals itself needs to know when the strays are gone. It then lets a removed node join again.
+            TransferOwner::Handover
+                if current_step(context).is_none() && self.healing.is_none() =>
+            {
+                true
+            }
             TransferOwner::Handover => self.transfer.as_ref().is_none_or(KeyTransfer::is_finished),
             TransferOwner::Strategy => {
                 current_step(context) != Some(ChangePhase::Moving) || context.has_moved

@@ -3,8 +3,10 @@
 //!
 //! `transfer.rs` has the sending side, and describes the whole exchange.
 
+use super::batch::config_number_of;
+use super::send_config;
 use crate::context::Context;
-use crate::versioning::digest;
+use crate::versioning::{Versions, digest};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::{Message, Method};
 use tidemark_core::wire;
@@ -12,6 +14,9 @@ use tidemark_core::wire;
 /// Answers a batch of keys that another node hands over: requests the offered keys that differ from this node's, and stores the keys that
 /// came with versions. A reply that requests nothing acknowledges the batch.
 pub(super) fn receive(context: &mut Context<'_>, from: NodeId, batch: wire::Move) {
+    if !agrees_on_placement(context, &batch) {
+        return send_config(context, from);
+    }
     let mut wanted = Vec::new();
     for entry in batch.keys {
         let is_offer = entry.versions.is_empty();
@@ -19,27 +24,21 @@ pub(super) fn receive(context: &mut Context<'_>, from: NodeId, batch: wire::Move
             let stored = context
                 .load(&entry.key, OperationId::NONE)
                 .unwrap_or_default();
-            if digest(&stored) != entry.digest {
+            if digest(&stored) != entry.digest && !is_ahead(context, &stored, &entry.mark) {
                 wanted.push(entry.key);
             }
             continue;
         }
 
-        if context.accepts_versions(&entry.versions, OperationId::NONE) {
-            let store_result = context.merge_and_store(
-                &entry.key,
-                &entry.versions,
-                OperationId::NONE,
-                Method::Move,
-            );
-            if store_result.is_err() {
-                // Without a reply the sender retries, and there may be room by then.
-                return;
-            }
+        let is_stored = context.accepts_versions(&entry.versions, OperationId::NONE)
+            && context
+                .merge_and_store(&entry.key, &entry.versions, OperationId::NONE, Method::Move)
+                .is_ok();
+        if !is_stored {
+            // Without a reply the sender keeps the keys and retries, and there may be room by then.
+            return;
         }
-        let is_stray =
-            context.view.offers_strays && context.view.members_config().under_way.is_none();
-        if is_stray {
+        if batch.strays {
             // The holders record where their keys belong when a change ends, but none of them may have had this key then.
             context.record_placement(
                 &entry.key,
@@ -52,4 +51,32 @@ pub(super) fn receive(context: &mut Context<'_>, from: NodeId, batch: wire::Move
         wanted,
     };
     context.send(from, Message::MoveReply(reply));
+}
+
+/// True if this node may acknowledge a batch. The sender will rely on this node to keep the keys, so both must agree on where they belong.
+fn agrees_on_placement(context: &Context<'_>, batch: &wire::Move) -> bool {
+    let own_config = context.view.members_config().number;
+    let sender_config = config_number_of(batch);
+    if batch.strays && sender_config != own_config {
+        return false;
+    }
+    // During a change, keys can arrive before the configuration under which this node holds them.
+    sender_config > own_config
+        || batch
+            .keys
+            .iter()
+            .all(|entry| context.is_holder(context.id, &entry.key))
+}
+
+/// True if the `stored` versions are newer than those with the `offered` mark. Equal marks prove nothing, because a mark is only a summary.
+fn is_ahead(context: &Context<'_>, stored: &Versions, offered: &[u8]) -> bool {
+    if offered.is_empty() {
+        return false;
+    }
+    let versioning = &context.local_store.versioning;
+    let own = versioning.mark(stored);
+    own != offered
+        && versioning
+            .join_marks(&own, offered)
+            .is_some_and(|joined| joined == own)
 }

@@ -51,7 +51,7 @@ pub(super) fn recipients(
             .iter()
             .filter(|node| !old_holders.contains(node));
         gainers.copied().collect()
-    } else if view.offers_strays && !view.removes_dead_members && view.is_leaving(own_id) {
+    } else if !view.removes_dead_members && view.is_leaving(own_id) {
         // This node may be erased after its leave, so its strays cannot wait until then.
         new_holders.to_vec()
     } else {
@@ -63,7 +63,7 @@ pub(super) fn recipients(
 
     // If all new holders are skipped, the key must stay here as a stray. A node that cannot keep it has to wait for them after all.
     let is_any_holder_left = new_holders.iter().any(|node| !skipped.contains(node));
-    let can_keep_as_stray = view.offers_strays && !view.is_leaving(own_id);
+    let can_keep_as_stray = !view.is_leaving(own_id);
     if !is_any_holder_left && !can_keep_as_stray {
         return usual_recipients;
     }

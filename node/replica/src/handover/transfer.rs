@@ -8,11 +8,11 @@
 //! Because every old holder makes offers, the new one ends up with all their versions, and most data is sent only once. An unanswered offer
 //! is repeated. The next page begins once all batches are acknowledged, and yields to queued client requests.
 //!
-//! A ring that heals itself, or an operator, may end a change without the only nodes that hold a write. Then no key is simply dropped.
-//! After each change, a node offers its *strays*, the keys that it does not own, to all their holders. It drops a stray once all of them
-//! have acknowledged it. The keys that it has handed over in an ordinary change are no strays (`former_keys.rs`).
+//! A node may still have the only copy of a write when a change is over: the change may have gone on without it, or a new holder may have
+//! lost its disk. So after each change, a node offers its *strays*, the keys that it does not own, to all their holders. It drops a stray
+//! once all of them have acknowledged it. `former_keys.rs` has the one exception.
 
-use super::batch::{TransferBatch, send_offer, stored_digest};
+use super::batch::{TransferBatch, is_of_strays, send_offer, stored_digest};
 use super::cleanup::drop_keys;
 use super::former_keys::FormerKeys;
 use super::recipients::{recipients, skippable_holders};
@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::maintenance::MaintenanceKind;
-use tidemark_core::message::{Message, Method};
+use tidemark_core::message::Message;
 use tidemark_core::wire;
 
 /// This node's progress in handing over keys during the current membership change.
@@ -223,6 +223,7 @@ impl KeyTransfer {
                     key: key.clone(),
                     digest: digest(&versions),
                     versions,
+                    mark: Bytes::new(),
                 });
             }
         }
@@ -239,6 +240,7 @@ impl KeyTransfer {
         let message = wire::Move {
             request: reply.request,
             keys: entries,
+            strays: is_of_strays(context),
         };
         context.send(from, Message::Move(message));
     }
@@ -331,14 +333,13 @@ impl KeyTransfer {
         options: &HandoverOptions,
         former_keys: &FormerKeys,
     ) {
-        let page = self.read_next_page(context, options.batch.max(1) as usize);
-        let scanned_count = page.len();
-        let (handed_over, keys): (Vec<_>, Vec<_>) = page
-            .into_iter()
-            .partition(|key| former_keys.contains(context, key));
-        // During a change, they stay: the change may return them to this node.
+        let mut keys = self.read_next_page(context, options.batch.max(1) as usize);
+        let scanned_count = keys.len();
         if self.strays.is_some() {
-            drop_keys(context, handed_over);
+            keys.retain(|key| !former_keys.needs_no_offer(context, key));
+        } else {
+            // The holders that got these keys in an earlier change hand them over in this one.
+            keys.retain(|key| !former_keys.contains(context, key));
         }
         let mut offered_count = 0;
         let mut keys_by_recipient: BTreeMap<NodeId, Vec<Bytes>> = BTreeMap::new();
@@ -348,21 +349,14 @@ impl KeyTransfer {
             }
             let key_recipients = recipients(context, &key, &self.skipped);
             offered_count += usize::from(!key_recipients.is_empty());
-            if let Some(strays) = &mut self.strays {
-                if key_recipients.is_empty() {
-                    // This node owns the key. A transfer of strays replaces the cleanup, so it records where the key belongs.
-                    context
-                        .record_placement(&key, &context.view.preference(&key, context.replicas));
-                } else if planted!("strays-are-dropped-unseen") {
-                    let _ = context.overwrite(&key, Vec::new(), OperationId::NONE, Method::Move);
-                    continue;
-                } else {
-                    let digest = stored_digest(context, &key);
-                    strays.push(OfferedStray {
-                        key: key.clone(),
-                        digest,
-                    });
-                }
+            if let Some(strays) = &mut self.strays
+                && !key_recipients.is_empty()
+            {
+                let digest = stored_digest(context, &key);
+                strays.push(OfferedStray {
+                    key: key.clone(),
+                    digest,
+                });
             }
             for node in key_recipients {
                 keys_by_recipient.entry(node).or_default().push(key.clone());

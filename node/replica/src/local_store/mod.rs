@@ -30,6 +30,9 @@ pub struct LocalStore {
     /// True if the versioning keeps concurrent writes as siblings, so that custom data types can merge them.
     pub(crate) merges_custom_types: bool,
     pub(crate) hints: HintStore,
+    /// True if this node has stored a write in its own copy of a key in place of another replica, as a fallback does without hints. The
+    /// hand-over resets it.
+    pub(crate) has_stood_in: bool,
     pub(crate) collected: CollectedTombstones,
     /// The node's Merkle trees; `None` if no repair strategy compares them.
     pub(crate) forest: Option<MerkleForest>,

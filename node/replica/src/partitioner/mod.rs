@@ -79,9 +79,8 @@ pub(crate) struct Overrides {
     pub(crate) without: BTreeSet<NodeId>,
     /// The changes that were cancelled, and have not begun again.
     pub(crate) cancelled: BTreeSet<MembershipChange>,
-    /// True if a node must offer a key that it does not own (a *stray*) to all the key's replicas before it drops the key. This becomes
-    /// true for good once an operator cancels a membership change, or lets one go on without some members. After that, any node may hold
-    /// the only copy of a write that belongs elsewhere, and may stay away during any number of changes.
+    /// True for good once an operator has overridden a change. Only nodes of releases up to 4a77daf1 read it, during an upgrade: without
+    /// it, they drop the keys that they do not own, and do not offer them to their replicas first.
     pub(crate) offers_strays: bool,
 }
 

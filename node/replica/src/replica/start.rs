@@ -21,6 +21,7 @@ use crate::replication::Replication;
 use crate::replication::log::check_storage;
 use crate::sites::{ReplicasPerSite, Sites};
 use crate::storage::Storage;
+use crate::versioning::Versioning;
 use crate::view::ClusterView;
 use crate::{deletion, membership, negative, repair, replication, selection, versioning};
 use std::collections::VecDeque;
@@ -87,6 +88,7 @@ impl Replica {
         let trees = repairs.iter().find_map(|repair| repair.trees());
         let local_store = LocalStore {
             hints: HintStore::new(hint_limits, &*storage),
+            has_stood_in: false,
             collected: CollectedTombstones::new(deletion.remembered_tombstones()),
             forest: trees
                 .map(|(shape, leaf_hash)| MerkleForest::new(id, replicas, shape, leaf_hash)),
@@ -109,7 +111,7 @@ impl Replica {
             detail: config.detail,
             handover: Handover::new(
                 config.handover.clone(),
-                quorum_features(config),
+                quorum_features(config, &*local_store.versioning),
                 view.members_config(),
                 life,
                 transfer_owner,
@@ -223,10 +225,12 @@ fn check_remove_after(config: &Config, transfer_owner: TransferOwner) -> Result<
 
 /// Collects the quorum options that matter when keys move to new replicas. For a strategy without quorums, `request_timeout` is zero and
 /// `shares_fallbacks` is `false`.
-fn quorum_features(config: &Config) -> QuorumFeatures {
+fn quorum_features(config: &Config, versioning: &dyn Versioning) -> QuorumFeatures {
     let options = config.replication.quorums();
     QuorumFeatures {
         has_sessions: config.replication.has_sessions(),
+        repeats_offers: config.deletion.kind == deletion::DEFAULT
+            && versioning.join_marks(&[], &[]).is_some(),
         request_timeout: options
             .as_ref()
             .map_or(Duration::ZERO, |options| options.quorums.timeout.0),
@@ -273,7 +277,6 @@ fn initial_view(config: &Config, storage: &dyn Storage) -> Result<ClusterView, C
 
     let options = config.replication.placement_options();
     view.removes_dead_members = config.membership.remove_after().is_some();
-    view.offers_strays |= view.removes_dead_members;
     view.sites = Sites::of(options);
     view.is_by_site = ReplicasPerSite::of(options).is_some();
     Ok(view)

@@ -268,8 +268,10 @@ fn message() -> impl Strategy<Value = Message> {
                     blocked_by: u32::try_from(request).ok(),
                 }),
                 16 => Message::Move(wire::Move {
+                    strays: operation % 2 == 0,
                     request,
                     keys: vec![wire::MoveKey {
+                        mark: key.clone(),
                         key,
                         versions,
                         digest: operation,

@@ -267,12 +267,13 @@ fn made_up() -> Vec<Message> {
             through: Some(Bytes::new()),
         }));
         messages.push(Message::Move(wire::Move {
+            strays: false,
             request: u64::MAX,
             keys: vec![
                 wire::MoveKey {
                     key: Bytes::new(),
                     versions,
-                    digest: 0
+                    ..wire::MoveKey::default()
                 };
                 3
             ],
