@@ -169,6 +169,7 @@ impl Context<'_> {
                 if !matches!(method, Method::Repair | Method::Move) {
                     return Err(refusal);
                 }
+                self.local_store.restored_copies += 1;
                 versions.clone()
             }
         };

@@ -33,6 +33,8 @@ pub struct LocalStore {
     /// True if this node has stored a write in its own copy of a key in place of another replica, as a fallback does without hints. The
     /// hand-over resets it.
     pub(crate) has_stood_in: bool,
+    /// How many damaged copies were overwritten since the node started.
+    pub(crate) restored_copies: u64,
     pub(crate) collected: CollectedTombstones,
     /// The node's Merkle trees; `None` if no repair strategy compares them.
     pub(crate) forest: Option<MerkleForest>,

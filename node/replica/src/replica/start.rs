@@ -89,6 +89,7 @@ impl Replica {
         let local_store = LocalStore {
             hints: HintStore::new(hint_limits, &*storage),
             has_stood_in: false,
+            restored_copies: 0,
             collected: CollectedTombstones::new(deletion.remembered_tombstones()),
             forest: trees
                 .map(|(shape, leaf_hash)| MerkleForest::new(id, replicas, shape, leaf_hash)),

@@ -28,6 +28,8 @@ pub(super) struct VersionCounters {
     replica_epoch: u32,
     /// The number of the membership configuration under which `outside_epoch` and `replica_epoch` began.
     members_version: u64,
+    /// How many damaged copies this node had restored when `replica_epoch` began.
+    restored_copies: u64,
     /// For each key that this node does not replicate, the last counter that it gave to a write in the current `outside_epoch`. The map is
     /// never iterated, so its order cannot affect a run.
     last_counters: HashMap<Bytes, u32, FixedState>,
@@ -55,6 +57,12 @@ impl VersionCounters {
     /// The actor for writes to keys that this node replicates.
     pub(super) fn replica_actor(&mut self, context: &Context<'_>) -> Actor {
         self.restart_if_members_changed(context);
+        // A restored copy may lack this node's latest writes, and with them its last counter.
+        if self.restored_copies != context.local_store.restored_copies {
+            self.restored_copies = context.local_store.restored_copies;
+            self.latest_epoch += 1;
+            self.replica_epoch = self.latest_epoch;
+        }
         Actor::new(context.id, context.life, 1 + self.replica_epoch)
     }
 

@@ -50,6 +50,8 @@ pub(in crate::replication::quorum) fn stamp(
             .local_store
             .versioning
             .actor(&stored_versions, default_actor);
+        // The stored clock may not have the last counter of an actor from an earlier epoch.
+        let usable_actor = usable_actor.filter(|actor| *actor >= default_actor);
         WriteActor::Replica(usable_actor.unwrap_or_else(|| counters.new_actor(context)))
     } else {
         counters.next_outside_write(context, &request.key)
