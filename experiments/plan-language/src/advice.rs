@@ -6,6 +6,7 @@ use crate::faults::machine::FaultKind;
 use crate::{Fault, Plan, Sweep, workload};
 use tidemark_core::span::Span;
 use tidemark_replica::admission::OverloadPolicy;
+use tidemark_replica::replication::quorum::FailedWrite;
 use tidemark_stats::words::{SPACE, count, percent};
 use tidemark_store_interface::system::OWN;
 
@@ -23,7 +24,12 @@ pub fn notes(plan: &Plan) -> Vec<String> {
         );
         lines.join("\n").replace(SPACE, " ")
     });
-    trace.into_iter().chain(setting_notes(plan)).collect()
+    let rollback = rollback_warning(plan).map(|warning| format!("warning: {warning}"));
+    trace
+        .into_iter()
+        .chain(rollback)
+        .chain(setting_notes(plan))
+        .collect()
 }
 
 /// The notes that the reader of a report must know of to interpret the plan's figures.
@@ -33,10 +39,25 @@ pub fn report_notes(plan: &Plan) -> Vec<String> {
     trace.into_iter().chain(setting_notes(plan)).collect()
 }
 
-/// Signs that the plan's load is not what its user intends, each with its remedy.
+/// Signs that the plan does not do what its user intends, each with its remedy.
 #[must_use]
-pub fn load_warnings(plan: &Plan) -> Vec<String> {
-    workload::trace_of(&plan.workload).map_or_else(Vec::new, |trace| trace.warnings(plan))
+pub fn warnings(plan: &Plan) -> Vec<String> {
+    let of_trace = workload::trace_of(&plan.workload).map(|trace| trace.warnings(plan));
+    of_trace
+        .into_iter()
+        .flatten()
+        .chain(rollback_warning(plan))
+        .collect()
+}
+
+/// Warns if one attempt at a write can be rolled back although another is acknowledged. No coordinator can rule that out, because it
+/// knows nothing of the attempts at other nodes.
+fn rollback_warning(plan: &Plan) -> Option<String> {
+    let rolls_back =
+        plan.system.kind == OWN && plan.quorums()?.failed_write == FailedWrite::RollBack;
+    let warning = "With replication.failed_write = \"roll-back\", a failed attempt can undo a write whose retry was acknowledged. \
+        To keep such writes, set it to \"leave\", or leave out client.retries and client.failover.";
+    (rolls_back && (plan.client.retries > 0 || plan.client.failover)).then(|| warning.to_owned())
 }
 
 /// If the plan's nodes refused the share `refused` of the operations for lack of capacity, returns a note that names the setting by which

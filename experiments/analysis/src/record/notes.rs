@@ -30,7 +30,7 @@ impl RunFolder {
 /// The notes for the report of a sweep whose cells have these `plans`. If the sweep ranks alternative configurations, the notes also say
 /// what that ranking depends on.
 pub(super) fn of_sweep(plans: &[Plan], figures: &SweepFigures) -> Vec<String> {
-    let warnings = BTreeSet::from_iter(plans.iter().flat_map(advice::load_warnings));
+    let warnings = BTreeSet::from_iter(plans.iter().flat_map(advice::warnings));
     let mut notes = Vec::from_iter(warnings);
     notes.extend(
         plans

@@ -15,7 +15,7 @@ use tidemark_stats::words::count;
 pub fn setup_of_run(record: &RunManifest, figures: &Figures) -> Setup {
     let mut setup = described(&record.plan.clone().scaled());
     setup.operation_count = operation_count(&record.plan, figures).unwrap_or_default();
-    setup.warnings = advice::load_warnings(&record.plan);
+    setup.warnings = advice::warnings(&record.plan);
     if let Some(refused) = figures.rate(OVER_CAPACITY).and_then(|rate| rate.share) {
         setup
             .warnings
