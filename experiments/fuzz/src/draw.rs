@@ -13,6 +13,7 @@ pub(crate) mod options;
 pub(crate) mod plugins;
 pub(crate) mod quorum_plan;
 pub(crate) mod ranges;
+mod replacement;
 pub(crate) mod rounds;
 pub(crate) mod scope;
 pub(crate) mod storm;
@@ -138,6 +139,7 @@ fn draw_whole_plan(
     shorten_grace(separate_rng, plan, load);
     retire_node(separate_rng, plan, load);
     healing::add_self_healing(seed, plan, load, round_trip_time);
+    replacement::add_replacement_during_outage(seed, plan, load, round_trip_time);
     candidate.make_valid(rng)
 }
 
