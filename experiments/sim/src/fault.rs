@@ -16,6 +16,7 @@ impl World {
             return;
         };
         self.record_machine_change(node, change);
+        self.audit_disk(node, Some(effect));
         if let FaultEffect::Slow(factor) = effect {
             self.set_slowdown(node, factor);
         }
@@ -76,6 +77,7 @@ impl World {
             return;
         };
         self.record_machine_change(node, change);
+        self.log_written_copies(node);
         // The crash may have lost writes, so the history must say which versions the node still holds.
         if self.detail >= DetailLevel::Arrivals {
             for stored in self.machines[node].inventory(self.now) {

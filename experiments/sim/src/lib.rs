@@ -11,6 +11,7 @@ mod calls;
 mod clients;
 mod concurrent_states;
 mod connections;
+pub mod copies;
 mod event;
 mod fault;
 mod lanes;

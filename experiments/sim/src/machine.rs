@@ -106,6 +106,12 @@ impl Machine {
         stored.unwrap_or_default()
     }
 
+    /// The machine's disk, whether the node is up or down.
+    pub(super) fn disk(&self) -> Option<&dyn Storage> {
+        let of_crash = self.crashed_disk.as_ref().map(|crashed| &*crashed.storage);
+        self.replica.as_ref().map(Replica::storage).or(of_crash)
+    }
+
     /// Starts a node for the first time, on an empty disk.
     pub(super) fn start(config: &Config, id: NodeId, speed: f64) -> Result<Self, ConfigError> {
         let disk_conditions = SharedConditions::default();

@@ -111,6 +111,7 @@ impl World {
             .next_position(&mut self.network, from, to, method);
         let operation = message.operation();
         self.collect_message_content(from, to, position.k, &message);
+        self.log_message(from, to, &message);
         // One message can carry the writes of several operations. The history names it once for each.
         for write in message.take_further_writes() {
             self.record_sent(write, from, to, method, position.k);

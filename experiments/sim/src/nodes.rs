@@ -120,6 +120,7 @@ impl World {
     /// Carries out the outputs that a node has left in `self.outputs`: sends its messages and replies, and records its events.
     pub(super) fn dispatch_outputs(&mut self, node: usize) {
         let id = self.machines[node].id;
+        self.log_written_copies(node);
         if self.outputs.is_empty() {
             return;
         }

@@ -29,6 +29,7 @@
 
 use super::calls::OpenCalls;
 use super::connections::{Endpoints, TcpConnections};
+use super::copies::CopyLog;
 use super::event::SimEvent;
 use super::lanes::Lanes;
 use super::machine::{EPOCH, Machine, MessageOrigin};
@@ -98,6 +99,8 @@ pub(super) struct World {
     /// The states of custom data types that a replica has held side by side, as siblings. They serve to check the merge function. `None`
     /// unless the caller has asked for them.
     pub(super) concurrent_states: Option<ConcurrentStates>,
+    /// What has happened to every copy of every key; `None` unless the caller has asked for it.
+    pub(super) copy_log: Option<Box<CopyLog>>,
 }
 
 /// The state of the faults that target the leader or a follower. Their nodes are chosen only when they are due.
@@ -147,6 +150,7 @@ impl World {
             outputs: Vec::new(),
             remark_collector: None,
             concurrent_states: None,
+            copy_log: None,
             touched_keys: None,
             config,
             options: plan.sim.clone(),
@@ -249,6 +253,9 @@ impl World {
     /// Adds an event to the history, unless it is more detailed than the plan asks for.
     #[inline(always)]
     pub(super) fn record(&mut self, event: Event) {
+        if let Some(log) = &mut self.copy_log {
+            log.observe(&event);
+        }
         if event.detail() <= self.detail {
             self.events.push(event);
         }

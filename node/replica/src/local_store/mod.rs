@@ -43,6 +43,19 @@ pub struct LocalStore {
     pub(crate) written: Option<Vec<AppliedWrite>>,
     /// The keys that this node has changed while handling the current input; `None` if no repair strategy needs to be told of changes.
     pub(crate) changed: Option<VecDeque<Bytes>>,
+    /// The copies that were written or removed since the simulator last took them; `None` unless it follows all copies.
+    pub(crate) written_copies: Option<Vec<KeyCopy>>,
+}
+
+/// One copy of a key on a node: the node's own, or a hint.
+#[derive(Clone, Debug)]
+pub struct KeyCopy {
+    /// The key.
+    pub key: Bytes,
+    /// The replica that the hint is for; `None` for the node's own copy.
+    pub hint_for: Option<NodeId>,
+    /// Empty if the copy is removed.
+    pub versions: Versions,
 }
 
 /// The versions of a key right after a write, for the watches that are interested in the key.
@@ -100,6 +113,7 @@ impl LocalStore {
         versions: Versions,
     ) -> Result<(), DiskFull> {
         let is_removed = versions.is_empty();
+        let copy = self.copy_to_report(key, None, &versions);
         if let Some(forest) = &mut self.forest {
             let before = self.storage.load(key).unwrap_or_default();
             self.storage.store(key, versions.clone())?;
@@ -107,6 +121,7 @@ impl LocalStore {
         } else {
             self.storage.store(key, versions)?;
         }
+        self.report_copy(copy);
         if let Some(changed) = &mut self.changed {
             changed.push_back(key.clone());
         }
@@ -154,11 +169,35 @@ impl LocalStore {
         if planted!("fallback-forgets") {
             return Ok(());
         }
-        self.hints.keep(&mut *self.storage, replica, key, hint)
+        let copy = self.copy_to_report(key, Some(replica), &hint.versions);
+        self.hints.keep(&mut *self.storage, replica, key, hint)?;
+        self.report_copy(copy);
+        Ok(())
     }
 
     pub(crate) fn forget_hint(&mut self, replica: NodeId, key: &Bytes) -> Option<Hint> {
+        self.report_copy(self.copy_to_report(key, Some(replica), &Versions::new()));
         self.hints.forget(&mut *self.storage, replica, key)
+    }
+
+    /// Describes a write before the storage takes its versions; `None` unless the simulator follows all copies.
+    fn copy_to_report(
+        &self,
+        key: &Bytes,
+        hint_for: Option<NodeId>,
+        versions: &Versions,
+    ) -> Option<KeyCopy> {
+        self.written_copies.is_some().then(|| KeyCopy {
+            key: key.clone(),
+            hint_for,
+            versions: versions.clone(),
+        })
+    }
+
+    fn report_copy(&mut self, copy: Option<KeyCopy>) {
+        if let Some(written_copies) = &mut self.written_copies {
+            written_copies.extend(copy);
+        }
     }
 
     /// The hash trees. Panics unless a repair strategy has asked for them.

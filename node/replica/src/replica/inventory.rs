@@ -1,6 +1,7 @@
 //! Reports what a node holds: as events for the history, and as a status for its operator.
 
 use super::Replica;
+use crate::local_store::KeyCopy;
 use crate::request::MembershipStatus;
 use crate::versioning::{Versions, digest, operations};
 use bytes::Bytes;
@@ -39,6 +40,18 @@ impl Replica {
     #[must_use]
     pub fn merged(&self, first: &Versions, second: &Versions) -> Versions {
         self.local_store.versioning.sync(first, second)
+    }
+
+    /// True if this node offers the keys that it has handed over once more before it drops them (`handover/former_keys.rs`).
+    #[must_use]
+    pub fn repeats_offers(&self) -> bool {
+        self.handover.repeats_offers()
+    }
+
+    /// Returns the copies that this node has written or removed since the last call, in order. The first call starts to collect them.
+    pub fn take_written_copies(&mut self) -> Vec<KeyCopy> {
+        let written_copies = self.local_store.written_copies.replace(Vec::new());
+        written_copies.unwrap_or_default()
     }
 
     /// One event per stored key, and one that counts the hints. At startup, these tell the history what actually survived.

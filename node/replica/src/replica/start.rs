@@ -98,6 +98,7 @@ impl Replica {
             merges_custom_types: !promises(config, false).contains(&Promise::NoSiblings),
             index: Default::default(),
             written: None,
+            written_copies: None,
             changed: repairs
                 .iter()
                 .any(|repair| repair.follows_changes())
