@@ -38,6 +38,8 @@ pub enum Guarantee {
     ReturnsOnce,
     /// Every membership change completes.
     ChangesComplete,
+    /// Only a fault, or an option that drops data by design, destroys the last copy of an acknowledged write.
+    KeepsLastCopy,
     /// No read returns a value that was never written.
     NoInventedValue,
     /// No read returns a write that began after the read had returned.
@@ -67,6 +69,7 @@ impl Guarantee {
             Self::Deterministic => "the same seed gives the same run",
             Self::ReturnsOnce => "every operation returns once",
             Self::ChangesComplete => "every membership change completes",
+            Self::KeepsLastCopy => "the store never drops the last copy of an acknowledged write",
             Self::NoInventedValue => "reads return only what was written",
             Self::NoFutureValue => "no read returns a value from a future write",
             Self::NoFailedValue => {
@@ -106,6 +109,7 @@ impl Guarantee {
             | Self::NoPanic
             | Self::Deterministic
             | Self::ReturnsOnce
+            | Self::KeepsLastCopy
             | Self::ChangesComplete => Chance::Event,
         }
     }
@@ -256,7 +260,7 @@ impl PartialEq for StoredPromise {
 impl Eq for StoredPromise {}
 
 /// Every promise that the fuzzer checks. Files name a promise by a sentence, and parsing recognizes only the promises in this list.
-const ALL: [Guarantee; 51] = [
+const ALL: [Guarantee; 52] = [
     Guarantee::OfStrategy(Promise::PlacesEveryKey),
     Guarantee::OfStrategy(Promise::EveryNodeOwns),
     Guarantee::OfStrategy(Promise::MovesFewOwners),
@@ -305,6 +309,7 @@ const ALL: [Guarantee; 51] = [
     Guarantee::Deterministic,
     Guarantee::ReturnsOnce,
     Guarantee::ChangesComplete,
+    Guarantee::KeepsLastCopy,
     Guarantee::NoInventedValue,
     Guarantee::NoFutureValue,
     Guarantee::NoFailedValue,

@@ -39,6 +39,11 @@ impl Guarantee {
             | Self::NoRefusedValue
             | Self::NoFailedValue => has_reads(trial),
             Self::ChangesComplete => planned_changes(plan).next().is_some() || has_removal(trial),
+            // Only the simulator sees every copy.
+            Self::KeepsLastCopy => {
+                let final_state = trial.final_state.as_ref();
+                final_state.is_some_and(|final_state| final_state.last_copies.chances > 0)
+            }
             Self::RunEnds | Self::NoPanic | Self::Deterministic | Self::ReturnsOnce => true,
         }
     }
@@ -82,6 +87,9 @@ pub(crate) fn promises_made(trial: &TrialRun<'_>) -> Vec<Guarantee> {
         made.push(Guarantee::OfLevel(LevelPromise::ReadAtomic));
     }
     made.extend(OF_EVERY_PLAN);
+    if !plan.replication.is_protocol() {
+        made.push(Guarantee::KeepsLastCopy);
+    }
     if Merge::of(plan).is_some() {
         made.extend(MergeLaw::ALL.map(Guarantee::OfMerge));
     }

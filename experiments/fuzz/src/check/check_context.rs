@@ -8,8 +8,8 @@ use super::applicable_promises::promises_made;
 use super::changes::{check_changes, stays_split, with_drill};
 use super::check_result::{CheckResult, CheckResults, outside_conditions};
 use super::exclusions::{
-    bit_rot, corrupt_calls, excess_drift, fast_timers, forgotten_writes, judge_with_exclusions,
-    lost_storage, lost_writes, own_quorums, reforwarded_writes, rollbacks,
+    corrupt_calls, excess_drift, fast_timers, forgotten_writes, judge_with_exclusions, own_quorums,
+    reforwarded_writes, rollbacks,
 };
 use super::features::{converges_by_plugin, has_option, prunes_clocks, syncs_late};
 use super::healing::broken_quorums;
@@ -19,6 +19,7 @@ use super::read_repair::check_read_repair;
 use super::recovery::check_recovery;
 use super::reordering::{REORDERING_HINT, with_reordering};
 use super::replica_checks::ReplicaContents;
+use super::storage_loss::{bit_rot, damaged_copies, lost_storage, lost_writes};
 use super::{
     client_checks, consistency_levels, convergence, hints, log_checks, placement, tombstones,
 };
@@ -135,6 +136,12 @@ impl CheckContext<'_> {
                 let planned = check_changes(trial).excused_by(|| self.hinders_progress());
                 with_drill(trial, planned, || self.hinders_progress())
             }
+            Guarantee::KeepsLastCopy => {
+                let final_state = trial.final_state.as_ref();
+                final_state.map_or_else(CheckResult::default, |final_state| {
+                    final_state.last_copies.clone()
+                })
+            }
             Guarantee::NoInventedValue => judge_with_exclusions(
                 trial,
                 [corrupt_calls(trial)],
@@ -172,12 +179,6 @@ impl CheckContext<'_> {
             forgotten_writes(trial, &self.replicas.forgetful_keys)
                 .or_else(|| reforwarded_writes(trial))
         };
-        // Excludes whatever can make an acknowledged write disappear through no mistake of the store.
-        let losses = || {
-            lost_storage(trial)
-                .into_iter()
-                .chain([corrupt_calls(trial), reapplied_writes()])
-        };
         // Built-in clocks survive the loss of a node's storage. A protocol need not.
         let protocol_lost_storage = || {
             if plan.replication.is_protocol() {
@@ -201,7 +202,7 @@ impl CheckContext<'_> {
             Promise::KeepsConcurrent => {
                 let exclusions = [
                     rollbacks(trial),
-                    bit_rot(trial),
+                    damaged_copies(trial),
                     corrupt_calls(trial),
                     protocol_lost_storage(),
                 ];
@@ -210,26 +211,39 @@ impl CheckContext<'_> {
             Promise::SupersedesWhatWasRead | Promise::DeletesForGood => {
                 let exclusions = [
                     rollbacks(trial),
-                    bit_rot(trial),
+                    damaged_copies(trial),
                     corrupt_calls(trial),
                     reapplied_writes(),
                     protocol_lost_storage(),
                 ];
                 judge_with_exclusions(trial, exclusions, of_replicas)
             }
-            Promise::SurvivesCrash => judge_with_exclusions(trial, [bit_rot(trial)], of_replicas)
-                .explain_if_no_chances(
-                    "no node held a key when it crashed",
-                    "crash a replica after the first writes",
-                ),
+            Promise::SurvivesCrash => {
+                judge_with_exclusions(trial, [damaged_copies(trial)], of_replicas)
+                    .explain_if_no_chances(
+                        "no node held a key when it crashed",
+                        "crash a replica after the first writes",
+                    )
+            }
             Promise::AgreesInAnyOrder => self.check_agreement(),
             Promise::FreshWhenQuorumsOverlap => judge_with_exclusions(
                 trial,
-                losses().chain([own_quorums(trial), broken_quorums(trial)]),
+                lost_storage(trial).into_iter().chain([
+                    corrupt_calls(trial),
+                    reapplied_writes(),
+                    own_quorums(trial),
+                    broken_quorums(trial),
+                ]),
                 client_checks::check_no_stale_reads,
             ),
             Promise::KeepsAcknowledged => {
-                judge_with_exclusions(trial, losses(), |part| self.check_no_lost_writes(part))
+                let exclusions = [
+                    lost_writes(trial),
+                    bit_rot(trial),
+                    corrupt_calls(trial),
+                    reapplied_writes(),
+                ];
+                judge_with_exclusions(trial, exclusions, |part| self.check_no_lost_writes(part))
             }
             Promise::RepairsWhatIsRead => check_read_repair(trial, &self.replicas)
                 .excused_by(|| {

@@ -4,14 +4,14 @@ use super::causality::{DependencyScope, check_causality};
 use super::check_result::CheckResult;
 use super::client_checks::run_judge;
 use super::exclusions::{
-    bit_rot, collected_tombstones, corrupt_calls, forgotten_writes, full_token,
-    judge_with_exclusions, lost_storage, lost_writes, oversized_operations, own_quorums,
-    restamped_writes, wrong_clock, wrong_timestamps,
+    collected_tombstones, corrupt_calls, forgotten_writes, full_token, judge_with_exclusions,
+    oversized_operations, own_quorums, restamped_writes, wrong_clock, wrong_timestamps,
 };
 use super::features::{duration_option, has_multi_key, reorders_writes};
 use super::healing::broken_quorums;
 use super::message_faults::repeated_writes;
 use super::replica_checks::ReplicaContents;
+use super::storage_loss::{bit_rot, lost_storage, lost_writes};
 use super::version_order::{check_read_atomicity, check_sessions};
 use crate::run::trial_run::TrialRun;
 use std::collections::{BTreeMap, BTreeSet};
@@ -49,7 +49,6 @@ pub(crate) fn check_level(
         exclusions.push(restamped_writes(trial));
     }
     match promise {
-        // A replica whose copy is damaged forgets its counter, and may give two writes the same dot (node and counter in the vector clock).
         LevelPromise::Session if has_quorums => {
             exclusions.extend([bit_rot(trial), full_token(trial)])
         }

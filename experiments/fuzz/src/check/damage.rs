@@ -1,6 +1,6 @@
 //! Which copies of keys are damaged at the end of a run.
 
-use super::exclusions::bit_rot;
+use super::storage_loss::bit_rot;
 use crate::run::trial_run::TrialRun;
 use std::collections::BTreeSet;
 use tidemark_core::event::Event;

@@ -6,24 +6,27 @@
 //!
 //! An exclusion needs an event of the run as its cause.
 //! A network rule that might cause such an event is enough only if the run does not record its messages.
+//!
+//! `storage_loss.rs` has the exclusions for lost and damaged data.
 
 use super::check_result::{CheckResult, outside_conditions};
-use super::features::{completed_leaves, destructive_changes, has_option};
+use super::features::has_option;
 use super::message_faults::{
     first_corrupted_call, first_rule_on_calls, has_all_messages,
     reaches_coordinator_across_restart, repeated_writes,
 };
-use super::placement::last_members;
 use crate::run::trial_run::TrialRun;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Event, FaultType, MachineChange, Operation, OperationKind};
+use tidemark_core::event::{Event, FaultType, Operation, OperationKind};
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::maintenance::MaintenanceKind;
+use tidemark_core::registry::Promise;
 use tidemark_metrics::judge::ConflictModel;
 use tidemark_plan_language::faults::machine::{ClockFault, FaultKind};
 use tidemark_plan_language::workload;
+use tidemark_replica::promises::promises;
 use tidemark_replica::refusals::RefusalReason;
 use tidemark_replica::replication::log::ReadMode;
 use tidemark_verdict::{NotJudgedReason, ReasonKind};
@@ -39,6 +42,8 @@ pub(crate) struct Exclusion {
 enum ExclusionStart {
     AllKeys(Duration),
     SomeKeys(BTreeMap<Bytes, Duration>),
+    /// Only what these nodes store of these keys is left out, from the start.
+    SomeCopies(BTreeSet<(NodeId, Bytes)>),
 }
 
 impl Exclusion {
@@ -49,7 +54,7 @@ impl Exclusion {
     }
 
     /// Waives a promise for each key in `times`, from the earliest time that is listed for that key. Returns `None` if no key is listed.
-    fn of_keys<'a>(
+    pub(super) fn of_keys<'a>(
         times: impl Iterator<Item = (&'a Bytes, Duration)>,
         obstacle: NotJudgedReason,
     ) -> Option<Self> {
@@ -60,6 +65,17 @@ impl Exclusion {
         }
         (!keys.is_empty()).then_some(Self {
             extent: ExclusionStart::SomeKeys(keys),
+            obstacle,
+        })
+    }
+
+    /// Waives a promise about single replicas for each node's copy of a key in `copies`. Returns `None` if no copy is listed.
+    pub(super) fn of_copies(
+        copies: BTreeSet<(NodeId, Bytes)>,
+        obstacle: NotJudgedReason,
+    ) -> Option<Self> {
+        (!copies.is_empty()).then_some(Self {
+            extent: ExclusionStart::SomeCopies(copies),
             obstacle,
         })
     }
@@ -75,6 +91,9 @@ impl Exclusion {
         let from = match &self.extent {
             ExclusionStart::AllKeys(from) => Some(from),
             ExclusionStart::SomeKeys(keys) => key.and_then(|key| keys.get(key)),
+            ExclusionStart::SomeCopies(copies) => {
+                return matches!(event, Event::Stored(stored) if copies.contains(&(stored.node, stored.key.clone())));
+            }
         };
         from.is_some_and(|from| *from <= event.at())
     }
@@ -108,53 +127,6 @@ pub(crate) fn judge_with_exclusions(
         (None, _) if whole.chances == 0 => whole,
         (Some(_) | None, _) => CheckResult::not_judged(obstacle.clone()),
     }
-}
-
-/// Waives a promise once a node has lost writes that it had counted as durable.
-pub(crate) fn lost_writes(trial: &TrialRun<'_>) -> Option<Exclusion> {
-    let destructive = destructive_changes(trial.plan);
-    let mut erased_leavers = BTreeSet::new();
-    for event in &trial.events {
-        let Event::Machine { at, node, change } = event else {
-            continue;
-        };
-        // A node that has left for good may be erased. That counts only once it restarts, because it then takes itself for a member.
-        if *change == MachineChange::Wiped && has_left(trial, *node, *at) {
-            erased_leavers.insert(*node);
-        } else if destructive.contains(change) || erased_leavers.contains(node) {
-            let remedy = match change {
-                MachineChange::Wiped | MachineChange::RestartedEmpty => {
-                    "use `crash` in place of `wipe`"
-                }
-                _ => "set storage = { kind = \"lsm\", sync = \"batch\" }",
-            };
-            let obstacle = outside_conditions(format!("{node} lost its storage"), remedy);
-            return Some(Exclusion::from(*at, obstacle));
-        }
-    }
-    None
-}
-
-/// Waives a promise once bits have flipped on a disk.
-pub(crate) fn bit_rot(trial: &TrialRun<'_>) -> Option<Exclusion> {
-    let cause = "bits flipped on a disk";
-    let planned = first_fault(trial, FaultType::BitRot, cause)?;
-    // The simulator knows when the fault first hit any data. For a real run, the start of the fault is used.
-    match &trial.final_state {
-        Some(disks) => Some(Exclusion::from(disks.first_damage?, planned.obstacle)),
-        None => Some(planned),
-    }
-}
-
-/// Finds the parts of the run in which a promise need not hold because a replica lost data. There is one entry for each cause: lost writes,
-/// flipped bits, and replacement by an empty node.
-pub(crate) fn lost_storage(trial: &TrialRun<'_>) -> [Option<Exclusion>; 3] {
-    let replacement = first_fault(
-        trial,
-        FaultType::Replace,
-        "a node was replaced by an empty one",
-    );
-    [lost_writes(trial), bit_rot(trial), replacement]
 }
 
 /// Waives a promise once the run's first clock fault has begun.
@@ -209,51 +181,82 @@ pub(crate) fn corrupt_calls(trial: &TrialRun<'_>) -> Option<Exclusion> {
     Some(Exclusion::from(from, obstacle))
 }
 
-/// Waives a promise once a step of a scripted workload has overridden the plan's quorums.
+/// Waives a promise for a key once a step of a scripted workload has used it with a quorum that may be smaller than the plan's.
 pub(crate) fn own_quorums(trial: &TrialRun<'_>) -> Option<Exclusion> {
-    let workload = workload::of(&trial.plan.workload).ok()?;
+    let plan = trial.plan;
+    let workload = workload::of(&plan.workload).ok()?;
     let script = workload.script()?;
-    let steps = script.steps().iter().enumerate();
-    let overriding = steps.filter(|(index, step)| {
-        step.local || step.quorum.is_some() || script.level(*index).is_some()
+    let largest_planned = plan
+        .quorums()
+        .map_or(usize::MAX, |quorums| quorums.r.max(quorums.w));
+    let mut weaker_steps = script.steps().to_vec();
+    weaker_steps.retain(|step| {
+        step.local
+            || step.level.is_some()
+            || step
+                .quorum
+                .is_some_and(|quorum| (quorum as usize) < largest_planned)
     });
-    let from = overriding.map(|(_, step)| step.at.0).min()?;
+    // The history does not name an operation's step, so any later operation of the step's client may be it.
+    let operations = trial.operations().filter(|operation| {
+        let mut steps = weaker_steps.iter();
+        steps.any(|step| step.client == operation.id.issuer() && step.at.0 <= operation.invoked)
+    });
     let cause = "a step of the script used its own quorum";
     let obstacle = outside_conditions(
         cause,
         "leave out `quorum`, `level` and `local` in the steps",
     );
-    Some(Exclusion::from(from, obstacle))
+    Exclusion::of_keys(
+        operations.map(|operation| (&operation.key, operation.invoked)),
+        obstacle,
+    )
 }
 
-/// Waives a promise once an oversized multi-key operation has begun. A replicated log may serve the keys of such an operation one by one.
+/// Waives a promise for the keys of an oversized multi-key operation, once it has begun. A replicated log may serve them one by one.
 pub(crate) fn oversized_operations(trial: &TrialRun<'_>) -> Option<Exclusion> {
     // A log's limit is 4 MiB. This leaves room for the bytes of a request that the history does not count.
     const MAX_BYTES: usize = 4_000_000;
 
     let mut bytes_by_operation = BTreeMap::<_, usize>::new();
-    let starts = trial.operations().filter_map(|part| {
-        let bytes = bytes_by_operation.entry(part.part_of?).or_default();
-        *bytes += part.key.len() + part.value_bytes as usize;
-        (*bytes > MAX_BYTES).then_some(part.invoked)
-    });
+    let parts = || trial.operations().filter(|part| part.part_of.is_some());
+    for part in parts() {
+        *bytes_by_operation.entry(part.part_of).or_default() +=
+            part.key.len() + part.value_bytes as usize;
+    }
+    let oversized = parts().filter(|part| bytes_by_operation[&part.part_of] > MAX_BYTES);
     let cause = "an operation on several keys had more than 4 MB";
     let obstacle = outside_conditions(cause, "use fewer keys or smaller values");
-    Some(Exclusion::from(starts.min()?, obstacle))
+    Exclusion::of_keys(oversized.map(|part| (&part.key, part.invoked)), obstacle)
 }
 
-/// Waives a promise once a session token has had to drop a key because the token was full.
+/// Waives a promise for a key once a client uses it again after its session token has had to drop some key.
 pub(crate) fn full_token(trial: &TrialRun<'_>) -> Option<Exclusion> {
-    trial.events.iter().find_map(|event| match event {
-        Event::Refused { at, reason, .. }
-            if RefusalReason::from_text(reason) == RefusalReason::SessionForgotKey =>
-        {
-            let cause = "a client used more keys than its token holds";
-            let obstacle = outside_conditions(cause, "raise `replication.session_keys`");
-            Some(Exclusion::from(*at, obstacle))
+    let mut forgetful_clients = BTreeSet::new();
+    let mut used_keys = BTreeSet::new();
+    let mut times = Vec::new();
+    for event in &trial.events {
+        match event {
+            Event::Refused {
+                operation, reason, ..
+            } if RefusalReason::from_text(reason) == RefusalReason::SessionForgotKey => {
+                forgetful_clients.insert(operation.issuer());
+            }
+            Event::Returned(operation) => {
+                let client = operation.id.issuer();
+                let is_first_use = used_keys.insert((client, &operation.key));
+                if !is_first_use && forgetful_clients.contains(&client) {
+                    times.push((&operation.key, operation.invoked));
+                }
+            }
+            _ => {}
         }
-        _ => None,
-    })
+    }
+    let cause = "a client used more keys than its token holds";
+    Exclusion::of_keys(
+        times.into_iter(),
+        outside_conditions(cause, "raise `replication.session_keys`"),
+    )
 }
 
 /// Waives a promise for each of `keys`, starting at the key's first write that was sent twice. `keys` are the keys on which the store
@@ -300,11 +303,12 @@ pub(crate) fn collected_tombstones(trial: &TrialRun<'_>) -> Option<Exclusion> {
 /// Waives a promise for a key once a failed write of that key has been rolled back.
 ///
 /// A rollback writes a tombstone whose writer is a node, not a client. So no event says which versions that tombstone supersedes. A
-/// tombstone that stays in a hint has no event at all, so a write that was retried counts as rolled back too.
+/// tombstone that stays in a hint has no event at all, so in a plan with hints, a write that was retried counts as rolled back too.
 pub(crate) fn rollbacks(trial: &TrialRun<'_>) -> Option<Exclusion> {
     if !has_option(&trial.plan.replication, "failed_write", "roll-back") {
         return None;
     }
+    let has_hints = promises(&trial.plan.config(), true).contains(&Promise::DeliversHints);
     let times = trial.events.iter().filter_map(|event| match event {
         Event::Stored(stored)
             if stored
@@ -314,7 +318,9 @@ pub(crate) fn rollbacks(trial: &TrialRun<'_>) -> Option<Exclusion> {
         {
             Some((&stored.key, stored.at))
         }
-        Event::Returned(write) if write.attempts > 1 && write.kind != OperationKind::Get => {
+        Event::Returned(write)
+            if has_hints && write.attempts > 1 && write.kind != OperationKind::Get =>
+        {
             Some((&write.key, write.invoked))
         }
         _ => None,
@@ -350,18 +356,8 @@ pub(crate) fn restamped_writes(trial: &TrialRun<'_>) -> Option<Exclusion> {
     Exclusion::of_keys(writes.map(|write| (&write.key, write.invoked)), obstacle)
 }
 
-/// True if the node had left the cluster for good before the time `at`: its last departure was complete by then, and it is not a member at
-/// the end of the plan.
-fn has_left(trial: &TrialRun<'_>, node: NodeId, at: Duration) -> bool {
-    let last_leave = completed_leaves(trial)
-        .filter(|leave| leave.node == node)
-        .last();
-    last_leave.is_some_and(|leave| leave.span.until < at)
-        && !last_members(trial.plan).nodes().contains(&node)
-}
-
 /// Waives a promise once the run's first fault of this kind has begun. `cause` describes that fault to the user.
-fn first_fault(trial: &TrialRun<'_>, kind: FaultType, cause: &str) -> Option<Exclusion> {
+pub(super) fn first_fault(trial: &TrialRun<'_>, kind: FaultType, cause: &str) -> Option<Exclusion> {
     let obstacle = outside_conditions(cause, format!("leave out the fault `{}`", kind.name()));
     Some(Exclusion::from(
         first_fault_start(trial, kind, Duration::ZERO)?,

@@ -8,8 +8,9 @@
 mod states;
 
 use super::check_result::{CheckResult, outside_conditions};
-use super::exclusions::{bit_rot, rollbacks};
+use super::exclusions::rollbacks;
 use super::features::prunes_clocks;
+use super::storage_loss::bit_rot;
 use crate::guarantee::MergeLaw;
 use crate::random::RandomChoices;
 use crate::run::trial_run::TrialRun;

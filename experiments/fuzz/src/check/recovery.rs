@@ -6,11 +6,12 @@
 use super::check_result::{CheckResult, outside_conditions};
 use super::convergence::{check_beliefs, misleads_detector};
 use super::damage::DamagedCopies;
-use super::exclusions::{collected_tombstones, corrupt_calls, lost_storage, lost_writes};
+use super::exclusions::{collected_tombstones, corrupt_calls};
 use super::features::{duration_option, has_option};
 use super::network::{loses_messages, round_trip};
 use super::placement::{final_placements, last_members};
 use super::replica_checks::ReplicaContents;
+use super::storage_loss::{lost_storage, lost_writes};
 use crate::run::trial_run::TrialRun;
 use std::collections::BTreeMap;
 use std::time::Duration;

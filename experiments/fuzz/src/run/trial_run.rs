@@ -2,6 +2,8 @@
 
 use super::{drill, final_requests};
 use crate::PlanMutation;
+use crate::check::check_result::CheckResult;
+use crate::check::last_copy::check_last_copies;
 use bytes::Bytes;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -13,6 +15,7 @@ use tidemark_harness::backend::{Progress, RunContext};
 use tidemark_plan_language::estimate::cost::estimated;
 use tidemark_plan_language::{Plan, workload};
 use tidemark_replica::invariants::panic_message;
+use tidemark_sim::copies::CopyLog;
 use tidemark_sim::{ConcurrentStates, EventCount, MessageFilter, Remarks, Simulation};
 
 /// One run of a plan, as the checks see it: the plan, the events, and the state of the cluster afterwards.
@@ -41,6 +44,11 @@ pub(crate) struct FinalState {
     /// The outcome of the [drill](super::drill), a membership change after the run with dead or unreachable nodes; `None` if there was
     /// none. An error describes what the store did wrong.
     pub(crate) drill: Option<Result<(), String>>,
+    /// What has happened to every copy of every key, in the run and after it. It is empty for a custom protocol, which may keep writes
+    /// anywhere.
+    pub(crate) copies: CopyLog,
+    /// Whether the store has kept the last copy of every write. This check needs the nodes, so it is made before they are gone.
+    pub(crate) last_copies: CheckResult,
 }
 
 impl<'a> TrialRun<'a> {
@@ -131,6 +139,9 @@ impl<'a> TrialRun<'a> {
         if workload::data_type(&self.plan.workload).is_some() {
             simulation.collect_states();
         }
+        if !self.plan.replication.is_protocol() {
+            simulation.collect_copies();
+        }
         match self.advance(&mut simulation, usize::MAX, |_| false) {
             Ok(Milestone::Ended) => Ok(simulation),
             Ok(milestone) => Err(format!("it ended as {milestone:?}")),
@@ -170,7 +181,10 @@ impl<'a> TrialRun<'a> {
         let outcome = final_requests::make(self.plan, simulation, &requests);
         // The drill destroys nodes, so it comes last.
         let drill = drill::run(&self.plan.clone().scaled(), simulation, self.operations());
+        let copies = simulation.take_copies();
         FinalState {
+            last_copies: check_last_copies(self, simulation, &copies),
+            copies,
             damaged,
             first_damage,
             concurrent_states,
