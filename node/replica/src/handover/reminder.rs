@@ -2,6 +2,7 @@
 //!
 //! If a step takes long, the node sends its configuration to other nodes. One that knows a newer configuration answers with it.
 
+use super::absence::all_peers;
 use super::{RETRIES_PER_REMINDER, coordinator, send_config};
 use crate::context::Context;
 use std::time::Duration;
@@ -14,7 +15,7 @@ pub(super) struct Reminder {
     due: Option<Duration>,
     /// True if the registrar has repeated the current configuration since the last reminder.
     has_heard_registrar: bool,
-    /// How many other members were asked so far. They take turns.
+    /// How many other peers were asked so far. They take turns.
     asked_count: usize,
 }
 
@@ -57,9 +58,9 @@ impl Reminder {
         if registrar != Some(context.id) {
             // A registrar that has lost its disk may not know of the change.
             let mut recipients = Vec::from_iter(registrar);
-            // A registrar that is cut off may have told only some members that the change is over.
+            // A registrar that is cut off may have told only some nodes that the change is over.
             if !self.has_heard_registrar && !planted!("only-the-registrar-ends-a-change") {
-                recipients.extend(self.next_members(context, registrar));
+                recipients.extend(self.next_peers(context, registrar));
             }
             for node in recipients {
                 send_config(context, node);
@@ -68,17 +69,17 @@ impl Reminder {
         self.restart(context);
     }
 
-    /// The members whose turn it is to be asked.
-    fn next_members(&mut self, context: &Context<'_>, registrar: Option<NodeId>) -> Vec<NodeId> {
-        let mut members = context.view.nodes().to_vec();
-        members.retain(|node| *node != context.id && Some(*node) != registrar);
-        let first = self.asked_count % members.len().max(1);
-        members.rotate_left(first);
-        members.truncate(MEMBERS_PER_REMINDER);
-        self.asked_count += members.len();
-        members
+    /// The peers whose turn it is to be asked. Spares and gateways are among them, because the news may have reached only one of those.
+    fn next_peers(&mut self, context: &Context<'_>, registrar: Option<NodeId>) -> Vec<NodeId> {
+        let mut peers = all_peers(context);
+        peers.retain(|node| Some(*node) != registrar);
+        let first = self.asked_count % peers.len().max(1);
+        peers.rotate_left(first);
+        peers.truncate(PEERS_PER_REMINDER);
+        self.asked_count += peers.len();
+        peers
     }
 }
 
-/// How many members a node asks at a time. If all asked all, a large cluster would be flooded while its registrar is down.
-const MEMBERS_PER_REMINDER: usize = 5;
+/// How many peers a node asks at a time. If all asked all, a large cluster would be flooded while its registrar is down.
+const PEERS_PER_REMINDER: usize = 5;
