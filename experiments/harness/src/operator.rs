@@ -75,6 +75,23 @@ pub fn overview(answers: &Answers) -> Option<RollReply> {
     Some(overview)
 }
 
+/// The node that has cancelled a change, if it is the only one to know that while others still carry the change out. If that node is cut
+/// off, they may complete the change.
+#[must_use]
+pub fn lone_canceller(answers: &Answers) -> Option<NodeId> {
+    let Sides { connected, cut_off } = Sides::of(answers);
+    let reports = || connected.iter().chain(&cut_off);
+    let running = reports()
+        .map(|(_, report)| report)
+        .filter(|report| report.change.is_some() && !report.is_cancelling());
+    let running = running.max_by_key(|report| report.number)?;
+    let change = running.change?;
+    let mut informed = reports()
+        .filter(|(_, report)| report.number > running.number && report.cancelled.contains(&change));
+    let (node, _) = informed.next()?;
+    informed.next().is_none().then_some(*node)
+}
+
 /// Finds the node that must get an operator's request. That is the registrar on the majority side of any network partition. If the
 /// request excludes the registrar, it is another node on that side.
 ///

@@ -1,15 +1,18 @@
 //! Support for the commands that change the membership: finding the cluster, asking for consent to risks, and explaining a blocked change.
 
+#![expect(clippy::disallowed_methods, reason = "it waits for running nodes")]
+
 use super::ClusterFolder;
 use crate::command::process::loopback;
 use anyhow::anyhow;
 use std::net::SocketAddr;
+use std::time::Duration;
 use tidemark_console::exit::{ErrorClass, WithErrorClass as _};
 use tidemark_console::program::program;
 use tidemark_console::terminal::print;
 use tidemark_core::id::NodeId;
 use tidemark_core::wire::RollReply;
-use tidemark_harness::operator::{Answers, MembershipReport, Sides, overview};
+use tidemark_harness::operator::{Answers, MembershipReport, Sides, lone_canceller, overview};
 use tidemark_live::control;
 use tidemark_live::interactive::node_selector::option;
 use tidemark_live::standalone::StandaloneCluster;
@@ -68,10 +71,31 @@ impl ClusterLocation {
                 return Err(explained).class(ErrorClass::Cluster);
             }
         };
-        if order.action == OrderAction::Cancel && membership.change.is_empty() {
-            print("the change is cancelled\n")?;
+        if order.action == OrderAction::Cancel {
+            self.warn_unless_cancel_spreads()?;
+            if membership.change.is_empty() {
+                print("the change is cancelled\n")?;
+            }
         }
         print(&format!("{}\n", self.progress(&membership)))
+    }
+
+    /// Waits until a second node knows of a cancel, and warns if none learns of it.
+    fn warn_unless_cancel_spreads(&self) -> anyhow::Result<()> {
+        for polls_left in (0..CANCEL_POLLS).rev() {
+            let Some(node) = lone_canceller(&self.answers()?) else {
+                break;
+            };
+            if polls_left == 0 {
+                let status = self.command("status");
+                return print(&format!(
+                    "warning: only {node} knows of this order so far; if it is cut off, the others may still complete the change\n  \
+                     cancel again if this still shows the change: {status}\n"
+                ));
+            }
+            std::thread::sleep(CANCEL_POLL_INTERVAL);
+        }
+        Ok(())
     }
 
     /// Describes the progress of the membership change. If it is blocked, further lines say what the user can do.
@@ -199,3 +223,7 @@ fn risks(order: &MembershipOrder, answers: &Answers) -> String {
     lines.push("to accept these risks, run the command again with --yes".to_owned());
     lines.join("\n")
 }
+
+/// How often the nodes are asked whether they know of a cancel.
+const CANCEL_POLLS: u32 = 20;
+const CANCEL_POLL_INTERVAL: Duration = Duration::from_millis(100);
