@@ -117,7 +117,7 @@ fn who_restarts_after_a_change_gives_up_what_is_no_longer_its_own() {
     assert!(story.held_for_others(n1) > 0, "nothing is to be given up");
     story.cluster.crash(n1);
     story.cluster.restart(n1);
-    story.pass(Duration::from_secs(10));
+    story.clean_up();
     assert_eq!(story.held_for_others(n1), 0);
     assert!((0..KEYS).any(|key| !story.cluster.held(n4, &format!("key{key}")).is_empty()));
 }
@@ -129,7 +129,7 @@ fn what_comes_late_is_given_up_again() {
     let [n1, n2, n4] = [1, 2, 4].map(NodeId::node);
     story.fill(KEYS);
     story.complete("+n4");
-    story.pass(Duration::from_secs(10));
+    story.clean_up();
     assert_eq!(story.held_for_others(n1), 0);
     let before = story.members_config(n1).unwrap().roll.number - 1;
     for method in [Method::Move, Method::Store, Method::Repair] {
@@ -164,8 +164,13 @@ fn what_comes_late_is_given_up_again() {
             };
             let _ = (story.cluster).handle(n1, Input::Message(n2, message));
         }
-        assert!(story.held_for_others(n1) > 0, "nothing came late");
-        story.pass(Duration::from_secs(10));
+        // A late hand-over is refused, because its sender would rely on this node to keep the keys.
+        assert_eq!(
+            story.held_for_others(n1) > 0,
+            method != Method::Move,
+            "{method}"
+        );
+        story.clean_up();
         assert_eq!(story.held_for_others(n1), 0, "{method}");
     }
 }
@@ -637,6 +642,13 @@ impl Story {
         self.cluster.settle();
         self.wait(time);
         self.cluster.settle();
+    }
+
+    /// Lets the nodes drop their old keys, which takes a round trip for each page.
+    fn clean_up(&mut self) {
+        for _ in 0..KEYS {
+            self.pass(Duration::from_millis(250));
+        }
     }
 
     /// How many keys a node holds without being their replica.

@@ -76,7 +76,7 @@ impl Context<'_> {
         operation: OperationId,
     ) -> Result<(), Refusal> {
         if replica == self.id || self.local_store.hints.limits().is_none() {
-            self.local_store.has_stood_in |= replica != self.id;
+            self.note_unshared(key);
             return self.merge_and_store(key, versions, operation, Method::Store);
         }
         self.keep_hint(replica, key, versions, operation)
@@ -214,6 +214,15 @@ impl Context<'_> {
                 self.disk_full_message(),
             );
         }
+        let waits_for_no_replica = self.may_leave_behind >= self.replicas;
+        if waits_for_no_replica
+            && matches!(
+                method,
+                Method::Put | Method::Delete | Method::Update | Method::Store
+            )
+        {
+            self.note_unshared(key);
+        }
         if let Some(event) = stored_event {
             self.outputs.push(Output::Note(event));
         }
@@ -254,6 +263,17 @@ impl Context<'_> {
                 step: step.into(),
             };
             self.send(*node, Message::Collect(collect));
+        }
+    }
+
+    /// Remembers that the replicas of a key may lack this node's latest write, if a membership change may take the key from this node.
+    fn note_unshared(&mut self, key: &Bytes) {
+        if self.view.members_config().number == 0 {
+            return;
+        }
+        let (old_holders, new_holders) = self.view.holders(key, self.replicas);
+        if !new_holders.unwrap_or(old_holders).contains(&self.id) {
+            self.local_store.unshared.insert(key);
         }
     }
 

@@ -42,8 +42,7 @@ impl FormerKeys {
 
     /// True if this node has handed over `key`, and has not become its holder again.
     pub(super) fn contains(&self, context: &Context<'_>, key: &[u8]) -> bool {
-        // Any key may then have a write that came after its hand-over.
-        if context.local_store.has_stood_in {
+        if context.local_store.unshared.contains(key) {
             return false;
         }
         let held_key = |placement: &Arc<dyn Partitioner>| {

@@ -304,7 +304,7 @@ impl Handover {
                 "a node adopts only newer configurations"
             );
             if previous.under_way.is_none() && self.has_cleaned_up() {
-                context.local_store.has_stood_in = false;
+                context.local_store.unshared.clear();
                 self.former_keys.forget();
             }
             self.former_keys.on_adoption(context, &previous);

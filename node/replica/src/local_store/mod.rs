@@ -8,6 +8,7 @@ pub mod hints;
 mod index;
 pub mod merkle;
 pub(crate) mod scrubber;
+mod unshared;
 
 use crate::storage::{CorruptData, DiskFull, Storage};
 use crate::versioning::{Tombstone, Versioning, Versions};
@@ -22,6 +23,7 @@ use std::time::Duration;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
 use tidemark_core::time::Now;
+use unshared::UnsharedKeys;
 
 /// The data of one node, and the versioning strategy that merges incoming versions into it.
 pub struct LocalStore {
@@ -30,9 +32,7 @@ pub struct LocalStore {
     /// True if the versioning keeps concurrent writes as siblings, so that custom data types can merge them.
     pub(crate) merges_custom_types: bool,
     pub(crate) hints: HintStore,
-    /// True if this node has stored a write in its own copy of a key in place of another replica, as a fallback does without hints. The
-    /// hand-over resets it.
-    pub(crate) has_stood_in: bool,
+    pub(crate) unshared: UnsharedKeys,
     /// How many damaged copies were overwritten since the node started.
     pub(crate) restored_copies: u64,
     pub(crate) collected: CollectedTombstones,

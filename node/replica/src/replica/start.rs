@@ -88,7 +88,7 @@ impl Replica {
         let trees = repairs.iter().find_map(|repair| repair.trees());
         let local_store = LocalStore {
             hints: HintStore::new(hint_limits, &*storage),
-            has_stood_in: false,
+            unshared: Default::default(),
             restored_copies: 0,
             collected: CollectedTombstones::new(deletion.remembered_tombstones()),
             forest: trees

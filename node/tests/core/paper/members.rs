@@ -154,7 +154,7 @@ fn who_joins_is_sent_each_key_once() {
         let Message::Move(part) = message else {
             continue;
         };
-        assert_eq!(to, joiner);
+        assert!(to == joiner || part.strays, "{to}");
         for key in part.keys {
             if key.versions.is_empty() {
                 offered.insert((from, key.key));
