@@ -20,9 +20,9 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 use std::{env, fs};
 use tidemark_core::registry::Promise;
-use tidemark_fuzz::{RandomPlan, broken, changes_complete};
+use tidemark_fuzz::{Guarantee, RandomPlan, broken, changes_complete};
 use tidemark_plan_language::Plan;
-use tidemark_replica::planted::{BUGS, CHANGE_BUGS, LEVEL_BUGS, OF_LOGS, plant};
+use tidemark_replica::planted::{BUGS, CHANGE_BUGS, LAST_COPY_BUG, LEVEL_BUGS, OF_LOGS, plant};
 use tidemark_replica::promises::LevelPromise;
 use tidemark_report::table::table;
 
@@ -169,7 +169,23 @@ fn bugs<'a>(watchful: &'a Plan, deleting: &'a Plan, elastic: &'a Plan) -> Vec<Bu
         plans: Plans::Like(elastic),
         plan_kind: 5,
     });
-    of_store.chain(of_levels).chain(of_changes).collect()
+    let of_last_copies = Bug {
+        name: LAST_COPY_BUG.name,
+        about: LAST_COPY_BUG.about,
+        promise_name: "KeepsLastCopy".to_owned(),
+        promise: Guarantee::KeepsLastCopy.text(),
+        follows: vec![
+            Promise::KeepsAcknowledged.text(),
+            Promise::FreshWhenQuorumsOverlap.text(),
+        ],
+        plans: Plans::Any,
+        plan_kind: 2,
+    };
+    of_store
+        .chain(of_levels)
+        .chain(of_changes)
+        .chain([of_last_copies])
+        .collect()
 }
 
 /// The plans that a search draws.
@@ -299,6 +315,7 @@ fn rests_on_others(promise: &str) -> bool {
         LevelPromise::FreshByTimestamps,
     ];
     promise == Promise::AgreesInAnyOrder.text()
+        || promise == Guarantee::KeepsLastCopy.text()
         || levels.iter().any(|level| level.text() == promise)
 }
 

@@ -8,7 +8,7 @@ use super::world::World;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tidemark_core::event::{Event, Operation, OperationKind, Outcome};
+use tidemark_core::event::{Event, MachineChange, Operation, OperationKind, Outcome};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_core::message::{Message, Method};
@@ -25,6 +25,8 @@ pub struct CopyLog {
     pub keys: BTreeMap<Bytes, KeyHistory>,
     /// The replies with which nodes have taken on keys or hints from other nodes.
     pub confirmations: Vec<Confirmation>,
+    /// When each node that was wiped first lost its disk.
+    pub wiped_at: BTreeMap<NodeId, Duration>,
 }
 
 /// What has happened to the copies of one key.
@@ -101,7 +103,7 @@ impl Simulation {
 }
 
 impl CopyLog {
-    /// Keeps an event if it acknowledges a write, or discards a hint.
+    /// Keeps an event if it acknowledges a write, wipes a disk, or discards a hint.
     pub(super) fn observe(&mut self, event: &Event) {
         match event {
             Event::Returned(write)
@@ -110,6 +112,13 @@ impl CopyLog {
                 self.history(&write.key)
                     .acknowledged
                     .push((**write).clone());
+            }
+            Event::Machine {
+                at,
+                node,
+                change: MachineChange::Wiped,
+            } => {
+                self.wiped_at.entry(*node).or_insert(*at);
             }
             Event::Upkeep(upkeep)
                 if matches!(

@@ -9,6 +9,7 @@ mod every_figure;
 mod failures;
 mod found;
 mod key_sets;
+mod last_copies;
 mod levels;
 mod machines;
 mod moving;

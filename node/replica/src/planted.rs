@@ -69,7 +69,10 @@ thread_local! {
 fn bug_from_environment() -> Option<&'static str> {
     let name = env::var(VARIABLE).ok()?;
     let level_bugs = LEVEL_BUGS.iter().map(|bug| bug.name);
-    let change_bugs = CHANGE_BUGS.iter().map(|bug| bug.name);
+    let change_bugs = CHANGE_BUGS
+        .iter()
+        .chain([&LAST_COPY_BUG])
+        .map(|bug| bug.name);
     let names: Vec<&str> = BUGS
         .iter()
         .map(|bug| bug.name)
@@ -367,6 +370,12 @@ pub const BUGS: &[Bug] = &[
         follows: &[],
     },
 ];
+
+/// A planted bug that only the check of last copies is sure to find, because it needs a fault that destroys data.
+pub const LAST_COPY_BUG: ChangeBug = ChangeBug {
+    name: "replacement-loses-writes",
+    about: "a replacement does not wait for a member that is away, which then drops its old keys without offering them",
+};
 
 /// The deliberate bugs in how a membership change handles a node that never returns. They can be switched on to test Tidemark's checks.
 pub const CHANGE_BUGS: &[ChangeBug] = &[

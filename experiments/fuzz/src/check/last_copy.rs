@@ -1,24 +1,28 @@
 //! Checks that the store never drops the last copy of an acknowledged write.
 //!
-//! A copy of a key, on a disk or in a hint, *covers* a write if it holds that write or one that has replaced it. If no copy covers a write
-//! in the end, the check looks at how the last such copy vanished: through a fault, through an option that drops data by design, or through
+//! A copy of a key, on a disk or in a hint, *covers* a write if it holds that write or one that has replaced it. If at some time no copy
+//! covers a write, the check looks at how the last one vanished: through a fault, through an option that drops data by design, or through
 //! the store itself. So it needs no exclusions, and also judges what happens after a wipe, a flipped bit or a replacement.
 //!
 //! The store's own merge says which write replaces which. Whether it is right about that is the subject of other promises.
 
+mod gap;
+
 use super::check_result::{CheckResult, ViolatedKey, outside_conditions};
 use super::features::has_option;
-use super::storage_loss::first_lost_log;
+use super::message_faults::first_rule_on_calls;
+use super::storage_loss::disk_losses;
 use crate::run::trial_run::TrialRun;
-use std::collections::BTreeMap;
+use gap::{CopyGap, FormerCopy, GapFinder};
+use std::collections::BTreeSet;
 use std::time::Duration;
-use tidemark_core::event::{Event, Operation, OperationKind};
-use tidemark_core::id::{OperationId, Role};
+use tidemark_core::event::{Event, Operation};
+use tidemark_core::id::Role;
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::Method;
 use tidemark_core::span::Span;
 use tidemark_replica::replication::log::CollectionMode;
-use tidemark_replica::versioning::{Tombstone, Versions, operations};
+use tidemark_replica::versioning::{Tombstone, operations};
 use tidemark_sim::Simulation;
 use tidemark_sim::copies::{CopyChange, CopyLog, KeyHistory};
 use tidemark_stats::words::counted;
@@ -33,7 +37,7 @@ pub(crate) fn check_last_copies(
     let mut result = CheckResult::default();
     let mut destroyed = 0;
     for (key, history) in &log.keys {
-        let first_versions = first_versions(history);
+        let finder = GapFinder::new(trial.plan, simulation, history);
         for write in &history.acknowledged {
             let trail = WriteTrail {
                 trial,
@@ -41,10 +45,9 @@ pub(crate) fn check_last_copies(
                 log,
                 history,
                 write,
-                versions: first_versions.get(&write.id).copied(),
             };
             result.chances += 1;
-            match trail.loss() {
+            match trail.loss(&finder) {
                 None => {}
                 Some(Loss::ByFault) => destroyed += 1,
                 Some(Loss::ByOption(option)) => result.obstacle = Some(option),
@@ -89,40 +92,20 @@ struct WriteTrail<'a> {
     log: &'a CopyLog,
     history: &'a KeyHistory,
     write: &'a Operation,
-    /// Versions that include the write; `None` if no node has stored or sent it.
-    versions: Option<&'a Versions>,
-}
-
-/// A copy that covered a write for some time.
-struct FormerCopy<'a> {
-    /// When the copy began to cover the write.
-    since: Duration,
-    /// The copy's last versions that covered it.
-    versions: &'a Versions,
-    /// The change after which the copy no longer did.
-    end: &'a CopyChange,
 }
 
 impl WriteTrail<'_> {
-    /// Why the write is lost; `None` if some copy covers it, or if it was deleted.
-    fn loss(&self) -> Option<Loss> {
-        if self.is_rolled_back() {
+    /// Why the write was lost; `None` if some copy has always covered it, or if it was deleted.
+    fn loss(&self, finder: &GapFinder<'_>) -> Option<Loss> {
+        if self.is_rolled_back(finder) {
             return Some(by_option(
                 "replication.failed_write",
                 "choose another value than \"roll-back\"",
             ));
         }
-        if self
-            .history
-            .copies
-            .values()
-            .any(|copy| self.is_covered_by(copy))
-        {
-            return None;
-        }
-        let former_copies = self.former_copies();
+        let CopyGap { former_copies } = finder.first_gap(self.write)?;
         let Some(last) = former_copies.last() else {
-            return self.loss_before_any_copy();
+            return Some(self.loss_before_any_copy());
         };
         if former_copies
             .iter()
@@ -145,83 +128,39 @@ impl WriteTrail<'_> {
         by_design.or_else(|| Some(Loss::ByStore(self.describe(drop))))
     }
 
-    fn is_covered_by(&self, copy: &Versions) -> bool {
-        if copy.is_empty() {
-            return false;
-        }
-        // A write that was neither stored nor sent has lost to what its coordinator held, or has changed nothing.
-        let Some(versions) = self.versions else {
-            return true;
-        };
-        // Without clocks, any value replaces any other.
-        if self.is_in(copy) || self.trial.plan.versioning.kind == "vote" {
-            return true;
-        }
-        let merged = self.simulation.merged(versions, copy);
-        merged.is_some_and(|merged| !self.is_in(&merged))
-    }
-
-    fn is_in(&self, versions: &Versions) -> bool {
-        versions
-            .iter()
-            .any(|version| version.operation == self.write.id.bits())
-    }
-
-    /// The copies that have stopped covering the write, in the order in which they did.
-    fn former_copies(&self) -> Vec<FormerCopy<'_>> {
-        let mut covering: BTreeMap<_, Vec<&CopyChange>> = BTreeMap::new();
-        let mut former_copies = Vec::new();
-        for change in &self.history.changes {
-            if self.is_covered_by(&change.versions) {
-                covering.entry(change.location).or_default().push(change);
-            } else if let Some(changes) = covering.remove(&change.location) {
-                former_copies.push(FormerCopy {
-                    since: changes[0].at,
-                    versions: &changes[changes.len() - 1].versions,
-                    end: change,
-                });
-            }
-        }
-        former_copies
-    }
-
-    /// Why no copy has ever covered the write; `None` if it had nothing to store.
-    fn loss_before_any_copy(&self) -> Option<Loss> {
+    /// Why no copy has ever covered the write.
+    fn loss_before_any_copy(&self) -> Loss {
         let plan = self.trial.plan;
-        let is_update = self.write.context_from == Some(self.write.id);
-        let may_change_nothing = is_update || self.write.kind == OperationKind::Delete;
-        if self.versions.is_none() && may_change_nothing {
-            return None;
-        }
-        if plan.replication.kind == "fire-and-forget" {
-            return Some(by_option(
-                "replication.w = 0",
-                "let writes wait for a replica",
-            ));
-        }
         let mut collections = plan.log().into_iter().flat_map(|log| log.collections);
-        if collections.any(|collection| collection.mode != CollectionMode::Consensus) {
-            return Some(by_option(
+        let mut discarded_hints = self.history.discarded_hints.iter();
+        if plan.replication.kind == "fire-and-forget" {
+            by_option("replication.w = 0", "let writes wait for a replica")
+        } else if collections.any(|collection| collection.mode != CollectionMode::Consensus) {
+            by_option(
                 "replication.collections",
                 "give every collection the mode \"consensus\"",
-            ));
+            )
+        } else if discarded_hints.any(|hint| hint.operation == self.write.id) {
+            hint_overflow()
+        } else if first_rule_on_calls(plan, "corrupt")
+            .is_some_and(|from| from <= self.write.returned)
+        {
+            // A flipped bit in the client's call can turn it into a write of another key.
+            Loss::ByFault
+        } else {
+            Loss::ByStore("no node has stored it".to_owned())
         }
-        let mut discarded = self.history.discarded_hints.iter();
-        if discarded.any(|hint| hint.operation == self.write.id) {
-            return Some(hint_overflow());
-        }
-        Some(Loss::ByStore("no node has stored it".to_owned()))
     }
 
     /// True if the first thing to replace the write was the tombstone of a rollback, whose writer is a node.
-    fn is_rolled_back(&self) -> bool {
+    fn is_rolled_back(&self, finder: &GapFinder<'_>) -> bool {
         if !has_option(&self.trial.plan.replication, "failed_write", "roll-back") {
             return false;
         }
-        let mut states = self.history.changes.iter().map(|change| &change.versions);
-        let successor =
-            states.find(|versions| !self.is_in(versions) && self.is_covered_by(versions));
-        let mut writers = successor.into_iter().flat_map(operations);
+        let mut writers = finder
+            .first_successor(self.write)
+            .into_iter()
+            .flat_map(operations);
         writers.any(|writer| writer.issuer().role() != Role::Client)
     }
 
@@ -249,10 +188,26 @@ impl WriteTrail<'_> {
         })
     }
 
-    /// True if a host of a replicated log has lost its storage by `time`. It has then forgotten entries and votes that it had confirmed,
-    /// and the other hosts cannot know that.
+    /// True if, by `time`, faults have undone what the hosts of a replicated log had confirmed to each other: a host is back without its
+    /// entries and votes, or enough disks for a majority are gone.
     fn has_lost_log(&self, time: Duration) -> bool {
-        first_lost_log(self.trial).is_some_and(|lost_at| lost_at <= time)
+        let Some(log) = self.trial.plan.log() else {
+            return false;
+        };
+        let losses = disk_losses(self.trial);
+        let lost_disks = losses
+            .iter()
+            .filter(|loss| loss.at <= time)
+            .map(|loss| loss.node);
+        // The history lacks the wipes that come after the run.
+        let wiped = self
+            .log
+            .wiped_at
+            .iter()
+            .filter(|(_, at)| **at <= time)
+            .map(|(node, _)| *node);
+        losses.iter().any(|loss| loss.back_at <= time)
+            || 2 * BTreeSet::from_iter(lost_disks.chain(wiped)).len() > log.n
     }
 
     /// The option because of which a node has made the `drop` of a hint; `None` if there is none.
@@ -301,18 +256,6 @@ impl WriteTrail<'_> {
             None => format!("{when}, {node} dropped its last copy"),
         }
     }
-}
-
-/// For each write of a key, the first stored versions that include it, or else those that its coordinator sent.
-fn first_versions(history: &KeyHistory) -> BTreeMap<OperationId, &Versions> {
-    let stored = history.changes.iter().map(|change| &change.versions);
-    let mut first_versions = BTreeMap::new();
-    for versions in stored.chain(history.sent.values()) {
-        for write in operations(versions) {
-            first_versions.entry(write).or_insert(versions);
-        }
-    }
-    first_versions
 }
 
 fn hint_overflow() -> Loss {

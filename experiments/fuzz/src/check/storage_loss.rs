@@ -55,12 +55,6 @@ pub(crate) fn lost_writes(trial: &TrialRun<'_>) -> Option<Exclusion> {
     Exclusion::of_keys(times.into_iter(), obstacle)
 }
 
-/// When a member of a store with a replicated log first lost its storage; `None` if none did.
-pub(crate) fn first_lost_log(trial: &TrialRun<'_>) -> Option<Duration> {
-    trial.plan.log()?;
-    Some(disk_losses(trial).first()?.at)
-}
-
 /// Waives a promise once a flipped bit has damaged a copy.
 pub(crate) fn bit_rot(trial: &TrialRun<'_>) -> Option<Exclusion> {
     let planned = first_fault(trial, FaultType::BitRot, "bits flipped on a disk")?;
@@ -111,16 +105,16 @@ fn replaced_quorum(trial: &TrialRun<'_>) -> Option<Exclusion> {
 }
 
 /// A fault after which a node may lack writes that it had counted as durable.
-struct DiskLoss {
-    node: NodeId,
+pub(super) struct DiskLoss {
+    pub(super) node: NodeId,
     change: MachineChange,
-    at: Duration,
+    pub(super) at: Duration,
     /// When the node restarted; `Duration::MAX` if it never did.
-    back_at: Duration,
+    pub(super) back_at: Duration,
 }
 
 /// The losses of a run, in order.
-fn disk_losses(trial: &TrialRun<'_>) -> Vec<DiskLoss> {
+pub(super) fn disk_losses(trial: &TrialRun<'_>) -> Vec<DiskLoss> {
     let plan = trial.plan;
     let destructive = destructive_changes(plan);
     let mut losses: Vec<DiskLoss> = Vec::new();

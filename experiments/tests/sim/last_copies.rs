@@ -1,0 +1,196 @@
+//! The store keeps the last copy of every acknowledged write. If an option drops it by design, the verdict names that option.
+
+#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+
+use std::convert::Infallible;
+use std::time::Duration;
+use tidemark_core::event::{Event, Milestone};
+use tidemark_fuzz::{Guarantee, PlanMutation, broken, claims};
+use tidemark_plan_language::{Plan, load};
+use tidemark_test_support::output::text_of;
+use tidemark_verdict::{Coverage, Status};
+
+/// If this fails, an old replica drops its keys although the new one has lost them since the hand-over.
+#[test]
+fn a_key_survives_a_fault_on_its_new_replica() {
+    for fault in [
+        WIPE_AFTER_JOIN,
+        "fault=[{ at = '1s', join = 'n4' }, { at = '1500ms', bit_rot = 'n4' }]",
+    ] {
+        let Status::Held { evidence, .. } = status(&[fault]) else {
+            panic!("{fault}: {:?}", status(&[fault]));
+        };
+        assert!(!evidence.contains("destroyed"), "{fault}: {evidence}");
+    }
+}
+
+/// If this fails, a change drops the writes that a fallback has stored without hints.
+#[test]
+fn a_fallback_without_hints_keeps_its_writes_through_a_change() {
+    let faults =
+        "fault=[{ at = '0s', crash = 'n2', restart_after = '1s' }, { at = '1500ms', join = 'n4' }]";
+    let status = status(&[SLOPPY, DETECTOR, faults, "deletion={ kind = 'hard' }"]);
+    assert!(matches!(status, Status::Held { .. }), "{status:?}");
+}
+
+/// If this fails, a wipe excuses what the store loses afterwards.
+#[test]
+fn a_store_that_loses_a_write_is_caught_after_a_wipe() {
+    let waits_for_nobody: PlanMutation = &|plan| {
+        plan.replication.kind = "fire-and-forget".to_owned();
+        plan.replication.options.insert("w".to_owned(), 0.into());
+    };
+    let drops_tombstones: PlanMutation = &|plan| plan.deletion.kind = "hard".to_owned();
+    let plan = plan(&[
+        "fault=[{ at = '100ms', wipe = 'all', restart_after = '10ms' }, { at = '400ms', for = '1s', links = 'peers', loss = 0.5 }]",
+        "workload={ kind = 'uniform', keys = 200, reads = 0.1, deletes = 0.2, value_bytes = 1 }",
+        "client.rate=100",
+        "client.update=blind",
+    ]);
+    assert!(broken(&plan, &|_| {}).is_empty());
+    for (mistake, evidence) in [
+        (waits_for_nobody, "no node has stored it"),
+        (drops_tombstones, "dropped its last copy"),
+    ] {
+        let broken = broken(&plan, mistake);
+        assert!(
+            broken[Guarantee::KeepsLastCopy.text()].contains(evidence),
+            "{broken:?}"
+        );
+    }
+}
+
+/// If this fails, a write that a fault has destroyed is blamed on the store, or passed over in silence.
+#[test]
+fn writes_that_a_fault_destroys_are_counted() {
+    let status = status(&["fault=[{ at = '1s', wipe = 'all' }]"]);
+    assert!(
+        format!("{status:?}").contains("faults destroyed 200 writes"),
+        "{status:?}"
+    );
+}
+
+/// If this fails, an option that loses a write is not named as the cause.
+#[test]
+fn an_option_that_drops_a_write_is_named() {
+    let outage = "fault=[{ at = '0s', crash = 'n2' }]";
+    for (settings, option) in [
+        (
+            &[
+                SLOPPY,
+                DETECTOR,
+                outage,
+                "repair=[{ kind = 'hint', max_age = '100ms' }]",
+            ][..],
+            "max_age",
+        ),
+        (
+            &[
+                SLOPPY,
+                DETECTOR,
+                outage,
+                "repair=[{ kind = 'hint', max_hints = 1, overflow = 'drop' }]",
+            ],
+            "overflow",
+        ),
+        (
+            &[
+                "replication={ kind = 'fire-and-forget', n = 1, r = 1, w = 0 }",
+                outage,
+            ],
+            "w = 0",
+        ),
+        (&["deletion={ kind = 'hard' }", WIPE_AFTER_JOIN], "deletion"),
+        (
+            &["versioning={ kind = 'vote' }", WIPE_AFTER_JOIN],
+            "versioning",
+        ),
+        (
+            &[
+                ROLL_BACK,
+                "client.retries=3",
+                "fault=[{ at = '0s', for = '600ms', links = 'peers', loss = 1 }]",
+            ],
+            "failed_write",
+        ),
+    ] {
+        let status = status(settings);
+        assert!(
+            matches!(&status, Status::NotJudged(reason) if reason.cause.contains(option)),
+            "{option}: {status:?}"
+        );
+    }
+}
+
+/// If this fails, nobody is told that a rollback can undo a retried write, or plans without retries get the warning too.
+#[test]
+fn plan_check_and_the_run_warn_of_rollbacks_with_retries() {
+    let folder = tempfile::tempdir().unwrap();
+    for command in [&["plan", "check"][..], &["run"]] {
+        for (client, is_warned) in [
+            ("client.retries=1", true),
+            ("client.failover=true", true),
+            ("client.retries=0", false),
+        ] {
+            let mut program = tidemark_test_support::tidemark();
+            program
+                .current_dir(folder.path())
+                .args(command)
+                .args(["strict", "--backend", "sim"]);
+            for setting in BASE.iter().chain(&[ROLL_BACK, client]) {
+                program.args(["--set", setting]);
+            }
+            let text = text_of(&program.output().unwrap());
+            assert_eq!(
+                text.contains("undo"),
+                is_warned,
+                "{command:?}, {client}: {text}"
+            );
+        }
+    }
+}
+
+/// The verdict on the promise about last copies.
+fn status(settings: &[&str]) -> Status {
+    let end = Event::Milestone {
+        at: Duration::ZERO,
+        milestone: Milestone::Ended,
+    };
+    let coverage: Coverage = tidemark_metrics::coverage::of_events(std::slice::from_ref(&end));
+    let claims =
+        claims::<Infallible>(&plan(settings), "sim", &coverage, [Ok(end)].into_iter()).unwrap();
+    let mut claims = claims.into_iter().map(|(claim, _)| claim);
+    claims
+        .find(|claim| claim.statement == Guarantee::KeepsLastCopy.text())
+        .unwrap()
+        .status
+}
+
+fn plan(settings: &[&str]) -> Plan {
+    let settings = Vec::from_iter(BASE.iter().chain(settings).map(ToString::to_string));
+    load("strict", "sim", &settings)
+        .unwrap_or_else(|error| panic!("{error:#}"))
+        .1
+}
+
+/// Each of 200 keys is written once, to its one replica, half a second into the run.
+const BASE: [&str; 12] = [
+    "cluster={ nodes = 3, spares = 1 }",
+    "replication={ kind = 'strict', n = 1, r = 1, w = 1 }",
+    "storage={ kind = 'lsm' }",
+    "repair=[]",
+    "network=[]",
+    "fault=[]",
+    "events=all",
+    "warmup=0s",
+    "duration=2s",
+    "settle=3s",
+    "client.count=1",
+    "workload={ kind = 'script', keys = 200, value_bytes = 1, step = [{ at = '500ms', client = 'c1', do = 'put', node = 'n1' }] }",
+];
+const WIPE_AFTER_JOIN: &str =
+    "fault=[{ at = '1s', join = 'n4' }, { at = '1500ms', wipe = 'n4', restart_after = '10ms' }]";
+const SLOPPY: &str = "replication={ kind = 'sloppy', n = 1, r = 1, w = 1 }";
+const DETECTOR: &str =
+    "membership={ kind = 'heartbeat', period = '100ms', detector = { dead_after = '250ms' } }";
+const ROLL_BACK: &str = "replication={ kind = 'strict', n = 3, r = 2, w = 2, timeout = '200ms', failed_write = 'roll-back' }";
