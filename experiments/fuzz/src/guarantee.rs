@@ -128,7 +128,8 @@ impl Guarantee {
     }
 
     /// Classifies the promise as a safety or a liveness property.
-    pub(super) fn claim_kind(self) -> ClaimKind {
+    #[must_use]
+    pub fn claim_kind(self) -> ClaimKind {
         let is_other_liveness = matches!(
             self,
             Self::OfStrategy(Promise::RepairsWhatIsRead)

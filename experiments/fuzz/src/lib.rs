@@ -29,13 +29,15 @@ pub use search::corpus::Corpus;
 pub use search::{FailingSeed, FuzzOptions, fuzz};
 pub use shrink::counterexample::{clearest, explain, explain_history};
 
+use check::check_context::check_promises;
 use check::findings;
 use draw::candidate::{CandidatePlan, ValidPlan};
 use draw::{BasePlan, draw};
-use run::trial_run::TrialRun;
+use run::trial_run::{TrialRun, catch_panic};
 use shrink::shrink;
 use std::collections::BTreeMap;
 use tidemark_plan_language::Plan;
+use tidemark_sim::Simulation;
 
 /// A function that changes a plan just before it runs.
 /// Tests use it to plant bugs: the checks still expect the promises of the unchanged plan.
@@ -53,6 +55,24 @@ pub fn changes_complete() -> &'static str {
 pub fn broken(plan: &Plan, mutation: PlanMutation) -> BTreeMap<&'static str, String> {
     let findings = findings::run_and_check(plan, mutation, findings::DeterminismCheck::Sample);
     findings::by_sentence(findings.broken())
+}
+
+/// Like [`broken`], for a test that aims its own faults: `steer` drives the first part of the simulation. The plan runs only once, so it
+/// must give the cluster enough time to settle.
+pub fn broken_when_steered(
+    plan: &Plan,
+    steer: impl FnOnce(&mut Simulation),
+) -> BTreeMap<Guarantee, String> {
+    match catch_panic(|| TrialRun::run_steered(plan, steer)) {
+        Ok(Ok(trial)) => {
+            let results = check_promises(&trial).into_iter();
+            results
+                .filter_map(|(promise, result)| Some((promise, result.broken?)))
+                .collect()
+        }
+        Ok(Err(reason)) => [(Guarantee::RunEnds, reason)].into(),
+        Err(panic) => [(Guarantee::NoPanic, panic)].into(),
+    }
 }
 
 /// A random plan that was drawn from a seed. The fuzzer starts from the same plan for that seed, but for some seeds it then replaces the

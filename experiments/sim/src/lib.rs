@@ -14,6 +14,7 @@ mod connections;
 pub mod copies;
 mod event;
 mod fault;
+mod interception;
 mod lanes;
 mod machine;
 mod network;
@@ -26,6 +27,7 @@ mod sizes;
 mod world;
 
 pub use after_run::ReadAndWrite;
+pub use interception::InterceptedMessage;
 
 use anyhow::ensure;
 use bytes::Bytes;

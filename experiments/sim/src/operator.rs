@@ -4,10 +4,12 @@
 //! This works between two batches of a run, and after its end. The operator's requests bypass the network, and take no time.
 
 use super::Simulation;
+use super::event::SimEvent;
 use super::machine::Machine;
 use super::world::World;
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use std::time::Duration;
 use tidemark_core::id::NodeId;
 use tidemark_core::wire::RollReply;
 use tidemark_harness::operator::{Answers, RoutedOrder, route};
@@ -25,9 +27,20 @@ impl Simulation {
         self.world.inject(index, FaultEffect::Wipe);
     }
 
-    /// Cuts one node off from all other nodes and gateways, or with `None` ends that cut. Clients and the operator still reach the node.
-    pub fn isolate(&mut self, node: Option<NodeId>) {
-        self.world.isolated = node;
+    /// Kills a node, and restarts it after `downtime` with what its disk has kept.
+    pub fn crash(&mut self, node: NodeId, downtime: Duration) {
+        let world = &mut self.world;
+        let node = world.lanes.index_of(node);
+        let effect = FaultEffect::Crash;
+        world.inject(node, effect);
+        world
+            .queue
+            .push(world.now + downtime, SimEvent::Recover { node, effect });
+    }
+
+    /// Cuts each of these nodes off from all other nodes and gateways, and ends any earlier cut. Clients and the operator still reach them.
+    pub fn isolate(&mut self, nodes: impl IntoIterator<Item = NodeId>) {
+        self.world.isolated = nodes.into_iter().collect();
     }
 
     /// Pauses a node while `work` runs, and then resumes it. The messages from other nodes that arrive meanwhile are dropped.
@@ -103,7 +116,8 @@ impl World {
     #[inline]
     pub(super) fn is_isolated(&self, from: NodeId, to: usize) -> bool {
         self.isolated
-            .is_some_and(|node| (from == node) != (self.machines[to].id == node))
+            .iter()
+            .any(|node| (from == *node) != (self.machines[to].id == *node))
     }
 
     /// Has a node answer a membership request, ahead of its queue and without waiting for its disk.

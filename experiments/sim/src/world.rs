@@ -70,8 +70,8 @@ pub(super) struct World {
     pub(super) queue: EventQueue<SimEvent>,
     /// The network's rules, which decide the fate of each message.
     pub(super) network: Network,
-    /// The node that the user of the simulation has cut off from all other nodes and gateways, if any.
-    pub(super) isolated: Option<NodeId>,
+    /// The nodes that the user of the simulation has cut off from all other nodes and gateways.
+    pub(super) isolated: Vec<NodeId>,
     pub(super) lanes: Lanes,
     /// The TCP connections between nodes; `None` if no link behaves like TCP.
     pub(super) connections: Option<TcpConnections>,
@@ -135,7 +135,7 @@ impl World {
             now: Duration::ZERO,
             queue: EventQueue::default(),
             network: Network::new(plan.seed, &plan.spec())?.drawing_by_time(plan.sim.draw_by_time),
-            isolated: None,
+            isolated: Vec::new(),
             lanes: Lanes::new(node_count, gateway_count, usize::from(plan.client.count)),
             connections: TcpConnections::of(plan),
             machines: Vec::with_capacity(node_count + gateway_count),

@@ -153,6 +153,78 @@ fn keys_with_one_replica_survive_the_death_of_their_next_holder() {
     assert_eq!(cluster.end().lost, [""; 0]);
 }
 
+/// If this fails, a dead node is replaced while the only other holder of some writes is away, or one of the ways out loses them.
+#[test]
+fn a_replacement_waits_for_a_second_member_that_is_away() {
+    let few_copies =
+        "fault=[{ at = '0s', for = '1s', links = 'peers', methods = ['Store'], loss = 0.4 }]";
+    let settings = [
+        SWIM,
+        few_copies,
+        "cluster.zones=['a', 'b', 'c']",
+        "repair=[]",
+        "workload.reads=0.95",
+        "storage={ kind = 'lsm' }",
+    ];
+    for is_overridden in [false, true] {
+        let mut cluster = Cluster::start(&settings);
+        cluster.destroy("n3");
+        cluster
+            .simulation
+            .crash(NodeId::node(4), Duration::from_secs(5));
+        cluster.until("both are missed", |reply| reply.down == ["n3", "n4"]);
+        cluster.begin("n3>n7", &[]);
+        cluster.until_blocked_by(&["n4"]);
+        if is_overridden {
+            cluster.order(OrderAction::Proceed, &["n4"]);
+        }
+        cluster.until_at_rest();
+        assert_eq!(cluster.status().down == ["n4"], is_overridden);
+        assert_eq!(cluster.end().lost, [""; 0]);
+    }
+}
+
+/// If this fails, a replacement waits although it gives up no more than the operator has.
+#[test]
+fn a_replacement_needs_only_one_of_the_old_node_and_another_member() {
+    for (quorums, change) in [("replication.w=1", "n3>n7"), ("replication.w=2", "n4>n7")] {
+        let mut cluster = Cluster::with_dead("n3", &[SWIM, quorums]);
+        cluster.begin(change, &[]);
+        cluster.until_at_rest();
+        assert!(cluster.status().members.contains(&"n7".to_owned()));
+    }
+}
+
+/// If this fails, the status names no node while a full disk keeps the new node from joining.
+#[test]
+fn a_joining_node_with_a_full_disk_blocks_its_change() {
+    let full_disk = "fault=[{ at = '500ms', for = '4s', disk_full = 'n7' }]";
+    for replication in [&[SWIM][..], &[LOG, "repair=[]"]] {
+        let mut cluster = Cluster::start(&[replication, &[full_disk]].concat());
+        cluster.begin("+n7", &[]);
+        cluster.until_blocked_by(&["n7"]);
+        cluster.until_at_rest();
+        cluster.check(&["n1", "n2", "n3", "n4", "n5", "n6", "n7"]);
+    }
+}
+
+/// If this fails, the status hides a member that has missed the end of a change, or that member waits for the registrar to tell it.
+#[test]
+fn a_member_that_has_missed_the_end_is_named_until_another_tells_it() {
+    let mut cluster = Cluster::start(&[]);
+    cluster.begin("-n2", &[]);
+    while let Some(arrival) = cluster.simulation.intercept(Duration::from_millis(1_600)) {
+        let is_over = cluster.status().change.is_empty();
+        if !is_over || arrival.to != NodeId::node(4) {
+            cluster.simulation.deliver(arrival);
+        }
+    }
+    cluster.isolate(Some("n1"));
+    assert_eq!(cluster.status().awaited, ["n4"]);
+    cluster.until_all_agree();
+    assert_eq!(cluster.status().awaited, [""; 0]);
+}
+
 /// If this fails, an order goes to a member that is cut off, or the status blames the members that can reach each other.
 #[test]
 fn changes_complete_without_a_first_member_that_is_cut_off() {

@@ -5,6 +5,7 @@ mod connections;
 mod dead_members;
 mod elastic;
 mod endings;
+mod every_moment;
 mod fractured_reads;
 mod fuzz;
 mod goals;

@@ -64,15 +64,29 @@ impl<'a> TrialRun<'a> {
     /// Simulates a plan to its end, and then examines its cluster. The error says why the run did not reach its end.
     pub(crate) fn run(plan: &'a Plan, mutation: PlanMutation) -> Result<Self, String> {
         let mut trial = Self::of(plan, Vec::new());
-        let mut simulation = trial.simulate(mutation)?;
-        trial.final_state = Some(trial.examine(&mut simulation));
+        let mut simulation = trial.simulate(mutation, |_| {})?;
+        let drill = |simulation: &mut Simulation| {
+            drill::run(&plan.clone().scaled(), simulation, trial.operations())
+        };
+        trial.final_state = Some(trial.examine(&mut simulation, drill));
+        Ok(trial)
+    }
+
+    /// Like [`Self::run`], but `steer` drives the first part of the run, and no drill follows.
+    pub(crate) fn run_steered(
+        plan: &'a Plan,
+        steer: impl FnOnce(&mut Simulation),
+    ) -> Result<Self, String> {
+        let mut trial = Self::of(plan, Vec::new());
+        let mut simulation = trial.simulate(&|_| {}, steer)?;
+        trial.final_state = Some(trial.examine(&mut simulation, |_| None));
         Ok(trial)
     }
 
     /// Like [`Self::run`], but does not examine the cluster afterwards. The events are the same.
     pub(crate) fn run_unexamined(plan: &'a Plan, mutation: PlanMutation) -> Result<Self, String> {
         let mut trial = Self::of(plan, Vec::new());
-        trial.simulate(mutation)?;
+        trial.simulate(mutation, |_| {})?;
         Ok(trial)
     }
 
@@ -124,7 +138,12 @@ impl<'a> TrialRun<'a> {
     }
 
     /// Simulates the plan to its end, appends its events, and returns the simulation. The error says why the run did not reach its end.
-    fn simulate(&mut self, mutation: PlanMutation) -> Result<Simulation, String> {
+    /// `steer` gets the simulation before any time has passed.
+    fn simulate(
+        &mut self,
+        mutation: PlanMutation,
+        steer: impl FnOnce(&mut Simulation),
+    ) -> Result<Simulation, String> {
         let messages = if self.is_thorough() {
             MessageFilter::All
         } else {
@@ -142,6 +161,7 @@ impl<'a> TrialRun<'a> {
         if !self.plan.replication.is_protocol() {
             simulation.collect_copies();
         }
+        steer(&mut simulation);
         match self.advance(&mut simulation, usize::MAX, |_| false) {
             Ok(Milestone::Ended) => Ok(simulation),
             Ok(milestone) => Err(format!("it ended as {milestone:?}")),
@@ -171,16 +191,19 @@ impl<'a> TrialRun<'a> {
         Ok(Milestone::Aborted)
     }
 
-    /// Examines the cluster after the run: inspects the disks, makes the [final requests](final_requests), and tests a membership change
-    /// with missing nodes.
-    fn examine(&self, simulation: &mut Simulation) -> FinalState {
+    /// Examines the cluster after the run: inspects the disks, makes the [final requests](final_requests), and runs the `drill`.
+    fn examine(
+        &self,
+        simulation: &mut Simulation,
+        drill: impl FnOnce(&mut Simulation) -> Option<Result<(), String>>,
+    ) -> FinalState {
         let damaged = simulation.damaged_copies();
         let first_damage = simulation.first_damage();
         let concurrent_states = simulation.take_states();
         let requests = final_requests::choose(self.plan, self.operations(), &damaged);
         let outcome = final_requests::make(self.plan, simulation, &requests);
         // The drill destroys nodes, so it comes last.
-        let drill = drill::run(&self.plan.clone().scaled(), simulation, self.operations());
+        let drill = drill(simulation);
         let copies = simulation.take_copies();
         FinalState {
             last_copies: check_last_copies(self, simulation, &copies),
