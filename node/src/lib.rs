@@ -269,7 +269,7 @@ pub mod storage {
     pub use tidemark_replica::hash_ordered_map::place;
     pub use tidemark_replica::storage::FaultyDisk as Disk;
     pub use tidemark_replica::storage::{
-        Build, CorruptData as Damage, CrashSurvival as Kept, DiskFull as Full, Storage,
+        Build, CorruptData as Damage, CrashSurvival as Kept, DiskFull as Full, KeyListing, Storage,
         StorageError as Failed, modelled,
     };
 }

@@ -43,6 +43,11 @@ pub fn damaged_copy(node: NodeId, key: &[u8]) -> String {
     format!("{node}'s copy of {key:?}{DAMAGED_SUFFIX}")
 }
 
+/// The reason that `node` records when a listing of its keys has a gap. It counts as [`RefusalReason::DamagedCopy`].
+pub(crate) fn damaged_block(node: NodeId) -> String {
+    format!("{node} cannot list all its keys, because a block on its disk{DAMAGED_SUFFIX}")
+}
+
 /// Builds the text that explains why a request timed out: the client's session has seen writes of the node `writer`, and those writes had
 /// not reached this site.
 #[must_use]
@@ -63,6 +68,7 @@ mod tests {
         let node = NodeId::node(1);
         for (text, reason) in [
             (damaged_copy(node, b"x"), RefusalReason::DamagedCopy),
+            (damaged_block(node), RefusalReason::DamagedCopy),
             (site_behind_session(node), RefusalReason::SiteBehindSession),
             (
                 SESSION_FORGOT_KEY.to_owned(),

@@ -6,7 +6,7 @@ use crate::input::Output;
 use crate::local_store::AppliedWrite;
 use crate::local_store::hints::OverflowPolicy;
 use crate::notification::Notification;
-use crate::refusals::damaged_copy;
+use crate::refusals::{damaged_block, damaged_copy};
 use crate::request::{Refusal, StatusCode};
 use crate::storage::{CorruptData, DiskFull};
 use crate::versioning::{Tombstone, Versions, bytes_of, digest, operations};
@@ -32,6 +32,13 @@ impl Context<'_> {
     pub(crate) fn record_damage(&mut self, key: &[u8], operation: OperationId) -> Refusal {
         let message = damaged_copy(self.id, key);
         self.record_refusal(operation, message.clone());
+        Refusal::new(StatusCode::DataLoss, message)
+    }
+
+    /// Records that a listing of this node's keys has a gap, and returns the refusal that says so.
+    pub(crate) fn record_gap(&mut self) -> Refusal {
+        let message = damaged_block(self.id);
+        self.record_refusal(OperationId::NONE, message.clone());
         Refusal::new(StatusCode::DataLoss, message)
     }
 

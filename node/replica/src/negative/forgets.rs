@@ -2,7 +2,7 @@
 
 use crate::durability::Durability;
 use crate::storage::{
-    Build, CorruptData, CrashSurvival, DiskFull, Storage, StorageError, modelled,
+    Build, CorruptData, CrashSurvival, DiskFull, KeyListing, Storage, StorageError, modelled,
 };
 use crate::versioning::Versions;
 use bytes::Bytes;
@@ -70,6 +70,15 @@ impl Storage for ForgetfulStorage {
         self.disk.keys(places, after, limit)
     }
 
+    fn list_keys(
+        &self,
+        places: RangeInclusive<u64>,
+        after: Option<&Bytes>,
+        limit: usize,
+    ) -> KeyListing {
+        self.disk.list_keys(places, after, limit)
+    }
+
     fn record(&self, name: &[u8]) -> Option<Bytes> {
         self.disk.record(name)
     }
@@ -120,5 +129,9 @@ impl Storage for ForgetfulStorage {
 
     fn damage(&mut self, key: &[u8], bit: u64) -> bool {
         self.disk.damage(key, bit)
+    }
+
+    fn damage_block(&mut self, places: RangeInclusive<u64>) {
+        self.disk.damage_block(places);
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::conditions::SharedConditions;
 use crate::durability::Durability;
-use crate::storage::{CorruptData, CrashSurvival, DiskFull, Storage, StorageError};
+use crate::storage::{CorruptData, CrashSurvival, DiskFull, KeyListing, Storage, StorageError};
 use crate::versioning::Versions;
 use bytes::Bytes;
 use std::ops::RangeInclusive;
@@ -41,6 +41,15 @@ impl Storage for FaultyDisk {
 
     fn keys(&self, places: RangeInclusive<u64>, after: Option<&Bytes>, limit: usize) -> Vec<Bytes> {
         self.engine.keys(places, after, limit)
+    }
+
+    fn list_keys(
+        &self,
+        places: RangeInclusive<u64>,
+        after: Option<&Bytes>,
+        limit: usize,
+    ) -> KeyListing {
+        self.engine.list_keys(places, after, limit)
     }
 
     fn record(&self, name: &[u8]) -> Option<Bytes> {
@@ -90,5 +99,9 @@ impl Storage for FaultyDisk {
 
     fn damage(&mut self, key: &[u8], bit: u64) -> bool {
         self.engine.damage(key, bit)
+    }
+
+    fn damage_block(&mut self, places: RangeInclusive<u64>) {
+        self.engine.damage_block(places);
     }
 }

@@ -9,8 +9,8 @@ mod manifests;
 mod synced_journals;
 
 use super::{
-    Build, CorruptData, CrashSurvival, DiskFull, MULTI_KEY_RECORD, RANGE_RECORD_PREFIX, Storage,
-    StorageError, TOPIC_ENTRY_RECORD, TOPIC_RECORD_PREFIX, TOPIC_STATE_PREFIX, place,
+    Build, CorruptData, CrashSurvival, DiskFull, KeyListing, MULTI_KEY_RECORD, RANGE_RECORD_PREFIX,
+    Storage, StorageError, TOPIC_ENTRY_RECORD, TOPIC_RECORD_PREFIX, TOPIC_STATE_PREFIX, place,
 };
 use crate::durability::{Durability, SyncPolicy, default_interval};
 use crate::storage::sealed;
@@ -309,14 +309,35 @@ impl Storage for Lsm {
     }
 
     fn keys(&self, places: RangeInclusive<u64>, after: Option<&Bytes>, limit: usize) -> Vec<Bytes> {
+        self.list_keys(places, after, limit).keys
+    }
+
+    fn list_keys(
+        &self,
+        places: RangeInclusive<u64>,
+        after: Option<&Bytes>,
+        limit: usize,
+    ) -> KeyListing {
         let first = Bytes::copy_from_slice(&places.start().to_be_bytes());
         let after = after.map(|key| engine_key(key));
         let is_within = |name: &[u8]| name[..HASH_BYTES] <= places.end().to_be_bytes()[..];
-        let entries = self.unwrap_or_fail(self.keys.range(first, after, limit, is_within));
-        entries
-            .into_iter()
-            .map(|(name, _)| name.slice(HASH_BYTES..))
-            .collect()
+        match self.keys.range(first, after, limit, is_within) {
+            Ok(page) => KeyListing {
+                keys: page
+                    .entries
+                    .iter()
+                    .map(|(name, _)| name.slice(HASH_BYTES..))
+                    .collect(),
+                gaps: page.gaps,
+            },
+            Err(error) => {
+                self.fail(error);
+                KeyListing {
+                    keys: Vec::new(),
+                    gaps: vec![places],
+                }
+            }
+        }
     }
 
     fn record(&self, name: &[u8]) -> Option<Bytes> {
@@ -352,6 +373,7 @@ impl Storage for Lsm {
             self.keyspace_of(prefix)
                 .range(first, after, limit, |name| name.starts_with(prefix)),
         )
+        .entries
     }
 
     fn durability(&self) -> Durability {

@@ -37,7 +37,20 @@ pub trait Storage: Send {
     fn store(&mut self, key: &Bytes, versions: Versions) -> Result<(), DiskFull>;
 
     /// Up to `limit` keys whose hash ([`place`]) is in `places`, ordered by hash and starting just past the key `after`.
+    ///
+    /// The keys of a damaged block are left out. Use [`Storage::list_keys`] unless it is harmless to miss a key.
     fn keys(&self, places: RangeInclusive<u64>, after: Option<&Bytes>, limit: usize) -> Vec<Bytes>;
+
+    /// Like [`Storage::keys`], but also says where keys were left out. An engine that can skip keys must implement this, and so must one
+    /// that wraps another engine.
+    fn list_keys(
+        &self,
+        places: RangeInclusive<u64>,
+        after: Option<&Bytes>,
+        limit: usize,
+    ) -> KeyListing {
+        KeyListing::without_gaps(self.keys(places, after, limit))
+    }
 
     /// Reads a named record. Records hold other state that must survive a crash: hints, epochs, members, counters.
     fn record(&self, name: &[u8]) -> Option<Bytes>;
@@ -86,6 +99,11 @@ pub trait Storage: Send {
     /// Flips a bit in a key's stored data, so that the next read finds damage. Returns `false` if nothing is stored.
     fn damage(&mut self, key: &[u8], bit: u64) -> bool;
 
+    /// Simulates a damaged block: the keys with these hashes cannot be read until they are overwritten, and are never listed again. Only a
+    /// modelled engine supports this.
+    #[doc(hidden)]
+    fn damage_block(&mut self, _places: RangeInclusive<u64>) {}
+
     /// Simulates bit rot: damages about a tenth of the keys. The seed and the node determine which keys.
     fn rot(&mut self, seed: u64, id: NodeId) {
         let mut rng = stream(seed, "bit rot", id);
@@ -105,6 +123,32 @@ pub trait Storage: Send {
             if cursor.is_none() {
                 return;
             }
+        }
+    }
+}
+
+/// One page of an engine's keys.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct KeyListing {
+    /// The keys that could be listed. The listing goes on behind a gap, so only the last page has fewer keys than its limit.
+    pub keys: Vec<Bytes>,
+    /// The ranges of hashes that the page skips because a block is damaged. Any number of stored keys may lie in a gap. A gap stays even
+    /// if its keys are written again.
+    pub gaps: Vec<RangeInclusive<u64>>,
+}
+
+impl KeyListing {
+    /// True if the page may lack stored keys.
+    #[must_use]
+    pub fn has_gaps(&self) -> bool {
+        !self.gaps.is_empty()
+    }
+
+    pub(crate) fn without_gaps(keys: Vec<Bytes>) -> Self {
+        Self {
+            keys,
+            gaps: Vec::new(),
         }
     }
 }

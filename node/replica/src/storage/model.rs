@@ -3,7 +3,9 @@
 //! A key counts with the size that it would have on a real disk. To damage a key, the model encodes it as a real engine does and flips
 //! a bit, so that the same checksum finds the damage.
 
-use super::{Build, CorruptData, CrashSurvival, DiskFull, Storage, StorageError};
+use super::{
+    Build, CorruptData, CrashSurvival, DiskFull, KeyListing, Storage, StorageError, place,
+};
 use crate::durability::{Durability, SyncPolicy, default_interval};
 use crate::hash_ordered_map::{HashOrderedMap, records, write_record};
 use crate::storage::sealed;
@@ -62,6 +64,8 @@ struct SimulatedDisk {
     /// The size set by [`Storage::limit`], which overrides `capacity`.
     limit: Option<u64>,
     keys: HashOrderedMap<EntryValue>,
+    /// The ranges of hashes that listings skip; see [`Storage::damage_block`].
+    damaged_blocks: Vec<RangeInclusive<u64>>,
     records: BTreeMap<Bytes, Bytes>,
     /// The total size of keys, record names and their values, in bytes.
     used: u64,
@@ -114,6 +118,7 @@ impl SimulatedDisk {
             capacity,
             limit: None,
             keys: HashOrderedMap::default(),
+            damaged_blocks: Vec::new(),
             records: BTreeMap::new(),
             used: 0,
             staged: Vec::new(),
@@ -178,7 +183,36 @@ impl Storage for SimulatedDisk {
     }
 
     fn keys(&self, places: RangeInclusive<u64>, after: Option<&Bytes>, limit: usize) -> Vec<Bytes> {
-        self.keys.keys(places, after, limit)
+        self.list_keys(places, after, limit).keys
+    }
+
+    fn list_keys(
+        &self,
+        places: RangeInclusive<u64>,
+        after: Option<&Bytes>,
+        limit: usize,
+    ) -> KeyListing {
+        if self.damaged_blocks.is_empty() {
+            return KeyListing::without_gaps(self.keys.keys(places, after, limit));
+        }
+        let mut keys = self.keys.keys(places.clone(), after, usize::MAX);
+        keys.retain(|key| {
+            !self
+                .damaged_blocks
+                .iter()
+                .any(|block| block.contains(&place(key)))
+        });
+        keys.truncate(limit);
+
+        // A full page covers the hashes only up to its last key.
+        let first_hash = after.map_or(0, |key| place(key)).max(*places.start());
+        let last_hash = match keys.last() {
+            Some(key) if keys.len() == limit => place(key),
+            Some(_) | None => *places.end(),
+        };
+        let mut gaps = self.damaged_blocks.clone();
+        gaps.retain(|block| *block.start() <= last_hash && first_hash <= *block.end());
+        KeyListing { keys, gaps }
     }
 
     fn record(&self, name: &[u8]) -> Option<Bytes> {
@@ -252,6 +286,13 @@ impl Storage for SimulatedDisk {
         self.keys
             .replace(&Bytes::copy_from_slice(key), Some(flipped));
         true
+    }
+
+    fn damage_block(&mut self, places: RangeInclusive<u64>) {
+        for key in self.keys(places.clone(), None, usize::MAX) {
+            self.damage(&key, 0);
+        }
+        self.damaged_blocks.push(places);
     }
 }
 

@@ -219,7 +219,7 @@ fn a_flipped_bit_on_the_disk_is_damage_and_is_written_over() {
     assert_eq!(State::of(&*engine), state);
 }
 
-/// If this fails, one damaged block stops the node, or hides intact keys from anti-entropy.
+/// If this fails, one damaged block stops the node, hides intact keys from anti-entropy, or is skipped without a gap in the listing.
 #[test]
 fn a_damaged_block_costs_its_own_keys_and_no_others() {
     let folder = tempfile::tempdir().unwrap();
@@ -256,6 +256,22 @@ fn a_damaged_block_costs_its_own_keys_and_no_others() {
         listed.len(),
         intact.len()
     );
+
+    // Whatever the size of the pages, each key is listed or lies in a gap.
+    for limit in [1, 3, 1_000] {
+        let mut unaccounted = [&lost[..], &intact[..]].concat();
+        let mut after = None;
+        loop {
+            let page = engine.list_keys(0..=u64::MAX, after.as_ref(), limit);
+            unaccounted.retain(|key| !page.keys.contains(key));
+            unaccounted.retain(|key| !page.gaps.iter().any(|gap| gap.contains(&place(key))));
+            if page.keys.len() < limit {
+                break;
+            }
+            after = page.keys.last().cloned();
+        }
+        assert!(unaccounted.is_empty(), "pages of {limit}: {unaccounted:?}");
+    }
 
     for key in &lost {
         let versions = engine.load(&intact[0]).unwrap();

@@ -7,7 +7,7 @@ use quick_cache::Weighter;
 use quick_cache::unsync::{Cache, DefaultLifecycle};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::ops::Bound;
+use std::ops::{Bound, RangeInclusive};
 
 /// A keyspace of the engine, plus the writes staged since the last batch.
 pub(super) struct StagedKeyspace {
@@ -82,12 +82,13 @@ impl StagedKeyspace {
         after: Option<Bytes>,
         limit: usize,
         is_within: impl Fn(&[u8]) -> bool,
-    ) -> fjall::Result<Vec<(Bytes, Bytes)>> {
+    ) -> fjall::Result<EntryPage> {
         let start = match after {
             Some(after) if after >= first => Bound::Excluded(after),
             Some(_) | None => Bound::Included(first),
         };
         let mut entries = Vec::new();
+        let mut gaps = Vec::new();
         let mut unread_from = start.clone();
         // The engine stops at a damaged block. If possible, the listing resumes behind that block.
         while let Err(error) =
@@ -98,10 +99,11 @@ impl StagedKeyspace {
                 Some(_) | None => return Err(error),
             };
             let (Bound::Included(last) | Bound::Excluded(last)) = &unread_from else {
-                break;
+                return Err(error);
             };
-            let Some(next) = skip_damage(&self.keyspace, last).filter(|next| is_within(next))
-            else {
+            let next = skip_damage(&self.keyspace, last);
+            gaps.push(hash_in(last)..=next.as_deref().map_or(u64::MAX, hash_in));
+            let Some(next) = next.filter(|next| is_within(next)) else {
                 break;
             };
             unread_from = Bound::Included(next);
@@ -115,7 +117,7 @@ impl StagedKeyspace {
         }
         entries.sort_unstable_by(|(left, _), (right, _)| left.cmp(right));
         entries.truncate(limit);
-        Ok(entries)
+        Ok(EntryPage { entries, gaps })
     }
 
     /// Appends the engine's entries from `first` onwards to `entries`, except those that a staged write shadows. Advances `first`, so
@@ -128,8 +130,12 @@ impl StagedKeyspace {
         entries: &mut Vec<(Bytes, Bytes)>,
     ) -> fjall::Result<()> {
         for entry in self.keyspace.range((first.clone(), Bound::Unbounded)) {
+            // Damage behind a full page belongs to the next page.
+            if entries.len() == limit {
+                break;
+            }
             let (name, value) = entry.into_inner()?;
-            if entries.len() == limit || !is_within(&name) {
+            if !is_within(&name) {
                 break;
             }
             let name = Bytes::copy_from_slice(&name);
@@ -162,6 +168,15 @@ impl StagedKeyspace {
     }
 }
 
+/// One page of a keyspace's entries.
+#[derive(Default)]
+pub(super) struct EntryPage {
+    /// The name and the value of each entry.
+    pub(super) entries: Vec<(Bytes, Bytes)>,
+    /// The ranges of key hashes that a [`CorruptionSkipper`] has skipped.
+    pub(super) gaps: Vec<RangeInclusive<u64>>,
+}
+
 /// Finds where a listing can resume when the entries after the given name are unreadable.
 pub(super) type CorruptionSkipper = fn(&Keyspace, &Bytes) -> Option<Bytes>;
 
@@ -176,9 +191,7 @@ pub(super) fn next_readable(keys: &Keyspace, last: &Bytes) -> Option<Bytes> {
             .next()
             .is_none_or(|entry| entry.into_inner().is_ok())
     };
-    let place = last
-        .first_chunk()
-        .map_or(0, |place| u64::from_be_bytes(*place));
+    let place = hash_in(last);
     let mut damaged = place;
     let mut readable = place.saturating_add(1);
     let mut step = 1_u64;
@@ -199,6 +212,11 @@ pub(super) fn next_readable(keys: &Keyspace, last: &Bytes) -> Option<Bytes> {
         }
     }
     Some(Bytes::copy_from_slice(&readable.to_be_bytes()))
+}
+
+/// The hash with which the engine's name for a key begins.
+fn hash_in(name: &[u8]) -> u64 {
+    name.first_chunk().copied().map_or(0, u64::from_be_bytes)
 }
 
 /// Whether an error means damaged blocks rather than a failed engine.
