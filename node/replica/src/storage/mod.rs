@@ -177,6 +177,13 @@ pub enum CrashSurvival {
     Nothing,
 }
 
+/// True if the storage has a key, or a damaged block that may hide one.
+#[must_use]
+pub fn may_have_keys(storage: &dyn Storage) -> bool {
+    let listing = storage.list_keys(0..=u64::MAX, None, 1);
+    listing.has_gaps() || !listing.keys.is_empty()
+}
+
 /// Builds an engine from its options, the node's id and the node's folder, if it has one.
 pub type Build = fn(&Options, NodeId, Option<&Path>) -> Result<Box<dyn Storage>, OptionError>;
 

@@ -1,6 +1,7 @@
 //! The replicated log: the claims of the Raft paper, and what Tidemark's log strategies add to it.
 
 mod beyond;
+mod damaged_blocks;
 mod multi_key;
 mod multi_key_faults;
 pub(crate) mod net;

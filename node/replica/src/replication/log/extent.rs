@@ -1,7 +1,7 @@
 //! The keys of one partition: a range of hashes, or a range of keys.
 
 use super::key_order;
-use crate::storage::Storage;
+use crate::storage::{KeyListing, Storage};
 use bytes::Bytes;
 use tidemark_core::rank::KeyRank;
 use tidemark_core::wire::{KeyRange, LogBase, LogShape};
@@ -101,14 +101,17 @@ impl Extent {
         storage: &dyn Storage,
         after: Option<&Bytes>,
         limit: usize,
-    ) -> Vec<Bytes> {
+    ) -> KeyListing {
         match &self.first {
-            KeyRank::Hash(first) => storage.keys(*first..=self.last_hash(), after, limit),
-            KeyRank::Key(first) => key_order::keys_from(storage, after.unwrap_or(first).max(first))
-                .filter(|key| Some(key) != after)
-                .take_while(|key| self.contains(key))
-                .take(limit)
-                .collect(),
+            KeyRank::Hash(first) => storage.list_keys(*first..=self.last_hash(), after, limit),
+            // The index consists of records, so it also lists the keys of a damaged block.
+            KeyRank::Key(first) => KeyListing::without_gaps(
+                key_order::keys_from(storage, after.unwrap_or(first).max(first))
+                    .filter(|key| Some(key) != after)
+                    .take_while(|key| self.contains(key))
+                    .take(limit)
+                    .collect(),
+            ),
         }
     }
 }

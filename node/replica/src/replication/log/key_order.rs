@@ -4,7 +4,7 @@
 //! Unlike the index that other scans build in memory, these records have no limit and are complete after a restart. Snapshots need that.
 
 use super::options::PartitionBy;
-use crate::storage::{DiskFull, RANGE_RECORD_PREFIX, Storage};
+use crate::storage::{DiskFull, RANGE_RECORD_PREFIX, Storage, may_have_keys};
 use bytes::Bytes;
 use tidemark_core::registry::OptionError;
 
@@ -14,10 +14,7 @@ pub(crate) fn check_storage(
     by: Option<PartitionBy>,
 ) -> Result<(), OptionError> {
     let has_records = |prefix| !storage.records(prefix, None, 1).is_empty();
-    let has_other_data = || {
-        has_records(state_prefix(PartitionBy::Hash))
-            || !storage.keys(0..=u64::MAX, None, 1).is_empty()
-    };
+    let has_other_data = || has_records(state_prefix(PartitionBy::Hash)) || may_have_keys(storage);
     let is_stored_by_range = has_records(RANGE_RECORD_PREFIX);
     let is_configured_by_range = by == Some(PartitionBy::Range);
     let reason = match (is_stored_by_range, is_configured_by_range) {

@@ -39,7 +39,7 @@ pub(super) struct Leader {
     /// The stamp of the latest round of messages: the leader's clock in nanoseconds. Replies echo it, which shows what round they answer.
     pub(super) stamp: u64,
     /// When this node became the leader.
-    elected: Duration,
+    pub(super) elected: Duration,
     heartbeat_due: Duration,
     /// When to tell the other nodes again which hosts and leader the partition has.
     pub(super) announcement_due: Duration,
@@ -326,6 +326,7 @@ impl RaftGroup {
         leader
             .successor
             .take_if(|successor| successor.deadline <= now);
+        self.make_way_if_damaged(context, shared);
         self.reshape(context, shared);
         self.send(context, shared, SendReason::Heartbeat);
         self.announce(context, shared);

@@ -7,6 +7,7 @@ use super::options::LogOptions;
 use super::raft_log::RaftLog;
 use super::snapshot::{FULL_MESSAGE_BYTES, SnapshotCursor, SnapshotSource};
 use crate::context::Context;
+use crate::storage::CorruptData;
 use prost::Message as _;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -53,6 +54,8 @@ struct SnapshotTransfer {
     confirmed: SnapshotCursor,
     /// The page that the follower has not confirmed yet.
     page_in_flight: Option<SentPage>,
+    /// True if the next page cannot be filled, because a block of the leader's keys is damaged.
+    is_blocked: bool,
 }
 
 /// A snapshot page that was sent, perhaps several times.
@@ -134,6 +137,13 @@ impl FollowerProgress {
     /// True if the follower's log is known to match the leader's up to this index.
     pub(super) fn has_reached(&self, index: u64) -> bool {
         self.is_matching && self.matched >= index
+    }
+
+    /// True if the follower needs a snapshot that this leader cannot complete, because a block of the leader's keys is damaged.
+    pub(super) fn is_snapshot_blocked(&self) -> bool {
+        self.transfer
+            .as_ref()
+            .is_some_and(|transfer| transfer.is_blocked)
     }
 
     /// Updates the follower's progress from its reply. `stamp` is the timestamp on the leader's latest messages. Returns `true` if the
@@ -265,8 +275,9 @@ impl FollowerProgress {
         let base = raft_log.base().expect("a leader has a copy");
         let transfer = self.transfer.get_or_insert_default();
 
-        // Only one page is in flight, and only heartbeats send it again.
-        if transfer.page_in_flight.is_some() && round.reason != SendReason::Heartbeat {
+        // Only one page is in flight, and only heartbeats send it again. Likewise, only heartbeats retry a page that is blocked.
+        let awaits_heartbeat = transfer.page_in_flight.is_some() || transfer.is_blocked;
+        if awaits_heartbeat && round.reason != SendReason::Heartbeat {
             return;
         }
 
@@ -298,7 +309,19 @@ impl FollowerProgress {
 
         // A silent follower gets no keys until it replies.
         let is_silent = context.now.elapsed > self.last_contact + options.election.0;
-        if !is_silent && source.fill(&mut page) {
+        let is_last_page = if is_silent {
+            Ok(false)
+        } else {
+            source.fill(&mut page)
+        };
+
+        // A blocked page still goes out, and serves as a heartbeat.
+        let was_blocked = transfer.is_blocked;
+        transfer.is_blocked = is_last_page == Err(CorruptData);
+        if transfer.is_blocked && !was_blocked {
+            context.record_gap();
+        }
+        if is_last_page == Ok(true) {
             // The last page carries the IDs of the compacted writes, so that the follower can recognize their retries.
             let operations = raft_log.operations_through(base.index, options.remember);
             page.operations = Some(LogOperations { operations });

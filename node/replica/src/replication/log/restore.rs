@@ -7,11 +7,16 @@
 //! A host notices that its copy of a key is damaged when a request reads the key. It also checks its keys in the background, up to 256 keys
 //! in each election timeout.
 //!
+//! If a whole block is damaged, the host does not know which keys it held. It restores such a key only when a request names it. As a leader,
+//! it cannot send a snapshot, so it makes way for another host.
+//!
 //! Reference: Alagappan et al., Protocol-aware recovery for consensus-based storage, FAST 2018. Departs from it: only keys are restored,
 //! not entries of the log.
 
-use super::group::RaftGroup;
+use super::group::{GroupContext, RaftGroup, Role};
 use super::keys::LogVersioning;
+use super::leader::Successor;
+use super::progress::FollowerProgress;
 use super::raft_log::hosts;
 use super::{LogReplication, keys};
 use crate::context::Context;
@@ -122,6 +127,40 @@ impl LogReplication {
 }
 
 impl RaftGroup {
+    /// At a leader whose damage blocks a snapshot, chooses a successor, which can send the snapshot from its own copy.
+    pub(super) fn make_way_if_damaged(&mut self, context: &Context<'_>, shared: &GroupContext) {
+        let (Role::Leader(leader), Some(shape)) = (&mut self.role, self.raft_log.shape()) else {
+            return;
+        };
+        let now = context.now.elapsed;
+        let election = shared.options.election.0;
+        let is_blocking = leader
+            .followers
+            .values()
+            .any(FollowerProgress::is_snapshot_blocked);
+
+        // If the other hosts are damaged too, the leadership keeps going round. Each leader must have time to serve requests.
+        let has_had_its_turn = now >= leader.elected + DAMAGED_LEADER_ELECTIONS * election;
+        if !is_blocking || !has_had_its_turn || leader.successor.is_some() {
+            return;
+        }
+        let min_index = self.commit.saturating_sub(shared.options.batch.into());
+        let is_caught_up = |host: &NodeId| {
+            leader.followers.get(host).is_some_and(|follower| {
+                now <= follower.last_contact + election && follower.has_reached(min_index)
+            })
+        };
+
+        // The hosts take turns by their names. Otherwise, two damaged hosts could pass the leadership back and forth.
+        let next_in_turn = hosts(shape)
+            .filter(is_caught_up)
+            .min_by_key(|host| (*host < context.id, *host));
+        leader.successor = next_in_turn.map(|node| Successor {
+            node,
+            deadline: now + election,
+        });
+    }
+
     /// The version from the last applied entry that writes this key; `None` if the log has no such entry any more.
     fn last_applied_write(&self, key: &Bytes) -> Option<Versions> {
         let indexes = self.raft_log.base_index() + 1..=self.applied;
@@ -142,3 +181,6 @@ fn restore(context: &mut Context<'_>, key: &Bytes, versions: Versions) {
     // If the disk is full, the next pass of the scrubber tries again.
     let _ = context.overwrite(key, versions, OperationId::NONE, Method::Repair);
 }
+
+/// For how many election timeouts a host leads at least, before it makes way because of its damage.
+const DAMAGED_LEADER_ELECTIONS: u32 = 4;

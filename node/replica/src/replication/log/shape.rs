@@ -242,7 +242,10 @@ impl RaftGroup {
     /// If the partition has more than `max_keys` keys, returns hashes or keys whose median is the place to split it.
     fn ranks_if_too_large(&self, context: &Context<'_>, max_keys: usize) -> Option<Vec<KeyRank>> {
         let extent = self.raft_log.stored_extent()?;
-        let keys = extent.keys(&*context.local_store.storage, None, 2 * max_keys + 1);
+        // A gap in the listing can only delay the split, or make it uneven. A split moves no keys.
+        let keys = extent
+            .keys(&*context.local_store.storage, None, 2 * max_keys + 1)
+            .keys;
         if keys.len() <= max_keys {
             return None;
         }
@@ -277,7 +280,10 @@ impl RaftGroup {
         leader.announcement_due = Duration::ZERO;
         let hosts: Vec<_> = hosts(shape).collect();
         if context.detail >= DetailLevel::Arrivals {
-            for key in extent.keys(&*context.local_store.storage, None, usize::MAX) {
+            for key in extent
+                .keys(&*context.local_store.storage, None, usize::MAX)
+                .keys
+            {
                 context.record_placement(&key, &hosts);
             }
         }

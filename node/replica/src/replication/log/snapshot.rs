@@ -5,7 +5,7 @@
 use super::extent::Extent;
 use super::keys::{self, LogPosition};
 use super::topic_store::StoredTopic;
-use crate::storage::Storage;
+use crate::storage::{CorruptData, Storage, place};
 use bytes::Bytes;
 use prost::Message as _;
 use tidemark_core::rank::KeyRank;
@@ -97,33 +97,42 @@ pub(super) struct SnapshotSource<'a> {
 }
 
 impl SnapshotSource<'_> {
-    /// Fills an empty page. Returns `true` if it is the last one.
-    pub(super) fn fill(&self, page: &mut Snapshot) -> bool {
+    /// Fills an empty page. Returns `true` if it is the last one. Fails if the page reaches a damaged block. The page then ends before that
+    /// block, and may be empty.
+    pub(super) fn fill(&self, page: &mut Snapshot) -> Result<bool, CorruptData> {
         let mut room = PageRoom {
             items_left: self.batch,
             bytes_used: 0,
         };
-        let has_all_keys = page.topics_from.is_some() || self.add_keys(page, &mut room);
-        has_all_keys && self.add_topics(page, &mut room)
+        let has_all_keys = page.topics_from.is_some() || self.add_keys(page, &mut room)?;
+        Ok(has_all_keys && self.add_topics(page, &mut room))
     }
 
     /// Adds the next keys to a page. Returns `true` if no more follow.
-    fn add_keys(&self, page: &mut Snapshot, room: &mut PageRoom) -> bool {
-        let page_keys = self
+    fn add_keys(&self, page: &mut Snapshot, room: &mut PageRoom) -> Result<bool, CorruptData> {
+        let listing = self
             .extent
             .keys(self.storage, page.after.as_ref(), self.batch);
-        let is_last = page_keys.len() < self.batch;
-        for key in page_keys {
+        // The follower would take the keys in a gap for keys that were never written. No marker can stand in for them, because their
+        // names are unknown.
+        if listing.has_gaps() {
+            return Err(CorruptData);
+        }
+        let is_last = listing.keys.len() < self.batch;
+        for key in listing.keys {
             if room.is_full() {
-                return false;
+                return Ok(false);
             }
 
-            // A damaged key is sent as a marker, which makes reads at the follower fail until the key is restored.
-            let stored = self
-                .storage
-                .load(&key)
-                .ok()
-                .and_then(|mut versions| versions.pop());
+            // Ranges of keys have an index, which also lists the keys of a damaged block. Markers for all those keys would overwrite the
+            // follower's intact copies.
+            let loaded = self.storage.load(&key);
+            if loaded.is_err() && self.is_in_damaged_block(&key) {
+                return Err(CorruptData);
+            }
+
+            // A single damaged key is sent as a marker, which makes reads at the follower fail until the key is restored.
+            let stored = loaded.ok().and_then(|mut versions| versions.pop());
             let version = stored.unwrap_or_else(|| keys::damage_marker(self.applied));
             let entry = SnapshotKey {
                 key,
@@ -136,7 +145,12 @@ impl SnapshotSource<'_> {
                 page.keys.push(entry);
             }
         }
-        is_last
+        Ok(is_last)
+    }
+
+    fn is_in_damaged_block(&self, key: &[u8]) -> bool {
+        let hash = place(key);
+        self.storage.list_keys(hash..=hash, None, 1).has_gaps()
     }
 
     /// Adds topics (append-only lists of records) to a page of a snapshot. It first finishes the topic at which the previous page stopped.

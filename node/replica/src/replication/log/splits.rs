@@ -57,7 +57,10 @@ impl LogReplication {
             return;
         };
         let batch_size = self.shared.options.batch as usize;
-        let keys = extent.keys(&*context.local_store.storage, after.as_ref(), batch_size);
+        // The keys in a gap of the listing stay. If the partition ever returns to this node, its snapshot overwrites them.
+        let keys = extent
+            .keys(&*context.local_store.storage, after.as_ref(), batch_size)
+            .keys;
         for key in &keys {
             if !self.groups.values().any(|group| group.covers(key)) {
                 // A removal needs no room.
