@@ -102,7 +102,8 @@ fn fill_page(
     Ok(())
 }
 
-/// Up to `limit` of this node's keys from the beginning of the range, in the scan's order.
+/// Up to `limit` of this node's keys from the beginning of the range, in the scan's order. Refuses if a damaged block may hide one of them,
+/// so that this node does not count towards the scan's quorum.
 fn list_keys(
     context: &mut Context<'_>,
     range: &Range,
@@ -110,13 +111,20 @@ fn list_keys(
 ) -> Result<Vec<Bytes>, Refusal> {
     if range.by_hash {
         let hashes = hash_of_rank(&range.from)..=u64::MAX;
-        return Ok(context.local_store.storage.keys(hashes, None, limit));
+        let listing = context.local_store.storage.list_keys(hashes, None, limit);
+        if listing.has_gaps() {
+            return Err(context.record_gap());
+        }
+        return Ok(listing.keys);
     }
 
     // The storage orders keys by hash. The first scan in key order starts to build an index in memory.
     let max_keys = context.limits.feed.indexed_keys;
     context.local_store.index.begin(max_keys as usize);
     build_index(context);
+    if context.local_store.index.is_damaged() {
+        return Err(context.record_gap());
+    }
     let index = &context.local_store.index;
     let Some(keys) = index.keys_from((&range.from).max(&range.prefix)) else {
         let message = format!(

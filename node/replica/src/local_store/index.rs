@@ -25,6 +25,8 @@ enum IndexState {
     /// The index is being built. It has the stored keys up to this one in hash order, and all keys written since the build began.
     Building(Option<Bytes>),
     Complete,
+    /// The index cannot be built, because a damaged block hides some keys.
+    Damaged,
 }
 
 impl KeyIndex {
@@ -40,12 +42,22 @@ impl KeyIndex {
         matches!(self.state, IndexState::Building(_))
     }
 
+    pub(crate) fn is_damaged(&self) -> bool {
+        matches!(self.state, IndexState::Damaged)
+    }
+
     /// Adds up to `limit` more stored keys to an index that is being built.
     pub(crate) fn build(&mut self, storage: &dyn Storage, limit: usize) {
         let IndexState::Building(last) = &self.state else {
             return;
         };
-        let keys = storage.keys(0..=u64::MAX, last.as_ref(), limit);
+        let listing = storage.list_keys(0..=u64::MAX, last.as_ref(), limit);
+        if listing.has_gaps() {
+            self.keys.clear();
+            self.state = IndexState::Damaged;
+            return;
+        }
+        let keys = listing.keys;
         self.state = if keys.len() < limit {
             IndexState::Complete
         } else {
@@ -59,7 +71,8 @@ impl KeyIndex {
     /// Adds a key, if the index is in use. If the index is full, it is dropped altogether, because an incomplete one would hide keys from
     /// scans.
     pub(super) fn insert(&mut self, key: &[u8]) {
-        if matches!(self.state, IndexState::Unused) || self.keys.contains(key) {
+        if matches!(self.state, IndexState::Unused | IndexState::Damaged) || self.keys.contains(key)
+        {
             return;
         }
         if self.keys.len() >= self.max_keys {

@@ -149,8 +149,28 @@ fn the_index_is_built_in_steps_up_to_its_limit() {
     }
 }
 
+/// If this fails, a node that cannot list all its keys counts towards a scan's quorum, or fails a scan that the others can serve.
+#[test]
+fn a_node_with_a_damaged_block_counts_as_missing() {
+    for order in [ScanFrom::Hash(0), in_key_order("", None)] {
+        let mut cluster = filled(40);
+        cluster
+            .disk(NodeId::node(1))
+            .damage_block(u64::MAX / 4..=u64::MAX / 2);
+        let entries = scanned(&mut cluster, "", order.clone(), 7, Some(2)).unwrap();
+        assert_eq!(entries.len(), 40);
+        let refusal = scanned(&mut cluster, "", order, 7, Some(3)).unwrap_err();
+        assert!(
+            refusal.message.contains("n1 cannot list all its keys"),
+            "{refusal:?}"
+        );
+    }
+}
+
 fn filled(keys: u64) -> Cluster {
-    let mut cluster = Cluster::new(config(SHAPE, json!({}), &[]));
+    let mut config = config(SHAPE, json!({}), &[]);
+    config.storage = choice_of("model");
+    let mut cluster = Cluster::new(config);
     for number in 0..keys {
         let operation = OperationId::new(NodeId::client(1), 1 + number);
         let write = put(operation, &format!("k{number}"), "v", Bytes::new());
