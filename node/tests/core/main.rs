@@ -1,6 +1,7 @@
 //! Tests of a node's core, without sockets.
 
 mod anti_entropy;
+mod damaged_blocks;
 mod elastic;
 mod feed;
 mod full_disk;

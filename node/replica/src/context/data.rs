@@ -3,8 +3,8 @@
 
 use super::Context;
 use crate::input::Output;
-use crate::local_store::AppliedWrite;
 use crate::local_store::hints::OverflowPolicy;
+use crate::local_store::{AppliedWrite, PageDamage};
 use crate::notification::Notification;
 use crate::refusals::{damaged_block, damaged_copy};
 use crate::request::{Refusal, StatusCode};
@@ -40,6 +40,16 @@ impl Context<'_> {
         let message = damaged_block(self.id);
         self.record_refusal(OperationId::NONE, message.clone());
         Refusal::new(StatusCode::DataLoss, message)
+    }
+
+    /// Records the damage that background work has found in a page of keys.
+    pub(crate) fn record_page_damage(&mut self, damage: &PageDamage) {
+        for key in &damage.keys {
+            self.record_damage(key, OperationId::NONE);
+        }
+        if damage.has_gaps {
+            self.record_gap();
+        }
     }
 
     /// Returns `true` if a peer's versions are well-formed for this node's versioning strategy. Otherwise, records that they were refused.

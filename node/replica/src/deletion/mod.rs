@@ -147,6 +147,7 @@ impl TombstoneScanner {
         self.next_scan_at = context.now.elapsed + self.pace.every.0;
         let storage = &context.local_store.storage;
         let page_size = self.pace.keys as usize;
+        // A tombstone that a damaged block hides is not collected, which is safe.
         let keys = storage.keys(0..=u64::MAX, self.cursor.as_ref(), page_size);
         if keys.len() == page_size {
             self.cursor = keys.last().cloned();

@@ -3,13 +3,15 @@
 //! Reference: DeCandia et al., Dynamo, SOSP 2007, §4.7. Departs from it: a tree covers all keys with the same replicas instead of a
 //! range of the ring, so that it works with any partitioner.
 
+use super::PageDamage;
 use super::merkle::{LeafHash, MerkleTree, TreeShape};
 use crate::partitioner::PreferenceList;
-use crate::storage::{Storage, place};
+use crate::storage::{KeyListing, Storage, place};
 use crate::versioning::Versions;
 use crate::view::ClusterView;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use tidemark_core::id::NodeId;
 
 /// The first N nodes of a key, sorted by id.
@@ -30,6 +32,8 @@ pub struct MerkleForest {
     progress: RebuildProgress,
     /// Keys that are left out of the trees because their stored copy is damaged.
     damaged: BTreeSet<Bytes>,
+    /// The ranges of hashes that are left out of the trees because a damaged block hides their keys.
+    gaps: Vec<RangeInclusive<u64>>,
 }
 
 /// How far the scan that builds the trees has come. It visits the stored keys in the order of their hashes.
@@ -54,6 +58,7 @@ impl MerkleForest {
             empty_tree: MerkleTree::new(shape, leaf_hash),
             progress: RebuildProgress::NotStarted,
             damaged: BTreeSet::new(),
+            gaps: Vec::new(),
         }
     }
 
@@ -63,7 +68,7 @@ impl MerkleForest {
         self.shape
     }
 
-    /// True if the trees cover all stored keys.
+    /// True if the trees cover all stored keys that can be read.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         matches!(self.progress, RebuildProgress::Complete)
@@ -86,14 +91,35 @@ impl MerkleForest {
         }
     }
 
-    /// Adds up to `limit` more stored keys to the trees, and returns the damaged ones among them. Returns `None` if the trees were already
+    /// Takes note of the gaps of a listing. If one is new, the trees are rebuilt, because they still claim the keys in it.
+    pub(super) fn mark_gaps(&mut self, gaps: &[RangeInclusive<u64>]) {
+        let known_count = self.gaps.len();
+        self.add_gaps(gaps);
+        if self.gaps.len() > known_count {
+            self.progress = RebuildProgress::NotStarted;
+        }
+    }
+
+    /// Remembers the gaps that overlap no known one. The exact bounds of a gap depend on where its listing began.
+    fn add_gaps(&mut self, gaps: &[RangeInclusive<u64>]) {
+        for gap in gaps {
+            let overlaps = |known: &RangeInclusive<u64>| {
+                known.start() <= gap.end() && gap.start() <= known.end()
+            };
+            if !self.gaps.iter().any(overlaps) {
+                self.gaps.push(gap.clone());
+            }
+        }
+    }
+
+    /// Adds up to `limit` more stored keys to the trees, and returns the damage among them. Returns `None` if the trees were already
     /// complete.
     pub(super) fn scan(
         &mut self,
         view: &ClusterView,
         storage: &dyn Storage,
         limit: usize,
-    ) -> Option<Vec<Bytes>> {
+    ) -> Option<PageDamage> {
         self.restart_if_members_changed(view);
         let after = match &self.progress {
             RebuildProgress::NotStarted => {
@@ -103,7 +129,8 @@ impl MerkleForest {
             RebuildProgress::Through(key) => Some(key),
             RebuildProgress::Complete => return None,
         };
-        let keys = storage.keys(0..=u64::MAX, after, limit);
+        let KeyListing { keys, gaps } = storage.list_keys(0..=u64::MAX, after, limit);
+        self.add_gaps(&gaps);
         let mut damaged = Vec::new();
         for key in &keys {
             match storage.load(key) {
@@ -116,7 +143,10 @@ impl MerkleForest {
             Some(last) if keys.len() == limit => RebuildProgress::Through(last.clone()),
             Some(_) | None => RebuildProgress::Complete,
         };
-        Some(damaged)
+        Some(PageDamage {
+            keys: damaged,
+            has_gaps: !gaps.is_empty(),
+        })
     }
 
     /// Updates the trees after a key's versions changed from `before` to `after`. A key that the scan has not reached yet is skipped,

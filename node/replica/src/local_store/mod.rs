@@ -10,7 +10,7 @@ pub mod merkle;
 pub(crate) mod scrubber;
 mod unshared;
 
-use crate::storage::{CorruptData, DiskFull, Storage};
+use crate::storage::{CorruptData, DiskFull, KeyListing, Storage};
 use crate::versioning::{Tombstone, Versioning, Versions};
 use crate::view::ClusterView;
 use bytes::Bytes;
@@ -19,6 +19,7 @@ use forest::MerkleForest;
 use hints::{Hint, HintStore};
 use index::KeyIndex;
 use std::collections::VecDeque;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::message::Method;
@@ -67,6 +68,14 @@ pub(crate) struct AppliedWrite {
     pub(crate) by: Method,
 }
 
+/// The damage in one page of stored keys.
+pub(crate) struct PageDamage {
+    /// The keys whose copies are damaged.
+    pub(crate) keys: Vec<Bytes>,
+    /// True if a damaged block may hide further keys.
+    pub(crate) has_gaps: bool,
+}
+
 impl LocalStore {
     /// Loads the versions of a key. If its copy is damaged, the key is left out of the hash trees, so that anti-entropy finds it missing.
     pub(crate) fn load(&mut self, key: &[u8]) -> Result<Versions, CorruptData> {
@@ -75,6 +84,20 @@ impl LocalStore {
             forest.mark_damaged(Bytes::copy_from_slice(key));
         }
         stored
+    }
+
+    /// Lists keys as [`Storage::list_keys`] does. The keys in a gap are left out of the hash trees, so that anti-entropy finds them missing.
+    pub(crate) fn list_keys(
+        &mut self,
+        places: RangeInclusive<u64>,
+        after: Option<&Bytes>,
+        limit: usize,
+    ) -> KeyListing {
+        let listing = self.storage.list_keys(places, after, limit);
+        if let Some(forest) = &mut self.forest {
+            forest.mark_gaps(&listing.gaps);
+        }
+        listing
     }
 
     /// Joins incoming versions with the stored ones. This stores nothing. Returns `None` if the incoming versions add nothing.
@@ -212,9 +235,9 @@ impl LocalStore {
             .is_some_and(|forest| !forest.is_complete())
     }
 
-    /// Continues to build the hash trees, by adding up to `limit` more stored keys. Returns those of the keys whose copies are damaged, or
+    /// Continues to build the hash trees, by adding up to `limit` more stored keys. Returns the damage among those keys, or
     /// `None` if the trees were already complete.
-    pub(crate) fn scan(&mut self, view: &ClusterView, limit: usize) -> Option<Vec<Bytes>> {
+    pub(crate) fn scan(&mut self, view: &ClusterView, limit: usize) -> Option<PageDamage> {
         self.forest.as_mut()?.scan(view, &*self.storage, limit)
     }
 }

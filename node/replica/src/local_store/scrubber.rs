@@ -2,7 +2,7 @@
 //!
 //! Reference: Schwarz et al., Disk scrubbing in large archival storage systems, MASCOTS 2004.
 
-use super::LocalStore;
+use super::{LocalStore, PageDamage};
 use crate::versioning::bytes_of;
 use bytes::Bytes;
 
@@ -14,15 +14,14 @@ pub(crate) struct Scrubber {
 }
 
 impl Scrubber {
-    /// Reads the next page of keys, and returns the damaged ones.
-    pub(crate) fn step(&mut self, local_store: &mut LocalStore) -> Vec<Bytes> {
+    /// Reads the next page of keys, and returns the damage in it.
+    pub(crate) fn step(&mut self, local_store: &mut LocalStore) -> PageDamage {
         let after = self.after.take();
-        let keys = local_store
-            .storage
-            .keys(0..=u64::MAX, after.as_ref(), PAGE_KEYS);
+        let listing = local_store.list_keys(0..=u64::MAX, after.as_ref(), PAGE_KEYS);
+        let has_gaps = listing.has_gaps();
         let mut damaged = Vec::new();
         let mut bytes = 0;
-        for (count, key) in (1..).zip(keys) {
+        for (count, key) in (1..).zip(listing.keys) {
             match local_store.load(&key) {
                 Ok(versions) if !local_store.versioning.is_lost(&versions) => {
                     bytes += bytes_of(&key, &versions)
@@ -35,7 +34,10 @@ impl Scrubber {
                 break;
             }
         }
-        damaged
+        PageDamage {
+            keys: damaged,
+            has_gaps,
+        }
     }
 }
 

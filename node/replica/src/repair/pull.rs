@@ -149,7 +149,7 @@ impl Repair for PullRepair {
 
 impl PullRepair {
     /// Stores a requested page, and schedules the request for the next one. Late and duplicate replies are ignored.
-    fn on_reply(&mut self, context: &mut Context<'_>, from: NodeId, reply: wire::BulkReply) {
+    fn on_reply(&mut self, context: &mut Context<'_>, from: NodeId, mut reply: wire::BulkReply) {
         let Some(pulls) = &mut self.pulls else { return };
         let Some(pull) = pulls.get_mut(&from) else {
             return;
@@ -158,6 +158,7 @@ impl PullRepair {
             return;
         }
 
+        let has_gaps = reply.keys.pop_if(|entry| *entry == GAP_MARKER).is_some();
         let mut key_count = 0;
         let mut byte_count = 0;
         for wire::BulkKey { key, versions } in reply.keys {
@@ -176,6 +177,12 @@ impl PullRepair {
             });
         }
 
+        // The successor cannot tell which keys it has left out. So the pull starts again, and asks every replica of each key.
+        if has_gaps && self.options.from == PullSource::Successor {
+            self.options.from = PullSource::All;
+            self.pulls = None;
+            return;
+        }
         let is_last_page = reply.through.is_none();
         if is_last_page {
             pulls.remove(&from);
@@ -206,15 +213,15 @@ fn initial_pulls(context: &Context<'_>) -> BTreeMap<NodeId, PullProgress> {
 fn send_page(context: &mut Context<'_>, to: NodeId, request: wire::Bulk, max_keys: usize) {
     let page_size = max_keys.min(request.limit as usize).max(1);
     let scan_limit = page_size * MAX_SCANNED_PER_KEY;
-    let keys = context
+    let listing = context
         .local_store
-        .storage
-        .keys(0..=u64::MAX, request.after.as_ref(), scan_limit);
-    let is_end_of_storage = keys.len() < scan_limit;
+        .list_keys(0..=u64::MAX, request.after.as_ref(), scan_limit);
+    let has_gaps = listing.has_gaps();
+    let is_end_of_storage = listing.keys.len() < scan_limit;
 
     let mut page = Vec::new();
     let mut last_scanned = None;
-    for key in keys {
+    for key in listing.keys {
         if page.len() == page_size {
             break;
         }
@@ -231,6 +238,10 @@ fn send_page(context: &mut Context<'_>, to: NodeId, request: wire::Bulk, max_key
     let is_last_page = is_end_of_storage && page.len() < page_size;
     // A damaged copy has no versions to send.
     page.retain(|entry| !entry.versions.is_empty());
+    if has_gaps {
+        context.record_gap();
+        page.push(GAP_MARKER);
+    }
     let reply = wire::BulkReply {
         request: request.request,
         keys: page,
@@ -264,5 +275,11 @@ fn build(options: &Options, identity: NodeIdentity) -> Result<Box<dyn Repair>, O
     }))
 }
 
+/// The last entry of a page that may lack keys, because a block of the sender's storage is damaged. It has no versions, so a node of an
+/// earlier release stores nothing for it.
+const GAP_MARKER: wire::BulkKey = wire::BulkKey {
+    key: Bytes::new(),
+    versions: Vec::new(),
+};
 /// How many keys are scanned at most for each key that fits into a page. Many scanned keys belong to other nodes.
 const MAX_SCANNED_PER_KEY: usize = 16;

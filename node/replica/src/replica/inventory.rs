@@ -62,7 +62,7 @@ impl Replica {
         stored.chain(self.restored_hints_event(at))
     }
 
-    /// All stored keys, read from storage one page at a time.
+    /// The stored keys, read one page at a time. The keys of a damaged block are left out: like a damaged copy, they have not survived.
     fn stored_keys(&self) -> impl Iterator<Item = Bytes> + '_ {
         let mut page = Vec::new().into_iter();
         let mut last_key: Option<Bytes> = None;

@@ -141,13 +141,11 @@ impl Repair for AntiEntropy {
     }
 
     fn timeout(&mut self, context: &mut Context<'_>) {
-        if let Some(damaged_keys) = context.local_store.scan(context.view, KEYS_PER_SCAN) {
+        if let Some(damage) = context.local_store.scan(context.view, KEYS_PER_SCAN) {
             // The trees are being built, a few keys at a time. An exchange that began with the old trees cannot go on.
             // The next one starts at a random point of the period, so that nodes that start together do not stay in step.
             self.exchange = None;
-            for key in damaged_keys {
-                context.record_damage(&key, OperationId::NONE);
-            }
+            context.record_page_damage(&damage);
             self.schedule_exchange(context, 0.0..1.0);
         } else if self.exchange.is_some() {
             self.send_request(context);

@@ -41,10 +41,11 @@ pub(super) fn read_page(
         page.leaves.push(leaf);
         let hash_range = context.local_store.forest().shape().places(leaf);
         loop {
+            // The keys in a gap count as missing, so the peer sends its copies. An exchange never removes a key that one side lacks.
             let keys = context
                 .local_store
-                .storage
-                .keys(hash_range.clone(), cursor.as_ref(), limit);
+                .list_keys(hash_range.clone(), cursor.as_ref(), limit)
+                .keys;
             let is_end_of_leaf = keys.len() < limit;
             for key in keys {
                 if scan_budget == 0 || page.keys.len() == limit {

@@ -34,10 +34,9 @@ impl LogReplication {
         let mut damaged = std::mem::take(&mut self.shared.damaged);
         if self.scrub_due <= now {
             self.scrub_due = now + self.shared.options.election.0;
-            for key in self.scrubber.step(context.local_store) {
-                context.record_damage(&key, OperationId::NONE);
-                damaged.push(key);
-            }
+            let damage = self.scrubber.step(context.local_store);
+            context.record_page_damage(&damage);
+            damaged.extend(damage.keys);
         }
         for key in damaged {
             let Some(group) = self.restoring_group(context, &key) else {
