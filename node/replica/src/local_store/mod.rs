@@ -18,6 +18,7 @@ use collected::CollectedTombstones;
 use forest::MerkleForest;
 use hints::{Hint, HintStore};
 use index::KeyIndex;
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -44,6 +45,8 @@ pub struct LocalStore {
     pub(crate) written: Option<Vec<AppliedWrite>>,
     /// The keys that this node has changed while handling the current input; `None` if no repair strategy needs to be told of changes.
     pub(crate) changed: Option<VecDeque<Bytes>>,
+    /// True once [`LocalStore::all_keys`] has returned an incomplete list. The node must then stop.
+    pub(crate) has_withheld_keys: Cell<bool>,
     /// The copies that were written or removed since the simulator last took them; `None` unless it follows all copies.
     pub(crate) written_copies: Option<Vec<KeyCopy>>,
 }
@@ -98,6 +101,15 @@ impl LocalStore {
             forest.mark_gaps(&listing.gaps);
         }
         listing
+    }
+
+    /// Every stored key, for a strategy from another crate. Such a strategy cannot be told of a gap, so a gap stops the node.
+    pub(crate) fn all_keys(&self) -> Vec<Bytes> {
+        let listing = self.storage.list_keys(0..=u64::MAX, None, usize::MAX);
+        if listing.has_gaps() {
+            self.has_withheld_keys.set(true);
+        }
+        listing.keys
     }
 
     /// Joins incoming versions with the stored ones. This stores nothing. Returns `None` if the incoming versions add nothing.

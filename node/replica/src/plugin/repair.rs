@@ -108,13 +108,10 @@ pub struct RepairNode<'a, R: Repair> {
 }
 
 impl<R: Repair> RepairNode<'_, R> {
-    /// Every key that this node has stored.
+    /// Every key that this node has stored. If a damaged block on its disk hides some keys, the node stops, and nothing that it has sent or
+    /// stored during this input takes effect.
     pub fn keys(&self) -> Vec<Bytes> {
-        self.node
-            .context
-            .local_store
-            .storage
-            .keys(0..=u64::MAX, None, usize::MAX)
+        self.node.context.local_store.all_keys()
     }
 
     /// The versions that this node holds of a key. A damaged copy counts as missing.

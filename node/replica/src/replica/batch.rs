@@ -3,12 +3,18 @@
 use super::Replica;
 use crate::durability::{DiskAction, SyncPolicy, claims_durability, is_reply};
 use crate::input::Output;
+use crate::refusals::damaged_block;
 use crate::storage::StorageError;
 use std::time::Duration;
 
 impl Replica {
     /// Removes the outputs that must wait for the disk from `out`, and keeps them until [`Replica::end_batch`].
     pub fn hold_back(&mut self, out: &mut Vec<Output>) {
+        // A strategy has taken unreadable data for absent, so any of its outputs may be wrong. The batch is going to fail.
+        if self.local_store.storage.has_failed() || self.local_store.has_withheld_keys.get() {
+            self.held_outputs.append(out);
+            return;
+        }
         if self.durability.sync == SyncPolicy::Off || !self.local_store.storage.is_dirty() {
             return;
         }
@@ -51,6 +57,9 @@ impl Replica {
         now: Duration,
         out: &mut Vec<Output>,
     ) -> Result<DiskAction, StorageError> {
+        if self.local_store.has_withheld_keys.get() {
+            return Err(StorageError(damaged_block(self.id)));
+        }
         let action = self.due(now);
         match action {
             DiskAction::Nothing => {}
@@ -87,5 +96,42 @@ impl Replica {
             self.local_store.storage.commit(),
             self.local_store.storage.sync()
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::{Config, storage};
+    use serde_json::json;
+    use tidemark_core::id::NodeId;
+    use tidemark_core::message::Message;
+
+    /// If this fails, a strategy from another crate can pass on an incomplete list of keys as complete.
+    #[test]
+    fn a_gap_in_the_list_of_all_keys_stops_the_node() {
+        let config: Config = serde_json::from_value(json!({
+            "seed": 7, "nodes": ["n1", "n2"], "gateways": [],
+            "partitioner": { "kind": "token-ring" }, "versioning": { "kind": "vector" },
+            "membership": { "kind": "fixed" }, "repair": [], "storage": { "kind": "model" },
+            "replication": { "kind": "strict", "n": 2, "r": 1, "w": 1 }, "limits": {},
+        }))
+        .unwrap();
+        let id = NodeId::node(1);
+        let mut replica =
+            Replica::new(&config, id, 1, storage(&config, id, None).unwrap()).unwrap();
+        replica.disk().damage_block(1..=2);
+        replica.local_store.all_keys();
+
+        let mut outputs = vec![Output::Send(
+            NodeId::node(2),
+            Message::Bulk(Default::default()),
+        )];
+        replica.hold_back(&mut outputs);
+        assert_eq!(
+            replica.end_batch(Duration::ZERO, &mut outputs),
+            Err(StorageError(damaged_block(id)))
+        );
+        assert!(outputs.is_empty());
     }
 }

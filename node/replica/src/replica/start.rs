@@ -99,6 +99,7 @@ impl Replica {
             index: Default::default(),
             written: None,
             written_copies: None,
+            has_withheld_keys: Default::default(),
             changed: repairs
                 .iter()
                 .any(|repair| repair.follows_changes())

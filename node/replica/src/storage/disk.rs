@@ -77,6 +77,10 @@ impl Storage for FaultyDisk {
         self.conditions.is_disk_full() || self.engine.is_full()
     }
 
+    fn has_failed(&self) -> bool {
+        self.engine.has_failed()
+    }
+
     fn commit(&mut self) -> Result<(), StorageError> {
         self.engine.commit()
     }

@@ -387,11 +387,15 @@ impl Storage for Lsm {
                 .topic_records
                 .iter()
                 .any(StagedKeyspace::has_staged_writes)
-            || self.fatal_error.get().is_some()
+            || self.has_failed()
     }
 
     fn is_full(&self) -> bool {
         self.is_full
+    }
+
+    fn has_failed(&self) -> bool {
+        self.fatal_error.get().is_some()
     }
 
     fn commit(&mut self) -> Result<(), StorageError> {

@@ -75,6 +75,11 @@ pub trait Storage: Send {
         false
     }
 
+    /// True if the engine has failed, so that its next commit will fail. Since then, it may have answered as if records did not exist.
+    fn has_failed(&self) -> bool {
+        false
+    }
+
     /// Atomically passes all staged writes to the kernel, where they survive a process crash.
     ///
     /// # Errors

@@ -160,13 +160,10 @@ impl<P: Protocol> ProtocolNode<'_, P> {
         );
     }
 
-    /// Every key that this node has stored.
+    /// Every key that this node has stored. If a damaged block on its disk hides some keys, the node stops, and nothing that it has sent or
+    /// stored during this input takes effect.
     pub fn keys(&self) -> Vec<Bytes> {
-        self.node
-            .context
-            .local_store
-            .storage
-            .keys(0..=u64::MAX, None, usize::MAX)
+        self.node.context.local_store.all_keys()
     }
 
     /// Saves any state other than versions under a name, so that it survives a crash. That needs a `storage` on disk, as stored versions
