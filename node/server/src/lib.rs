@@ -163,6 +163,11 @@ pub async fn serve_after(
     }
     let reporter = Reporter { id, clock, note };
     let storage = config::storage(&config, id, data.as_deref())?;
+    if let Some(folder) = &data {
+        for warning in storage.warnings() {
+            eprintln!("warning: the data in {}: {warning}", folder.display());
+        }
+    }
     let disk = FaultyDisk::under(storage, conditions.clone());
     let replica = Replica::new(&config, id, life, disk)?;
 

@@ -81,6 +81,10 @@ impl Storage for FaultyDisk {
         self.engine.has_failed()
     }
 
+    fn warnings(&self) -> &[String] {
+        self.engine.warnings()
+    }
+
     fn commit(&mut self) -> Result<(), StorageError> {
         self.engine.commit()
     }

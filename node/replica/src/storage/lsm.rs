@@ -4,9 +4,12 @@
 //! are staged here, passed to fjall as one atomic batch, and synced on request. Recently read or written values are cached in memory.
 
 mod failure;
+mod folder;
 mod keyspace;
 mod manifests;
 mod synced_journals;
+mod tables;
+mod watermarks;
 
 use super::{
     Build, CorruptData, CrashSurvival, DiskFull, KeyListing, MULTI_KEY_RECORD, RANGE_RECORD_PREFIX,
@@ -17,7 +20,7 @@ use crate::storage::sealed;
 use crate::versioning::Versions;
 use bytes::Bytes;
 use failure::FolderError;
-use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode};
+use fjall::{AbstractTree as _, Database, Keyspace, KeyspaceCreateOptions, PersistMode};
 use keyspace::{StagedKeyspace, is_damage, next_readable};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -25,6 +28,7 @@ use std::cell::OnceCell;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use synced_journals::SyncedJournals;
+use tables::explain;
 use tidemark_core::id::NodeId;
 use tidemark_core::registry::{Entry, OptionError, Options, Promise, parse, resolve, schema};
 use tidemark_core::span::Span;
@@ -94,6 +98,8 @@ struct Lsm {
     /// The folder's format version.
     format: Bytes,
     synced_journals: SyncedJournals,
+    /// The damage that was found when the folder was opened.
+    warnings: Vec<String>,
     /// The engine's first fatal error. The engine never recovers from it.
     fatal_error: OnceCell<StorageError>,
     engine: Database,
@@ -106,16 +112,13 @@ impl Lsm {
         let refuse = |reason: String| {
             OptionError::new(format!("the data in {}: {reason}", folder.display()))
         };
-        let cannot_open = |error: fjall::Error| refuse(FolderError::from(error).to_string());
-        if let Some(name) = find_false_journal(folder) {
+        let cannot_open = |error: fjall::Error| refuse(explain(error, folder).to_string());
+        if let Some(name) = folder::find_false_journal(folder) {
             return Err(refuse(format!(
                 "{name} has the name of a log, but is not a file; remove it"
             )));
         }
-        // These checks come first, because the engine would cut off or delete what is damaged.
-        let synced_journals = manifests::verify(folder)
-            .and_then(|()| SyncedJournals::verify(folder))
-            .map_err(|error| refuse(error.to_string()))?;
+        let checked = folder::check(folder).map_err(|error| refuse(error.to_string()))?;
         let engine = Database::builder(folder)
             .cache_size(options.cache_bytes)
             .manual_journal_persist(true)
@@ -125,8 +128,8 @@ impl Lsm {
         let memtable_bytes = options.memtable_bytes;
         let open_keyspace =
             |name| open_keyspace(&engine, name, memtable_bytes).map_err(cannot_open);
-        let metadata = open_keyspace("about")?;
-        let keys = open_keyspace("keys")?;
+        let metadata = open_keyspace(METADATA_KEYSPACE)?;
+        let keys = open_keyspace(KEY_KEYSPACE)?;
         let records = open_keyspace("records")?;
 
         // A new folder is marked with the first accepted value of each field. An existing one must have an accepted value.
@@ -170,16 +173,15 @@ impl Lsm {
             memtable_bytes,
             metadata,
             format: Bytes::copy_from_slice(format.as_deref().unwrap_or_default()),
-            synced_journals,
+            synced_journals: checked.synced_journals,
+            warnings: checked.warnings,
             fatal_error: OnceCell::new(),
             engine,
         };
         if lsm.engine.keyspace_exists(TOPIC_KEYSPACE) {
             lsm.open_topic_records().map_err(cannot_open)?;
         }
-        lsm.synced_journals
-            .record()
-            .map_err(|error| cannot_open(error.into()))?;
+        lsm.record_journals().map_err(cannot_open)?;
         lsm.check_free_space()
             .map_err(|StorageError(reason)| refuse(reason))?;
         Ok(lsm)
@@ -247,7 +249,7 @@ impl Lsm {
             PersistMode::Buffer => Ok(()),
             PersistMode::SyncData | PersistMode::SyncAll => {
                 self.engine.persist(mode)?;
-                Ok(self.synced_journals.record()?)
+                self.record_journals()
             }
         });
         let measured = self.check_free_space();
@@ -255,12 +257,25 @@ impl Lsm {
         measured
     }
 
+    /// Records what the journals hold. Call it only directly after a sync.
+    fn record_journals(&mut self) -> fjall::Result<()> {
+        let newest_in_tables = |keyspace: &Keyspace| {
+            Some((keyspace.id(), keyspace.tree.get_highest_persisted_seqno()?))
+        };
+        let of_metadata = newest_in_tables(&self.metadata);
+        let of_data = self
+            .keyspaces()
+            .filter_map(|staged| newest_in_tables(&staged.keyspace));
+        let flushed = of_data.chain(of_metadata).collect();
+        Ok(self.synced_journals.record(&flushed)?)
+    }
+
     /// Records a fatal error and returns the first one recorded.
     fn fail(&self, error: fjall::Error) -> StorageError {
         let cause = match error {
             // The engine does not pass on why an earlier write failed.
             fjall::Error::Poisoned if self.is_full => FolderError::DiskFull,
-            error => error.into(),
+            error => explain(error, &self.folder),
         };
         let describe = || StorageError(format!("the data in {}: {cause}", self.folder.display()));
         self.fatal_error.get_or_init(describe).clone()
@@ -398,6 +413,10 @@ impl Storage for Lsm {
         self.fatal_error.get().is_some()
     }
 
+    fn warnings(&self) -> &[String] {
+        &self.warnings
+    }
+
     fn commit(&mut self) -> Result<(), StorageError> {
         self.write(PersistMode::Buffer)
     }
@@ -442,19 +461,6 @@ fn engine_key(key: &[u8]) -> Bytes {
     [&place(key).to_be_bytes(), key].concat().into()
 }
 
-/// Finds an entry of the folder that is named like one of the engine's journals, but is not a file. The engine would crash the process on it.
-fn find_false_journal(folder: &Path) -> Option<String> {
-    // Leave it to the engine to report an unreadable folder.
-    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
-    let mut logs = entries.filter(|entry| {
-        let path = entry.path();
-        path.extension()
-            .is_some_and(|extension| extension.eq_ignore_ascii_case("jnl"))
-    });
-    let stray = logs.find(|entry| entry.file_type().is_ok_and(|kind| !kind.is_file()))?;
-    Some(stray.file_name().to_string_lossy().into_owned())
-}
-
 fn default_cache() -> u64 {
     32 << 20
 }
@@ -481,6 +487,8 @@ const FORMAT_OF_MULTI_KEY: &str = "3";
 /// The version of the on-disk format once a topic (an append-only stream) has been stored. A folder of this version may also hold
 /// everything that the earlier versions allow.
 const FORMAT_OF_TOPICS: &str = "4";
+const METADATA_KEYSPACE: &str = "about";
+const KEY_KEYSPACE: &str = "keys";
 const TOPIC_KEYSPACE: &str = "topics";
 /// The size of the hash that precedes each key in the engine.
 const HASH_BYTES: usize = 8;

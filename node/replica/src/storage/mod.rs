@@ -80,6 +80,11 @@ pub trait Storage: Send {
         false
     }
 
+    /// What an operator should know about the data that the engine has opened, such as damage with which it can still run.
+    fn warnings(&self) -> &[String] {
+        &[]
+    }
+
     /// Atomically passes all staged writes to the kernel, where they survive a process crash.
     ///
     /// # Errors

@@ -130,12 +130,21 @@ fn a_crash_or_a_power_loss_is_no_damage() {
     }
 }
 
-/// If this fails, damage goes unnoticed once the engine has begun a new journal, or the removal of an old journal counts as damage.
+/// If this fails, damage goes unnoticed once the engine has begun a new journal, an old journal can be lost before its writes are in
+/// tables, or its removal counts as damage afterwards.
 #[test]
-fn the_newest_of_several_journals_is_checked() {
+fn an_old_journal_may_be_missing_only_once_it_is_flushed() {
     let folder = tempfile::tempdir().unwrap();
     let options = json!({ "memtable_bytes": 1 << 20 });
+    drop(open(folder.path(), options.clone()).unwrap());
+    flush(folder.path(), "about");
+
+    // These two small writes keep the first journal alive. A compaction will leave nothing of them.
     let mut engine = open(folder.path(), options.clone()).unwrap();
+    for value in [Some(Bytes::new()), None] {
+        engine.write_record(b"topic record 1", value).unwrap();
+        engine.sync().unwrap();
+    }
     let second_journal = folder.path().join("1.jnl");
     let zeros = Bytes::from(vec![0; 1 << 20]);
     let has_second_journal = (0..200).any(|_| {
@@ -147,13 +156,138 @@ fn the_newest_of_several_journals_is_checked() {
     assert!(has_second_journal);
     drop(engine);
 
-    fs::remove_file(folder.path().join(JOURNAL)).unwrap();
-    let files = files_in(folder.path());
+    let first_journal = folder.path().join(JOURNAL);
+    let elsewhere = folder.path().join("elsewhere");
+    fs::rename(&first_journal, &elsewhere).unwrap();
+    let error = open(folder.path(), options.clone()).err().unwrap();
+    assert!(error.contains("it is damaged: 0.jnl is missing"), "{error}");
+    fs::rename(&elsewhere, &first_journal).unwrap();
+
+    // The engine removes the journal after the node's last sync, so the record still lists it.
+    raw(folder.path(), "topics", |topics| {
+        while first_journal.exists() {
+            std::thread::yield_now();
+        }
+        topics.major_compact().unwrap();
+    });
+    let mut shortened = files_in(folder.path());
     drop(open(folder.path(), options.clone()).unwrap());
-    let mut shortened = files;
     shortened.get_mut(Path::new("1.jnl")).unwrap().pop();
     let error = open(folder_with(&shortened).path(), options).err().unwrap();
     assert!(error.contains("it is damaged: 1.jnl"), "{error}");
+}
+
+/// If this fails, the watermarks in the record of the journals have another layout than their format 1.
+#[test]
+fn watermarks_of_format_1_are_read() {
+    let mut files = files_of_a_stopped_engine();
+    let journal = files.remove(Path::new(JOURNAL)).unwrap();
+    files.insert("8.jnl".into(), journal);
+    for (seqno, is_flushed) in [(1, true), (127, false)] {
+        // The record lists the journal 7. Then come the format of the watermarks, their count, and a journal, a keyspace and a number.
+        files.insert(RECORD.into(), vec![1, 1, 7, 0, 0, 1, 1, 7, 2, seqno]);
+        assert_eq!(
+            open(folder_with(&files).path(), json!({})).is_ok(),
+            is_flushed
+        );
+    }
+
+    // A record without watermarks still protects a journal between two others, and the first journal.
+    let mut with_hole = files.clone();
+    with_hole.insert("6.jnl".into(), Vec::new());
+    with_hole.insert(RECORD.into(), vec![1, 1, 7, 0, 0]);
+    let error = open(folder_with(&with_hole).path(), json!({}))
+        .err()
+        .unwrap();
+    assert!(error.contains("7.jnl is missing"), "{error}");
+    files.insert(RECORD.into(), vec![1, 1, 0, 0, 0]);
+    let error = open(folder_with(&files).path(), json!({})).err().unwrap();
+    assert!(error.contains("0.jnl is missing"), "{error}");
+}
+
+/// If this fails, a node that crashed during its first start cannot start again, or warns of damage.
+#[test]
+fn an_interrupted_first_start_is_no_damage() {
+    let starts_cleanly = |files: &Files| {
+        let folder = folder_with(files);
+        for _ in 0..2 {
+            let engine = open(folder.path(), json!({})).unwrap();
+            assert!(engine.warnings().is_empty(), "{:?}", files.keys());
+        }
+    };
+    // The files appear in this order.
+    let mut files = Files::new();
+    for (name, content) in [
+        ("lock", &b""[..]),
+        ("synced-journals.new", b""),
+        (RECORD, b"\x01"),
+        (JOURNAL, b""),
+        ("version", b""),
+        ("version", b"FJL"),
+        ("version", b"FJL\x03"),
+        ("keyspaces/0/v0", b""),
+    ] {
+        files.insert(name.into(), content.to_vec());
+        starts_cleanly(&files);
+    }
+
+    // One keyspace is complete, and the next has no file `current` yet.
+    let folder = folder_with(&files);
+    raw(folder.path(), "about", drop);
+    let mut files = files_in(folder.path());
+    files.insert("keyspaces/3/v0".into(), Vec::new());
+    starts_cleanly(&files);
+}
+
+/// If this fails, a compaction that meets a damaged block drops its keys, or stops the node without naming the table.
+#[test]
+fn a_failed_compaction_names_the_damaged_table() {
+    let folder = tempfile::tempdir().unwrap();
+    // The first table moves to the last level at once. The second overlaps it, and waits for the next compaction.
+    for _ in 0..2 {
+        let mut engine = open(folder.path(), json!({ "memtable_bytes": 50_000 })).unwrap();
+        write_round(&mut *engine, 1);
+        engine.sync().unwrap();
+        drop(engine);
+        flush(folder.path(), "keys");
+    }
+    let table = "keyspaces/2/tables/1";
+    let mut files = files_in(folder.path());
+    files.get_mut(Path::new(table)).unwrap()[100] ^= 1;
+
+    let folder = folder_with(&files);
+    let mut engine = open(folder.path(), json!({})).unwrap();
+    let error = (0..10_000).find_map(|_| {
+        write_round(&mut *engine, 1);
+        engine.sync().err()
+    });
+    let error = error.unwrap().to_string();
+    assert!(error.contains(table), "{error}");
+}
+
+/// If this fails, deleting `synced-journals` no longer rescues the tables of a folder, does so silently, or loses later writes.
+#[test]
+fn a_rescue_keeps_the_tables_and_warns() {
+    let mut files = files_of_a_stopped_engine();
+    files.remove(Path::new(JOURNAL));
+    // Even a record that lists no journal requires one.
+    files.insert(RECORD.into(), vec![1, 0]);
+    assert!(open(folder_with(&files).path(), json!({})).is_err());
+    files.remove(Path::new(RECORD));
+    let folder = folder_with(&files);
+    let mut engine = open(folder.path(), json!({})).unwrap();
+    assert!(engine.warnings()[0].contains("may have lost acknowledged writes"));
+    check_writes(&mut *engine, 2, "the rescue").unwrap();
+    write_round(&mut *engine, 3);
+    engine.sync().unwrap();
+    drop(engine);
+    let mut engine = open(folder.path(), json!({})).unwrap();
+    check_writes(&mut *engine, 3, "after the rescue").unwrap();
+
+    // The keyspace of topics is required too, although not every folder has one.
+    files.remove(Path::new("keyspaces/4/current"));
+    let error = open(folder_with(&files).path(), json!({})).err().unwrap();
+    assert!(error.contains("keyspaces/4/current is missing"), "{error}");
 }
 
 /// If this fails, the record of the journals has another layout than its format 1, or a missing journal goes unnoticed.
@@ -163,7 +297,7 @@ fn a_record_of_format_1_is_read() {
     let record = b"\x01\x01\x07\x00\xc2\xa9\xce\xc6\xd3\x80\xa0\x83\x2d";
     let folder = tempfile::tempdir().unwrap();
     drop(open(folder.path(), json!({})).unwrap());
-    fs::write(folder.path().join("synced-journals"), record).unwrap();
+    fs::write(folder.path().join(RECORD), record).unwrap();
     let error = open(folder.path(), json!({})).err().unwrap();
     assert!(error.contains("7.jnl is missing"), "{error}");
     assert!(
@@ -187,12 +321,17 @@ fn files_of_a_stopped_engine() -> Files {
             .into_iter()
             .filter(|_| round <= 2)
         {
-            raw(folder.path(), keyspace, |keyspace| {
-                keyspace.rotate_memtable_and_wait().unwrap()
-            });
+            flush(folder.path(), keyspace);
         }
     }
     files_in(folder.path())
+}
+
+/// Moves the writes of a stopped engine's keyspace into a table.
+pub(super) fn flush(folder: &Path, keyspace: &str) {
+    raw(folder, keyspace, |keyspace| {
+        keyspace.rotate_memtable_and_wait().unwrap()
+    });
 }
 
 /// Writes keys, records and records of topics. Each round leaves some names of the earlier rounds alone, and overwrites the others.
@@ -253,10 +392,10 @@ fn value(number: usize, round: usize) -> Bytes {
 }
 
 /// The content of each file, by its path within the folder.
-type Files = BTreeMap<PathBuf, Vec<u8>>;
+pub(super) type Files = BTreeMap<PathBuf, Vec<u8>>;
 
 /// All files below `folder`. Journals are without the zeros at their ends.
-fn files_in(folder: &Path) -> Files {
+pub(super) fn files_in(folder: &Path) -> Files {
     let mut files = Files::new();
     for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
         let name = PathBuf::from(entry.file_name());
@@ -283,7 +422,7 @@ fn files_in(folder: &Path) -> Files {
     files
 }
 
-fn folder_with(files: &Files) -> tempfile::TempDir {
+pub(super) fn folder_with(files: &Files) -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     for (name, content) in files {
         let path = folder.path().join(name);
@@ -294,6 +433,7 @@ fn folder_with(files: &Files) -> tempfile::TempDir {
 }
 
 const JOURNAL: &str = "0.jnl";
+const RECORD: &str = "synced-journals";
 const ROUNDS: usize = 5;
 const NAMES: usize = 100;
 const RECORD_PREFIXES: [&str; 2] = ["log entry ", "topic record "];

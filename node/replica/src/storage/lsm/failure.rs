@@ -17,6 +17,21 @@ pub(super) enum FolderError {
     Other(String),
 }
 
+impl FolderError {
+    /// The error for a file or folder that must exist. `name` is its path within the data folder.
+    pub(super) fn missing(name: &str) -> Self {
+        Self::Damaged(format!("{name} is missing"))
+    }
+
+    /// The error for a failure to read a file that must exist. `name` is its path within the data folder.
+    pub(super) fn of_file(name: &str, error: &io::Error) -> Self {
+        match error.kind() {
+            ErrorKind::NotFound => Self::missing(name),
+            _ => Self::Other(format!("{name}: {error}")),
+        }
+    }
+}
+
 impl From<io::Error> for FolderError {
     fn from(error: io::Error) -> Self {
         match error.kind() {

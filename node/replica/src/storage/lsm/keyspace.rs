@@ -11,7 +11,7 @@ use std::ops::{Bound, RangeInclusive};
 
 /// A keyspace of the engine, plus the writes staged since the last batch.
 pub(super) struct StagedKeyspace {
-    keyspace: Keyspace,
+    pub(super) keyspace: Keyspace,
     /// Recently read or written values. An engine lookup costs more than everything else a replica does with a key.
     recent: RefCell<ValueCache>,
     /// Uncommitted writes, which shadow the engine's entries. `None` marks a removal.
@@ -139,7 +139,7 @@ impl StagedKeyspace {
                 break;
             }
             let name = Bytes::copy_from_slice(&name);
-            if !self.staged.contains_key(&name) {
+            if !self.staged.contains_key(&name) && name != SEQNO_ANCHOR {
                 entries.push((name.clone(), Bytes::copy_from_slice(&value)));
             }
             *first = Bound::Excluded(name);
@@ -150,6 +150,10 @@ impl StagedKeyspace {
     /// Moves the staged writes into the engine's batch, and updates the cache with them. Returns the size of their names and values.
     pub(super) fn move_into_batch(&mut self, batch: &mut OwnedWriteBatch) -> usize {
         let mut bytes = 0;
+        if self.has_staged_writes() && self.staged.values().all(Option::is_none) {
+            batch.insert(&self.keyspace, SEQNO_ANCHOR, "");
+            bytes += SEQNO_ANCHOR.len();
+        }
         let recent = self.recent.get_mut();
         for (name, value) in std::mem::take(&mut self.staged) {
             bytes += name.len() + value.as_ref().map_or(0, Bytes::len);
@@ -237,6 +241,10 @@ impl Weighter<Bytes, Bytes> for CacheWeigher {
     }
 }
 
+/// The name of an empty entry that is added to a batch with only removals. A compaction can drop all those removals. Without this entry, the
+/// tables would then no longer show that the batch was flushed, and its journal would count as lost. The name sorts before every key's hash
+/// and every record's prefix, so earlier releases never list it.
+const SEQNO_ANCHOR: &[u8] = &[0; 7];
 /// The approximate memory overhead of a cache entry: two handles, a table slot and two allocations.
 const ENTRY_OVERHEAD_BYTES: usize = 128;
 /// The assumed size of a cache entry in bytes, from which the number of entries is estimated.

@@ -3,8 +3,13 @@
 //! The engine takes a journal entry that it cannot decode for a write that a crash tore off, and cuts the file there. It also leaves the
 //! sequence numbers out of its checksums. So after each sync, the length and the checksum of every journal are noted in a file of their own.
 //! Before the engine opens the folder again, each journal must still begin with those bytes. What follows them may be torn.
+//!
+//! The file also has the [watermarks](super::watermarks) of the writes that are not in tables yet, which say whether a journal may be missing.
 
+use super::METADATA_KEYSPACE;
 use super::failure::FolderError;
+use super::tables::KeyspaceTables;
+use super::watermarks::{SeqnoByKeyspace, Watermark, note_writes};
 use crate::hash::StreamingHasher;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,24 +32,44 @@ pub(super) struct SyncedJournals {
 }
 
 impl SyncedJournals {
+    /// Writes a record without journals into a new folder. It comes before the engine's files, so that no crash leaves those without it.
+    pub(super) fn create(folder: &Path) -> io::Result<Self> {
+        let mut journals = Self {
+            folder: folder.to_owned(),
+            prefixes: BTreeMap::new(),
+            unread_bytes: 0,
+            record_file: None,
+        };
+        journals.write_record(&SeqnoByKeyspace::new())?;
+        Ok(journals)
+    }
+
+    /// True if the folder has a record that lists a journal.
+    pub(super) fn are_recorded(folder: &Path) -> Result<bool, FolderError> {
+        Ok(!read_record(folder)?.journals.is_empty())
+    }
+
     /// Checks that each journal still begins with the bytes that the file `synced-journals` describes, and changes nothing. A folder of an
     /// earlier release has no such file, and passes.
-    pub(super) fn verify(folder: &Path) -> Result<Self, FolderError> {
+    pub(super) fn verify(folder: &Path, keyspaces: &[KeyspaceTables]) -> Result<Self, FolderError> {
         let numbers = journal_numbers(folder)?;
         let mut prefixes = BTreeMap::new();
-        for recorded in read_record(folder)? {
+        let record = read_record(folder)?;
+        for recorded in &record.journals {
             let name = journal_name(recorded.number);
             if !numbers.contains(&recorded.number) {
-                // The engine removes a journal when its writes are in tables. It always has a later one by then.
-                if numbers.last() > Some(&recorded.number) {
+                // The engine removes a journal when its writes are in tables. It has a later one by then, and no earlier one.
+                if numbers.first() > Some(&recorded.number)
+                    && record.is_flushed(recorded.number, keyspaces)
+                {
                     continue;
                 }
-                return Err(FolderError::Damaged(format!("{name} is missing")));
+                return Err(FolderError::missing(&name));
             }
 
             let mut prefix = Prefix::new();
             prefix.extend(&read_part(&folder.join(&name), 0, recorded.bytes)?);
-            if prefix.recorded_as(recorded.number) != recorded {
+            if prefix.recorded_as(recorded.number) != *recorded {
                 return Err(FolderError::Damaged(format!(
                     "{name} no longer has the {} bytes that were written to it, according to {RECORD_FILE}",
                     recorded.bytes
@@ -56,7 +81,7 @@ impl SyncedJournals {
             folder: folder.to_owned(),
             prefixes,
             // When the engine opens existing journals, it cuts off their zeros, so they can be read to their ends.
-            unread_bytes: if numbers.is_empty() { 0 } else { u64::MAX },
+            unread_bytes: u64::MAX,
             record_file: None,
         })
     }
@@ -67,11 +92,11 @@ impl SyncedJournals {
         self.unread_bytes = self.unread_bytes.saturating_add(most_bytes as u64);
     }
 
-    /// Records what the journals hold now. Call it only directly after a sync.
+    /// Records what the journals hold now. Call it only directly after a sync. `flushed` has the newest write in each keyspace's tables.
     ///
     /// The record itself is not synced, which would double the cost of a write. After a power loss it may be an older one, and so claim
     /// less than is on disk, but never more.
-    pub(super) fn record(&mut self) -> io::Result<()> {
+    pub(super) fn record(&mut self, flushed: &SeqnoByKeyspace) -> io::Result<()> {
         let numbers = journal_numbers(&self.folder)?;
         let first_growing = self.prefixes.keys().last().copied().unwrap_or(0);
         let most_bytes = self.unread_bytes.saturating_add(MOST_METADATA_BYTES);
@@ -91,17 +116,45 @@ impl SyncedJournals {
             }
         }
         self.prefixes.retain(|number, _| numbers.contains(number));
-        self.write_record()
+        self.write_record(flushed)
     }
 
-    fn write_record(&mut self) -> io::Result<()> {
+    /// The content of the file `synced-journals`.
+    fn encode(&self, flushed: &SeqnoByKeyspace) -> [u8; SECTOR_BYTES] {
         let newest = self.prefixes.iter().rev().take(MOST_JOURNALS);
-        let record = Record {
+        let watermarks = self.prefixes.iter().flat_map(|(&journal, prefix)| {
+            prefix
+                .last_writes
+                .iter()
+                .map(move |(&keyspace, &seqno)| Watermark {
+                    journal,
+                    keyspace,
+                    seqno,
+                })
+        });
+        let mut record = Record {
             format: FORMAT,
             journals: Vec::from_iter(newest.map(|(number, prefix)| prefix.recorded_as(*number))),
+            watermarks_format: WATERMARKS_FORMAT,
+            watermarks: watermarks
+                .filter(|watermark| !watermark.is_reached(flushed))
+                .collect(),
         };
-        let mut sector = [0; SECTOR_BYTES];
-        postcard::to_slice(&record, &mut sector).expect("the most journals fit into a sector");
+        loop {
+            let mut sector = [0; SECTOR_BYTES];
+            if postcard::to_slice(&record, &mut sector).is_ok() {
+                return sector;
+            }
+            // The newest watermarks matter least, because a journal must exist for as long as an earlier one does.
+            record
+                .watermarks
+                .pop()
+                .expect("the most journals fit into a sector");
+        }
+    }
+
+    fn write_record(&mut self, flushed: &SeqnoByKeyspace) -> io::Result<()> {
+        let sector = self.encode(flushed);
         if self.record_file.is_none() {
             let path = self.folder.join(RECORD_FILE);
             self.record_file = File::options().write(true).open(path).ok();
@@ -125,6 +178,8 @@ impl SyncedJournals {
 struct Prefix {
     bytes: u64,
     hasher: StreamingHasher,
+    /// The last write to each keyspace in this part.
+    last_writes: SeqnoByKeyspace,
 }
 
 impl Prefix {
@@ -132,12 +187,14 @@ impl Prefix {
         Self {
             bytes: 0,
             hasher: StreamingHasher::with_seed(0),
+            last_writes: SeqnoByKeyspace::new(),
         }
     }
 
     fn extend(&mut self, content: &[u8]) {
         self.bytes += content.len() as u64;
         self.hasher.update(content);
+        note_writes(content, &mut self.last_writes);
     }
 
     fn recorded_as(&self, number: u64) -> RecordedJournal {
@@ -150,10 +207,37 @@ impl Prefix {
 }
 
 /// The content of [`RECORD_FILE`], in the encoding of `postcard`. Zeros fill the rest of the sector.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 struct Record {
     format: u8,
     journals: Vec<RecordedJournal>,
+    /// The version of what follows. A release without watermarks ignores the rest of the sector, and fills it with zeros. Those read as
+    /// version 0, with an empty list.
+    watermarks_format: u8,
+    /// The watermarks that the tables had not reached, oldest journal first.
+    watermarks: Vec<Watermark>,
+}
+
+impl Record {
+    /// True if the tables have all writes of the journal with this number, as far as the record can tell.
+    fn is_flushed(&self, journal: u64, keyspaces: &[KeyspaceTables]) -> bool {
+        // This is known even without watermarks: the first journal has the folder's metadata.
+        let is_unflushed_metadata = |keyspace: &KeyspaceTables| {
+            keyspace.name == METADATA_KEYSPACE && keyspace.flushed_seqno.is_none()
+        };
+        if journal == 0 && keyspaces.iter().any(is_unflushed_metadata) {
+            return false;
+        }
+        let flushed = keyspaces
+            .iter()
+            .filter_map(|keyspace| Some((keyspace.id, keyspace.flushed_seqno?)))
+            .collect();
+        let mut watermarks = self
+            .watermarks
+            .iter()
+            .filter(|watermark| watermark.journal == journal);
+        watermarks.all(|watermark| watermark.is_reached(&flushed))
+    }
 }
 
 #[derive(PartialEq, Serialize, Deserialize)]
@@ -164,14 +248,17 @@ struct RecordedJournal {
     checksum: u64,
 }
 
-/// Reads the journals' lengths and checksums from the folder's file `synced-journals`; empty if there is no such file.
-fn read_record(folder: &Path) -> Result<Vec<RecordedJournal>, FolderError> {
-    let sector = match fs::read(folder.join(RECORD_FILE)) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+/// Reads the folder's file `synced-journals`. The record is empty if there is no such file.
+fn read_record(folder: &Path) -> Result<Record, FolderError> {
+    let mut sector = match fs::read(folder.join(RECORD_FILE)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Record::default()),
         result => result?,
     };
+    sector.resize(SECTOR_BYTES, 0);
     match postcard::from_bytes::<Record>(&sector) {
-        Ok(record) if record.format == FORMAT => Ok(record.journals),
+        Ok(record) if record.format == FORMAT && record.watermarks_format <= WATERMARKS_FORMAT => {
+            Ok(record)
+        }
         Ok(_) | Err(_) => Err(FolderError::Damaged(format!(
             "{RECORD_FILE} cannot be read as format {FORMAT}"
         ))),
@@ -179,7 +266,7 @@ fn read_record(folder: &Path) -> Result<Vec<RecordedJournal>, FolderError> {
 }
 
 /// The numbers of the journals in the folder; none if the folder does not exist yet.
-fn journal_numbers(folder: &Path) -> io::Result<BTreeSet<u64>> {
+pub(super) fn journal_numbers(folder: &Path) -> io::Result<BTreeSet<u64>> {
     let entries = match fs::read_dir(folder) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(BTreeSet::new()),
         result => result?,
@@ -206,8 +293,9 @@ fn read_part(path: &Path, start: u64, most_bytes: u64) -> io::Result<Vec<u8>> {
     Ok(part)
 }
 
-const RECORD_FILE: &str = "synced-journals";
+pub(super) const RECORD_FILE: &str = "synced-journals";
 const FORMAT: u8 = 1;
+const WATERMARKS_FORMAT: u8 = 1;
 /// The size of a disk sector. A disk writes a sector as a whole or not at all, so a power loss cannot tear a record of this size.
 const SECTOR_BYTES: usize = 512;
 /// The maximum number of journals in the file `synced-journals`. This many fit into one sector, at up to 30 bytes each. The engine keeps
