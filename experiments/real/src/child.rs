@@ -246,20 +246,32 @@ pub async fn node(
         data: start.data,
         conditions,
     };
-    // If the parent has left the epoch open, the node starts its protocol first. It then reports ready and waits for the real epoch.
-    let start_gate = if start.epoch_ns == OPEN_EPOCH_NS {
-        Some(async {
-            // An error means that the parent is gone, which ends this process.
-            let _ = ready();
-            EPOCH_IS_SET.notified().await;
-        })
-    } else {
-        ready()?;
-        None
+    let is_started_by_hand = settings.discovery.is_some();
+    let open = || server::OpenedNode::open(settings, event_sink);
+    let serving = async {
+        let (node, start_gate) = if start.epoch_ns == OPEN_EPOCH_NS {
+            // The parent has left the epoch open, so the node starts its protocol first. It then reports ready and waits for the real epoch.
+            let start_gate = async {
+                // An error means that the parent is gone, which ends this process.
+                let _ = ready();
+                EPOCH_IS_SET.notified().await;
+            };
+            (open()?, Some(start_gate))
+        } else if is_started_by_hand {
+            // A node that is going to refuse its data must not tell its operator that it listens.
+            let node = open()?;
+            ready()?;
+            (node, None)
+        } else {
+            // The parent restarts this node during a run, and must not wait while the storage recovers.
+            ready()?;
+            (open()?, None)
+        };
+        Ok(server::serve_after(start_gate, listener, node, shutdown).await?)
     };
-    let served = server::serve_after(start_gate, listener, settings, event_sink, shutdown).await;
+    let served = serving.await;
     flush_reports(connection).await;
-    Ok(served?)
+    served
 }
 
 /// Serves as the fault proxy until `shutdown`; calls `ready` just before.

@@ -9,12 +9,14 @@ mod discovery;
 mod driver;
 mod front;
 mod link;
+mod opened_node;
 mod outbox;
 mod queue;
 
 pub use api::{ProxyRecorder, RecorderSettings};
 pub use discovery::{Discovery, DiscoveryError, DiscoveryOptions};
 pub use front::{FrontEnds, FrontOptions, Protocol, SiblingPolicy};
+pub use opened_node::OpenedNode;
 
 use api::{RequestGate, front::FrontEndHandle, grpc, peer::PeerService, redis, rest};
 use discovery::{AddressBook, DiscoveryService};
@@ -32,13 +34,11 @@ use std::thread;
 use std::time::Duration;
 use tidemark_core::clock::Clock;
 use tidemark_core::connection::Connections;
-use tidemark_core::event::{DetailLevel, Event};
+use tidemark_core::event::Event;
 use tidemark_core::id::{NodeId, OperationId};
-use tidemark_core::socket::raise_file_limit;
 use tidemark_replica::conditions::SharedConditions;
-use tidemark_replica::config::{self, Config, ConfigError};
-use tidemark_replica::replica::Replica;
-use tidemark_replica::storage::{FaultyDisk, StorageError};
+use tidemark_replica::config::{Config, ConfigError};
+use tidemark_replica::storage::StorageError;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
@@ -133,7 +133,8 @@ pub async fn serve(
     note: Option<Arc<dyn EventSink>>,
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
-    serve_after(None::<Ready<()>>, listener, settings, note, shutdown).await
+    let node = OpenedNode::open(settings, note)?;
+    serve_after(None::<Ready<()>>, listener, node, shutdown).await
 }
 
 /// Like [`serve`], but the node sends nothing until `started` has completed. `started` is awaited once the replica has handled its first
@@ -141,12 +142,16 @@ pub async fn serve(
 pub async fn serve_after(
     started: Option<impl Future<Output = ()>>,
     listener: TcpListener,
-    settings: Settings,
-    note: Option<Arc<dyn EventSink>>,
+    node: OpenedNode,
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), ServeError> {
+    let OpenedNode {
+        settings,
+        note,
+        replica,
+    } = node;
     let Settings {
-        mut config,
+        config,
         fronts,
         id,
         life,
@@ -154,22 +159,10 @@ pub async fn serve_after(
         links,
         discovery,
         clock,
-        data,
+        data: _,
         conditions,
     } = settings;
-    raise_file_limit();
-    if note.is_none() {
-        config.detail = DetailLevel::None;
-    }
     let reporter = Reporter { id, clock, note };
-    let storage = config::storage(&config, id, data.as_deref())?;
-    if let Some(folder) = &data {
-        for warning in storage.warnings() {
-            eprintln!("warning: the data in {}: {warning}", folder.display());
-        }
-    }
-    let disk = FaultyDisk::under(storage, conditions.clone());
-    let replica = Replica::new(&config, id, life, disk)?;
 
     // The links to the peers, and the driver that feeds them.
     let mut outbox_task = JoinSet::new();
