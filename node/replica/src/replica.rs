@@ -8,7 +8,10 @@ mod bulk_load;
 mod dispatch;
 mod fan_out;
 mod inventory;
+mod placement;
 mod start;
+
+pub use placement::{PlacementChange, PlacementSettings};
 
 use crate::admission::AdmissionControl;
 use crate::context::Context;

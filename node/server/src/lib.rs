@@ -11,6 +11,7 @@ mod front;
 mod link;
 mod opened_node;
 mod outbox;
+mod placement_file;
 mod queue;
 
 pub use api::{ProxyRecorder, RecorderSettings};

@@ -1,11 +1,12 @@
 //! The first step of a node's start: it opens its data, which it may refuse.
 
-use crate::{EventSink, ServeError, Settings};
+use crate::{EventSink, ServeError, Settings, placement_file};
 use std::path::Path;
 use std::sync::Arc;
 use tidemark_core::event::DetailLevel;
+use tidemark_core::registry::OptionError;
 use tidemark_core::socket::raise_file_limit;
-use tidemark_replica::config;
+use tidemark_replica::config::{self, ConfigError};
 use tidemark_replica::replica::Replica;
 use tidemark_replica::storage::FaultyDisk;
 
@@ -39,6 +40,18 @@ impl OpenedNode {
         }
         let disk = FaultyDisk::under(storage, settings.conditions.clone());
         let replica = Replica::new(config, settings.id, settings.life, disk)?;
+        // The other engines keep no keys in the folder.
+        if let Some(folder) = &settings.data
+            && config.storage.kind == "lsm"
+        {
+            let checked =
+                placement_file::check(folder, config, &replica, |warning| warn(folder, warning));
+            checked.map_err(|error| ConfigError::Options {
+                seam: "storage",
+                kind: config.storage.kind.clone(),
+                error: OptionError::new(format!("the data in {}: {error}", folder.display())),
+            })?;
+        }
         Ok(Self {
             settings,
             note,
@@ -48,6 +61,6 @@ impl OpenedNode {
 }
 
 /// Prints a warning about a data folder.
-pub(crate) fn warn(folder: &Path, warning: &str) {
+fn warn(folder: &Path, warning: &str) {
     eprintln!("warning: the data in {}: {warning}", folder.display());
 }

@@ -96,10 +96,10 @@ pub(super) struct SharedSettings {
 }
 
 /// A key of a plan whose value differs between two nodes' settings. A missing value is `null`.
-pub(super) struct SettingDifference {
-    pub(super) key: String,
-    pub(super) mine: Value,
-    pub(super) theirs: Value,
+pub(crate) struct SettingDifference {
+    pub(crate) key: String,
+    pub(crate) mine: Value,
+    pub(crate) theirs: Value,
 }
 
 impl SharedSettings {
@@ -204,7 +204,7 @@ impl PeersFile {
 }
 
 /// Compares two JSON values recursively. `path` is their key in the plan, with a leading dot.
-fn differences(path: &str, mine: &Value, theirs: &Value) -> Vec<SettingDifference> {
+pub(crate) fn differences(path: &str, mine: &Value, theirs: &Value) -> Vec<SettingDifference> {
     let below = |step: String, mine, theirs| differences(&format!("{path}{step}"), mine, theirs);
     match (mine, theirs) {
         (Value::Object(left), Value::Object(right)) => (left.keys().chain(right.keys()))

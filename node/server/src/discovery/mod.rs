@@ -6,7 +6,7 @@
 mod book;
 mod startup;
 
-pub(crate) use book::AddressBook;
+pub(crate) use book::{AddressBook, differences};
 pub use startup::{DiscoveryError, DiscoveryOptions};
 
 use book::{Location, PeersFile, SharedSettings};

@@ -6,6 +6,7 @@
 use super::failure::FolderError;
 use super::synced_journals::{RECORD_FILE, SyncedJournals, journal_numbers};
 use super::{KEY_KEYSPACE, tables};
+use crate::storage::PLACEMENT_FILE;
 use std::ffi::OsString;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
@@ -101,7 +102,9 @@ fn is_unused(folder: &Path) -> Result<bool, FolderError> {
         .any(|name| name != "0")
         || !names_in(&folder.join("keyspaces/0/tables"))?.is_empty();
     let has_later_journal = journal_numbers(folder)?.last() > Some(&0);
-    if has_keyspaces || has_later_journal || SyncedJournals::are_recorded(folder)? {
+    let has_started =
+        folder.join(PLACEMENT_FILE).try_exists()? || SyncedJournals::are_recorded(folder)?;
+    if has_keyspaces || has_later_journal || has_started {
         return Ok(false);
     }
     let is_blank = |content: &[u8]| content.iter().all(|byte| *byte == 0);
