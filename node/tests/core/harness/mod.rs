@@ -193,6 +193,15 @@ impl Cluster {
         life
     }
 
+    /// Stops a node, and starts it on another disk.
+    pub(crate) fn restart_on(&mut self, node: NodeId, storage: Box<dyn Storage>) {
+        self.members
+            .get_mut(&node)
+            .expect("the cluster has it")
+            .state = State::Down(storage);
+        self.restart(node);
+    }
+
     fn next_alarm(&self) -> Option<(Duration, NodeId)> {
         let alarms = self
             .members

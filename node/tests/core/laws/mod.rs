@@ -4,6 +4,7 @@ mod clocks;
 mod collecting;
 mod damaged;
 mod enduring;
+mod every_file;
 mod healing;
 mod hearing;
 mod lists;

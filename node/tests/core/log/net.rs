@@ -10,7 +10,7 @@ use tidemark_core::event::Event;
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
 use tidemark_core::wire::LogEntry;
-use tidemark_replica::config::StrategyChoice;
+use tidemark_replica::config::{Config, StrategyChoice};
 use tidemark_replica::input::{Input, Output};
 use tidemark_replica::partitioner::MembershipChange;
 use tidemark_replica::request::{CallId, Reply, Request, RequestKind, Update, WriteQuorumOptions};
@@ -48,6 +48,11 @@ impl Net {
         config.replication = serde_json::from_value::<StrategyChoice>(all).expect("it has a kind");
         (config.seed, config.storage) = (seed, choice_of("model"));
         config.spares = vec![n(nodes + 1), n(nodes + 2)];
+        Self::of(config)
+    }
+
+    /// Starts a cluster with any replication strategy.
+    pub(crate) fn of(config: Config) -> Self {
         let mut net = Self {
             cluster: Cluster::new(config),
             drops: Box::new(|_| false),
