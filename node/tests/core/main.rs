@@ -12,4 +12,5 @@ mod log;
 mod membership;
 mod paper;
 mod repair;
+mod restarts;
 mod scenarios;

@@ -1,0 +1,174 @@
+//! What a node says when it starts on a folder that lacks a file, or that was written with other settings.
+
+use crate::{RELEASES, TestFolder};
+use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::process::Stdio;
+use tidemark_test_support::output::spaced;
+use tidemark_test_support::ports::ReservedAddress;
+
+/// If this fails, a node starts without the keys of a keyspace, or says that it listens before it refuses its folder.
+#[test]
+fn a_folder_of_any_release_is_refused_without_a_file_current() {
+    for release in RELEASES {
+        let place = TestFolder::with(&format!("{release}/quorum"));
+        for keyspace in 0..=3 {
+            let name = format!("keyspaces/{keyspace}/current");
+            let file = place.path("quorum-data").join(&name);
+            fs::rename(&file, place.path("elsewhere")).unwrap();
+            let refusal = start(&place, ALONE).unwrap_err();
+            assert!(
+                refusal.contains(&format!("{name} is missing")),
+                "{release}: {refusal}"
+            );
+            fs::rename(place.path("elsewhere"), file).unwrap();
+        }
+    }
+}
+
+/// If this fails, a node overlooks the loss of a file with which it checks its folder, or takes a folder that has lost all others for new.
+#[test]
+fn the_loss_of_a_node_s_own_files_is_named() {
+    let place = TestFolder::with("4a77daf1/quorum");
+    start(&place, ALONE).unwrap();
+    let data = place.path("quorum-data");
+    for name in ["placement.json", "synced-journals"] {
+        for content in [&[][..], &[0; 512]] {
+            fs::write(data.join(name), content).unwrap();
+            let refusal = start(&place, ALONE).unwrap_err();
+            assert!(
+                refusal.contains(name) && refusal.contains("damaged"),
+                "{refusal}"
+            );
+        }
+        fs::remove_file(data.join(name)).unwrap();
+        let warning = format!("{name} is missing");
+        assert!(start(&place, ALONE).unwrap().contains(&warning));
+        assert!(!start(&place, ALONE).unwrap().contains(&warning));
+    }
+
+    fs::remove_dir_all(data.join("keyspaces")).unwrap();
+    for name in ["0.jnl", "version", "synced-journals"] {
+        fs::remove_file(data.join(name)).unwrap();
+    }
+    assert!(start(&place, ALONE).unwrap_err().contains("it is damaged"));
+}
+
+/// If this fails, a restarted node silently looks for keys on the wrong nodes, or refuses a change that moves no key.
+#[test]
+fn a_restart_is_refused_exactly_if_its_settings_move_keys() {
+    let quorums = "kind = 'strict', n = 2, r = 1, w = 1";
+    let full_copies = "kind = 'strict', n = 3, r = 1, w = 1";
+    let raft = "kind = 'raft', n = 3";
+    for (replication, change, expected) in [
+        (quorums, "seed=8", Err("seed was 7, and is now 8")),
+        (
+            quorums,
+            "cluster.zones=['a','b']",
+            Err("cluster.zones was []"),
+        ),
+        (
+            quorums,
+            "partitioner.weights.n1=2",
+            Err("partitioner.weights"),
+        ),
+        (quorums, "replication.n=3", Err("replication.n was 2")),
+        (quorums, "replication.r=2", Ok("")),
+        (quorums, "partitioner.weights.n4=2", Ok("")),
+        (full_copies, "seed=8", Ok("every key keeps its replicas")),
+        (raft, "seed=8", Ok("")),
+        (
+            raft,
+            "replication.partitions=5",
+            Err("replication.partitions"),
+        ),
+    ] {
+        let place = with_plan(replication);
+        start_among_peers(&place, "").unwrap();
+        match (
+            start_among_peers(&place, &format!("--set {change}")),
+            expected,
+        ) {
+            (Ok(said), Ok(text)) | (Err(said), Err(text)) => {
+                assert!(said.contains(text), "{change}: {said}")
+            }
+            (outcome, _) => panic!("{change}: {outcome:?}"),
+        }
+        start_among_peers(&place, "").unwrap();
+    }
+}
+
+/// If this fails, `placement.json` has another layout than its format 1, a later format is misread, or deleting the file does not help.
+#[test]
+fn a_placement_of_format_1_is_read() {
+    let place = with_plan("kind = 'strict', n = 2, r = 1, w = 1");
+    start_among_peers(&place, "--set seed=8").unwrap();
+    let file = place.path("data/placement.json");
+    let stored = fs::read_to_string(crate::fixture("placement-1.json")).unwrap();
+    fs::write(&file, &stored).unwrap();
+    assert!(
+        start_among_peers(&place, "--set seed=8")
+            .unwrap_err()
+            .contains("seed was 7")
+    );
+    start_among_peers(&place, "").unwrap();
+
+    fs::write(&file, stored.replace("\"format\": 1", "\"format\": 2")).unwrap();
+    assert!(
+        start_among_peers(&place, "")
+            .unwrap_err()
+            .contains("has format 2")
+    );
+    fs::remove_file(file).unwrap();
+    start_among_peers(&place, "--set seed=8").unwrap();
+}
+
+/// A folder with `plan.toml`, which has three nodes and a spare.
+fn with_plan(replication: &str) -> TestFolder {
+    let place = TestFolder::empty();
+    let plan = format!(
+        "question = 'Where are the keys?'
+        seed = 7
+        duration = '10s'
+        cluster = {{ nodes = 3, spares = 1 }}
+        replication = {{ {replication} }}
+        storage = {{ kind = 'lsm' }}
+        client = {{ count = 1, rate = 10 }}
+        workload = {{ kind = 'uniform', keys = 10, reads = 0.5, value_bytes = 10 }}"
+    );
+    fs::write(place.path("plan.toml"), plan).unwrap();
+    place
+}
+
+/// Like [`start`], for n1 of `plan.toml`. Its peers are down.
+fn start_among_peers(place: &TestFolder, words: &str) -> Result<String, String> {
+    let [down, _] = ReservedAddress::pair();
+    start(
+        place,
+        &format!(
+            "--plan plan.toml --data data --peer n2={down} --peer n3={down} --peer n4={down} {words}"
+        ),
+    )
+}
+
+/// Starts n1, and ends it again. Returns its warnings if it has said that it listens, and otherwise its refusal.
+fn start(place: &TestFolder, words: &str) -> Result<String, String> {
+    // Without `--life`, each start would wait for the next second.
+    let mut command = place.command(&format!("node --id n1 --life 1 {words}"));
+    let mut node = command
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let is_listening = BufReader::new(node.stdout.take().unwrap())
+        .lines()
+        .next()
+        .is_some();
+    node.kill().unwrap();
+    let said = spaced(&String::from_utf8_lossy(
+        &node.wait_with_output().unwrap().stderr,
+    ));
+    if is_listening { Ok(said) } else { Err(said) }
+}
+
+const ALONE: &str = "--plan quorum.toml --data quorum-data";
