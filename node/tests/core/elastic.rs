@@ -107,6 +107,45 @@ fn a_change_that_cannot_be_kept_is_refused() {
     assert_eq!(status.roll.number, 1);
 }
 
+/// If this fails, a node reports its keys as moved although a damaged block hides some, or such a node cannot be replaced.
+#[test]
+fn a_damaged_block_blocks_a_join_but_not_the_replacement_of_its_node() {
+    let [n1, n2] = [1, 2].map(NodeId::node);
+    for damaged in [n1, n2] {
+        let story_with_damage = || {
+            let mut story = Story::on_disk(1);
+            story.fill(KEYS);
+            story
+                .cluster
+                .disk(damaged)
+                .damage_block(u64::MAX / 4..=u64::MAX / 2);
+            story
+        };
+        let mut story = story_with_damage();
+        story
+            .request_members(n1, Some("+n4".parse().unwrap()))
+            .unwrap();
+        for _ in 0..2 {
+            story.clean_up();
+            assert_eq!(
+                story.members_config(n1).unwrap().blocked_by,
+                [damaged].into()
+            );
+            story.cluster.crash(damaged);
+            story.cluster.restart(damaged);
+        }
+
+        let mut story = story_with_damage();
+        story.complete(&format!("{damaged}>n4"));
+        assert!((0..KEYS).all(|key| {
+            !story
+                .cluster
+                .held(NodeId::node(4), &format!("key{key}"))
+                .is_empty()
+        }));
+    }
+}
+
 /// If this fails, a node that crashes right after a change keeps other nodes' keys until the next change.
 #[test]
 fn who_restarts_after_a_change_gives_up_what_is_no_longer_its_own() {

@@ -134,7 +134,7 @@ impl ClusterLocation {
     fn ways_out(&self, membership: &RollReply) -> String {
         let blockers = membership.blocked_by.join(", ");
         let mut lines = vec![format!(
-            "it goes on as soon as it can reach {blockers} again, and store data there; otherwise:"
+            "it goes on as soon as it can reach {blockers} again, unless a disk there is full or damaged; otherwise:"
         )];
         if !is_cancelling(membership) {
             lines.push(format!("to take it back: {}", self.command("cancel")));
@@ -218,7 +218,7 @@ fn risks(order: &MembershipOrder, answers: &Answers) -> String {
         .iter()
         .filter(|node| answers.contains_key(node))
     {
-        lines.push(format!("  - {node} is still running. Unless it is cut off from the others, let the change wait for it."));
+        lines.push(format!("  - {node} is still running. Unless it is cut off from the others or its disk has failed, let the change wait for it."));
     }
     lines.push("to accept these risks, run the command again with --yes".to_owned());
     lines.join("\n")

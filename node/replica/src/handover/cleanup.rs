@@ -49,6 +49,7 @@ impl KeyCleanup {
             return false;
         }
         let page_size = options.batch.max(1) as usize;
+        // A key that a damaged block hides is only kept for longer.
         let keys = context
             .local_store
             .storage

@@ -419,6 +419,9 @@ impl Handover {
         if context.is_departing() && has_hints_to_deliver {
             return false;
         }
+        if self.cannot_list_keys(context) {
+            return false;
+        }
         match self.transfer_owner {
             TransferOwner::Nobody => true,
             // Only a ring that heals itself needs to know when the strays are gone. It then lets a removed node join again.

@@ -36,14 +36,21 @@ impl Handover {
             .collect()
     }
 
-    /// The node that keeps this one from finishing its step: this node itself if it cannot store the configuration, or else a recipient
-    /// that is absent or does not acknowledge the keys. `None` if there is none.
+    /// The node that keeps this one from finishing its step: this node itself if it cannot store the configuration or list its keys, or
+    /// else a recipient that is absent or does not acknowledge the keys. `None` if there is none.
     pub(super) fn blocker(&self, context: &Context<'_>) -> Option<NodeId> {
-        if self.has_refused_config {
+        if self.has_refused_config || self.cannot_list_keys(context) {
             return Some(context.id);
         }
         self.transfer_of_change(context)?
             .blocking_recipient(context, self.patience)
+    }
+
+    /// True if a damaged block keeps this node from handing over all its keys. The change then waits for an operator, as it does for a dead
+    /// member. A ring that heals itself has no operator, and goes on with the copies of the other holders.
+    pub(super) fn cannot_list_keys(&self, context: &Context<'_>) -> bool {
+        let transfer = self.transfer_of_change(context);
+        self.healing.is_none() && transfer.is_some_and(|transfer| transfer.has_skipped_keys)
     }
 
     /// The key transfer of the membership change under way. Returns `None` between changes, even if the node is then handing over

@@ -43,6 +43,8 @@ pub(super) struct KeyTransfer {
     /// True if the scan of keys must start over after a restart. This is so once a key has changed during the handover, because the list of
     /// such keys (`changed_keys`) is only in memory.
     must_rescan_after_restart: bool,
+    /// True if a damaged block has hidden some keys from the scan.
+    pub(super) has_skipped_keys: bool,
     /// True once the last page has been read.
     is_scan_complete: bool,
     /// True once [`KeyTransfer::take_completion`] has reported the end of the transfer.
@@ -86,6 +88,7 @@ impl KeyTransfer {
             in_flight: BTreeMap::new(),
             changed_keys: BTreeSet::new(),
             must_rescan_after_restart: false,
+            has_skipped_keys: false,
             is_scan_complete: false,
             is_completion_reported: false,
             // Each start of the node has its own range of numbers, so that a late reply from before a restart cannot acknowledge a new
@@ -376,16 +379,20 @@ impl KeyTransfer {
     }
 
     /// The next keys after the cursor or, once the scan is complete, the next keys that have changed since their offer.
-    fn read_next_page(&mut self, context: &Context<'_>, page_size: usize) -> Vec<Bytes> {
+    fn read_next_page(&mut self, context: &mut Context<'_>, page_size: usize) -> Vec<Bytes> {
         if self.is_scan_complete {
             return std::iter::from_fn(|| self.changed_keys.pop_first())
                 .take(page_size)
                 .collect();
         }
-        let keys = context
+        let listing = context
             .local_store
-            .storage
-            .keys(0..=u64::MAX, self.cursor.as_ref(), page_size);
+            .list_keys(0..=u64::MAX, self.cursor.as_ref(), page_size);
+        if listing.has_gaps() {
+            context.record_gap();
+            self.has_skipped_keys = true;
+        }
+        let keys = listing.keys;
         self.is_scan_complete = keys.len() < page_size;
         self.page_end = keys.last().cloned();
         keys
@@ -458,7 +465,8 @@ impl KeyTransfer {
         if self.strays.is_some() {
             return;
         }
-        let resume_after = if self.must_rescan_after_restart {
+        // After a restart, the scan must come across a damaged block again.
+        let resume_after = if self.must_rescan_after_restart || self.has_skipped_keys {
             None
         } else {
             self.cursor.as_ref()
