@@ -222,6 +222,8 @@ fn damage_stays_visible_until_the_key_is_written() {
     net.cluster.restart(n(3));
     net.run(200);
     assert_eq!(net.get(n(3), "k"), "DATA_LOSS");
+    // For all that n3 knows, its value is the last copy of a write.
+    assert_eq!(net.held(n(3), "k").as_deref(), Some("old"));
     assert!(net.put(n(1), "k", "newer"));
     net.run(10);
     assert_eq!([net.get(n(1), "k"), net.get(n(3), "k")], ["newer"; 2]);

@@ -172,7 +172,11 @@ impl<'a> GapFinder<'a> {
 
     /// True if `copy` holds the write, or if merging it into the versions `with_write` removes the write from them.
     fn covers_version(&self, copy: &Versions, write: OperationId, with_write: &Versions) -> bool {
-        if copy.is_empty() {
+        // The marker that a log stores for a damaged key wins every merge, but no write has made it.
+        if copy
+            .iter()
+            .all(|version| version.operation == OperationId::NONE.bits() && version.value.is_none())
+        {
             return false;
         }
         let is_replaced = || {

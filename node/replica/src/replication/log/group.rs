@@ -359,6 +359,7 @@ impl RaftGroup {
         if is_outdated {
             return Ok(());
         }
+        let version = keys::keep_value_in_marker(version, stored_versions.as_ref().ok());
         let operation = OperationId::from_bits(version.operation);
 
         // With ranges of keys, a new key also goes into the index of key order. That is undone if the key cannot be stored.

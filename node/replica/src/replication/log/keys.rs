@@ -74,6 +74,21 @@ pub(super) fn damage_marker(position: LogPosition) -> StoredVersion {
     }
 }
 
+/// The version to store in place of the intact versions `stored`. If it is a [damage marker](damage_marker), it takes over their value.
+/// That value may be outdated, so no read returns it. But it may also be the last copy of a write, which must not be erased.
+pub(super) fn keep_value_in_marker(
+    version: StoredVersion,
+    stored: Option<&Versions>,
+) -> StoredVersion {
+    match stored.and_then(|versions| versions.first()) {
+        Some(intact) if version.clock.len() > CLOCK_BYTES => StoredVersion {
+            clock: version.clock,
+            ..intact.clone()
+        },
+        Some(_) | None => version,
+    }
+}
+
 /// Loads a key's versions. Fails if this node's copy is damaged, or is the marker that a snapshot carries for a damaged copy.
 pub(super) fn load(
     context: &mut Context<'_>,
