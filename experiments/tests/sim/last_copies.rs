@@ -5,6 +5,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 use tidemark_core::event::{Event, Milestone};
+use tidemark_core::registry::Promise;
 use tidemark_fuzz::{Guarantee, PlanMutation, broken, claims};
 use tidemark_plan_language::{Plan, load};
 use tidemark_test_support::output::text_of;
@@ -56,6 +57,29 @@ fn a_store_that_loses_a_write_is_caught_after_a_wipe() {
         assert!(
             broken[Guarantee::KeepsLastCopy.text()].contains(evidence),
             "{broken:?}"
+        );
+    }
+}
+
+/// If this fails, a fault excuses stale reads although it has destroyed no copy of their keys.
+#[test]
+fn a_fault_that_destroys_nothing_excuses_nothing() {
+    let never_replicates: PlanMutation =
+        &|plan| plan.replication.kind = "never-replicates".to_owned();
+    for fault in [
+        "wipe = 'n3', restart_after = '10ms'",
+        "replace = { node = 'n3', by = 'n4' }",
+    ] {
+        let plan = plan(&[
+            &format!("fault=[{{ at = '10ms', {fault} }}]"),
+            "replication={ kind = 'strict', n = 3, r = 2, w = 2 }",
+            "workload.step=[{ at = '500ms', client = 'c1', do = 'put', node = 'n1' }, { at = '1s', client = 'c1', do = 'get', node = 'n2' }]",
+        ]);
+        assert!(broken(&plan, &|_| {}).is_empty(), "{fault}");
+        let broken = broken(&plan, never_replicates);
+        assert!(
+            broken.contains_key(Promise::FreshWhenQuorumsOverlap.text()),
+            "{fault}: {broken:?}"
         );
     }
 }

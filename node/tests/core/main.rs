@@ -13,4 +13,5 @@ mod membership;
 mod paper;
 mod repair;
 mod restarts;
+mod restored_copies;
 mod scenarios;
