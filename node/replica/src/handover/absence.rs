@@ -112,21 +112,22 @@ pub(super) fn all_peers(context: &Context<'_>) -> Vec<NodeId> {
 }
 
 /// The members and gateways that must confirm before the next step. Three kinds of node are left out: nodes that are believed to be
-/// down (they get the configuration when they return), a node that is being replaced while no other member is down, and nodes that an
-/// operator has excluded from the change.
+/// down (they get the configuration when they return), nodes that an operator has excluded from the change, and a node that is being
+/// replaced. That node is awaited after all if it is known to be handing over its keys, or if another member is down.
 pub(super) fn awaited_nodes(
     context: &Context<'_>,
     awaits_leaver: bool,
+    is_old_member_working: bool,
 ) -> impl Iterator<Item = NodeId> {
     let view = &context.view;
     let awaited_even_if_down =
         leaver(context).filter(|node| awaits_leaver && !view.dead.contains(node));
-    let needed_old = needed_old_member(context);
+    let awaits_old_member = is_old_member_working || needed_old_member(context).is_some();
     all_peers(context).into_iter().filter(move |node| {
         let takes_part = view.nodes().contains(node) || view.gateways().contains(node);
         let is_excluded = view.members_config().without().contains(node);
         let is_available =
-            view.is_up(*node) && (!is_gone_for_good(context, *node) || needed_old == Some(*node));
+            view.is_up(*node) && (!is_gone_for_good(context, *node) || awaits_old_member);
         takes_part && !is_excluded && (is_available || Some(*node) == awaited_even_if_down)
     })
 }

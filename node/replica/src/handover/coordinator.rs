@@ -15,9 +15,9 @@ use super::absence::{
     absent_members, all_peers, awaited_nodes, indispensable_members, is_gone_for_good, leaver,
     may_skip_absent_members,
 };
-use super::{ChangeRefusal, HandoverOptions, send_config};
+use super::{ChangeRefusal, HandoverOptions, current_step, send_config};
 use crate::context::Context;
-use crate::membership_config::MembershipConfig;
+use crate::membership_config::{ChangePhase, MembershipConfig};
 use crate::partitioner::MembershipChange;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -40,6 +40,10 @@ pub(super) struct ChangeCoordinator {
     /// True if a membership change waits for a leaving node even while that node is believed to be down. This is needed if a write can
     /// succeed on a single stand-in for its replicas (a fallback). The leaving node's hints may then be the only copies of a write.
     awaits_leaver: bool,
+    /// For how long an answer of a node that is being replaced shows that it is still handing over its keys. Zero if it has none to hand over.
+    old_member_patience: Duration,
+    /// Until when the change waits for that node's keys.
+    awaits_old_member_until: Duration,
 }
 
 /// What a node has reported about the current step.
@@ -52,13 +56,15 @@ struct ProgressReport {
 }
 
 impl ChangeCoordinator {
-    pub(super) fn new(awaits_leaver: bool) -> Self {
+    pub(super) fn new(awaits_leaver: bool, old_member_patience: Duration) -> Self {
         Self {
             reports: BTreeMap::new(),
             unanswered_since: BTreeMap::new(),
             refusing: BTreeSet::new(),
             announce_at: None,
             awaits_leaver,
+            old_member_patience,
+            awaits_old_member_until: Duration::ZERO,
         }
     }
 
@@ -129,6 +135,9 @@ impl ChangeCoordinator {
         reply: &wire::MembersReply,
     ) {
         self.unanswered_since.remove(&from);
+        if is_gone_for_good(context, from) && reply.blocked_by.is_none() {
+            self.awaits_old_member_until = context.now.elapsed + self.old_member_patience;
+        }
         if reply.number != context.view.members_config().number {
             if reply.blocked_by == Some(from.bits().into()) {
                 self.refusing.insert(from);
@@ -276,7 +285,10 @@ impl ChangeCoordinator {
         context: &Context<'_>,
         must_move_keys: bool,
     ) -> impl Iterator<Item = NodeId> {
-        awaited_nodes(context, self.awaits_leaver).filter(move |node| {
+        // A replaced node is usually dead. But if it answers, it may as well hand over the writes that only it has.
+        let is_old_member_working = current_step(context) == Some(ChangePhase::Moving)
+            && context.now.elapsed < self.awaits_old_member_until;
+        awaited_nodes(context, self.awaits_leaver, is_old_member_working).filter(move |node| {
             if must_move_keys {
                 !self.has_moved_keys(*node)
             } else {

@@ -119,10 +119,14 @@ impl Handover {
     ) -> Self {
         let retry = options.retry.0;
         let is_first_start = members_config.number == 0 && life == 1;
+        let old_member_patience = match transfer_owner {
+            TransferOwner::Handover => retry * RETRIES_UNTIL_BLOCKED,
+            TransferOwner::Strategy | TransferOwner::Nobody => Duration::ZERO,
+        };
         Self {
             options,
             transfer_owner,
-            coordinator: ChangeCoordinator::new(features.shares_fallbacks),
+            coordinator: ChangeCoordinator::new(features.shares_fallbacks, old_member_patience),
             healing: remove_after.map(|remove_after| HealingState::new(remove_after, retry)),
             transfer: None,
             former_keys: FormerKeys::new(features.repeats_offers),
@@ -342,12 +346,13 @@ impl Handover {
             // The old keys stay for a while, because late reads may still ask for them.
             let due = context.now.elapsed + self.options.keep.0;
             self.cleanup = Some(KeyCleanup::new(due));
-            // No change waits for a node that is replaced, so it may have keys left to hand over. It may also be switched off soon.
+            // Writes that the hand-over has missed do not wait. A replaced node may be switched off soon, and the later an offer
+            // comes, the more deleted keys it can bring back.
             let is_replaced = matches!(
                 config.roster.history().last(),
                 Some(MembershipChange::Replace { old, .. }) if *old == context.id
             );
-            let offers_at = if is_replaced {
+            let offers_at = if is_replaced || !context.local_store.unshared.is_empty() {
                 context.now.elapsed
             } else {
                 due

@@ -20,6 +20,10 @@ impl UnsharedKeys {
         self.0.len() >= MAX_KEYS || self.0.contains(key)
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(crate) fn clear(&mut self) {
         self.0.clear();
     }

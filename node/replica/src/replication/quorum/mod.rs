@@ -273,7 +273,7 @@ impl Replication for Coordinator {
         if matches!(self.options.w, Some(Level::LocalQuorum | Level::EachQuorum)) {
             return 0;
         }
-        // A node that is left behind drops its old keys without handing them over, so such nodes must be too few for a write quorum.
+        // A node that is left behind hands over its keys only after the change, so such nodes must be too few for a write quorum.
         // If R + W > N promises fresh reads, they must be too few for a read quorum as well.
         let smallest_quorum = if r + w > n { r.min(w) } else { w };
         // W = 0 promises nothing, so there is no limit.
