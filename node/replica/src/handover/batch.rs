@@ -26,11 +26,12 @@ pub(super) fn config_number_of(batch: &wire::Move) -> u64 {
 
 /// Sends the keys of a batch with their current digests, but without their versions.
 pub(super) fn send_offer(context: &mut Context<'_>, to: NodeId, batch: &TransferBatch) {
-    let strays = is_of_strays(context);
     let entries = batch.keys.iter().map(|key| {
         let versions = context.load(key, OperationId::NONE).unwrap_or_default();
         // A stray gets no more writes, so its holders are usually ahead. The mark saves them from requesting it.
-        let mark = strays.then(|| context.local_store.versioning.mark(&versions));
+        let (old_holders, _) = context.view.holders(key, context.replicas);
+        let mark = (!old_holders.contains(&context.id))
+            .then(|| context.local_store.versioning.mark(&versions));
         wire::MoveKey {
             key: key.clone(),
             digest: digest(&versions),
@@ -41,7 +42,7 @@ pub(super) fn send_offer(context: &mut Context<'_>, to: NodeId, batch: &Transfer
     let offer = wire::Move {
         request: batch.number,
         keys: entries.collect(),
-        strays,
+        strays: is_of_strays(context),
     };
     context.send(to, Message::Move(offer));
 }

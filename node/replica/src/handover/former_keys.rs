@@ -33,11 +33,12 @@ impl FormerKeys {
         }
     }
 
-    /// True if `key`, which this node does not own, is dropped without another offer.
+    /// True if this node has handed over `key`, and drops it without another offer.
     pub(super) fn needs_no_offer(&self, context: &Context<'_>, key: &[u8]) -> bool {
         let drops_unseen =
             planted!("strays-are-dropped-unseen") || planted!("replacement-loses-writes");
-        drops_unseen || !self.repeats_offers && self.contains(context, key)
+        drops_unseen && current_step(context).is_none()
+            || !self.repeats_offers && self.contains(context, key)
     }
 
     /// True if this node has handed over `key`, and has not become its holder again.

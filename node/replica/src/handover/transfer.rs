@@ -338,12 +338,7 @@ impl KeyTransfer {
     ) {
         let mut keys = self.read_next_page(context, options.batch.max(1) as usize);
         let scanned_count = keys.len();
-        if self.strays.is_some() {
-            keys.retain(|key| !former_keys.needs_no_offer(context, key));
-        } else {
-            // The holders that got these keys in an earlier change hand them over in this one.
-            keys.retain(|key| !former_keys.contains(context, key));
-        }
+        keys.retain(|key| !former_keys.needs_no_offer(context, key));
         let mut offered_count = 0;
         let mut keys_by_recipient: BTreeMap<NodeId, Vec<Bytes>> = BTreeMap::new();
         for key in keys {
