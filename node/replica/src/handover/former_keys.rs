@@ -2,7 +2,7 @@
 //! overrode.
 //!
 //! A node offers a key that it does not own to the key's holders before it drops the key, because they may have lost it since the
-//! hand-over. But in some stores, such a late offer does harm. It brings back a deleted key whose tombstone is gone, or overwrites a newer
+//! hand-over. But in some stores, such a late offer does harm. It brings back a deleted key whose tombstone is gone, or a replaced
 //! value if the versioning cannot tell which copy is ahead. There, a key that was handed over is dropped without a second offer.
 //!
 //! This knowledge is not stored. After a restart, the node offers all keys that it does not own, which loses no write.

@@ -19,6 +19,15 @@ pub(super) fn receive(context: &mut Context<'_>, from: NodeId, batch: wire::Move
     }
     let mut wanted = Vec::new();
     for entry in batch.keys {
+        // Without clocks, a stray would overwrite this node's value, which is more likely to be the newer one.
+        let is_risky = batch.strays && !context.local_store.versioning.has_clocks();
+        if is_risky
+            && context
+                .load(&entry.key, OperationId::NONE)
+                .is_ok_and(|stored| !stored.is_empty())
+        {
+            continue;
+        }
         let is_offer = entry.versions.is_empty();
         if is_offer {
             let stored = context

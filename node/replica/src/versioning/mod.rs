@@ -112,6 +112,11 @@ pub trait Versioning: Send {
         Some(first)
     }
 
+    /// False if a replica simply keeps the versions that arrive last, even if they are older than its own.
+    fn has_clocks(&self) -> bool {
+        true
+    }
+
     /// Whether the stored versions are only a placeholder for a damaged copy.
     fn is_lost(&self, versions: &Versions) -> bool {
         let _ = versions;

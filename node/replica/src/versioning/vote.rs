@@ -70,6 +70,10 @@ impl Versioning for MajorityVote {
         latest.cloned().into_iter().collect()
     }
 
+    fn has_clocks(&self) -> bool {
+        false
+    }
+
     fn receive(&mut self, _: Now, stored: &Versions, incoming: &Versions, _: Method) -> Versions {
         let latest = if incoming.is_empty() {
             stored
