@@ -27,6 +27,7 @@ mod recipients;
 mod refusal;
 mod reminder;
 mod status;
+mod strays;
 mod transfer;
 
 pub use options::HandoverOptions;

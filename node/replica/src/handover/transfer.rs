@@ -12,11 +12,11 @@
 //! lost its disk. So after each change, a node offers its *strays*, the keys that it does not own, to all their holders. It drops a stray
 //! once all of them have acknowledged it. `former_keys.rs` has the one exception.
 
-use super::batch::{TransferBatch, is_of_strays, send_offer, stored_digest};
-use super::cleanup::drop_keys;
+use super::batch::{TransferBatch, is_of_strays, send_offer};
 use super::former_keys::FormerKeys;
 use super::recipients::{recipients, skippable_holders};
-use super::{HandoverOptions, cursor};
+use super::strays::OfferedStrays;
+use super::{HandoverOptions, RETRIES_UNTIL_BLOCKED, cursor};
 use crate::admission::BackgroundThrottle;
 use crate::context::Context;
 use crate::hash_ordered_map::place;
@@ -57,18 +57,11 @@ pub(super) struct KeyTransfer {
     throttle: BackgroundThrottle,
     /// How much data each new holder has been sent.
     traffic: BTreeMap<NodeId, TransferTraffic>,
-    /// The strays (keys that this node stores but does not own) in the current page; `None` unless this transfer hands over strays.
-    strays: Option<Vec<OfferedStray>>,
+    /// `None` unless this transfer hands over strays.
+    strays: Option<OfferedStrays>,
     /// The new replicas that the handover no longer waits for. Each has left an offer of keys unanswered, and is believed down or was
     /// excluded by an operator.
     skipped: BTreeSet<NodeId>,
-}
-
-/// A key that this node does not own, and drops once its holders have acknowledged it.
-struct OfferedStray {
-    key: Bytes,
-    /// The digest of the key's versions when it was first offered.
-    digest: u64,
 }
 
 /// The keys that were sent with their versions, and their total size.
@@ -106,7 +99,7 @@ impl KeyTransfer {
     pub(super) fn of_strays(context: &Context<'_>, start_at: Duration) -> Self {
         Self {
             next_page_at: start_at,
-            strays: Some(Vec::new()),
+            strays: Some(OfferedStrays::default()),
             ..Self::new(context)
         }
     }
@@ -188,7 +181,12 @@ impl KeyTransfer {
     ) {
         let now = context.now.elapsed;
         self.abandon_dead_recipients(context);
-        self.bypass_absent_recipients(context, options);
+        // A stray is dropped afterwards, so no other node can acknowledge it in place of one of its holders.
+        if self.strays.is_some() {
+            self.postpone_silent_holders(context, options);
+        } else {
+            self.bypass_absent_recipients(context, options);
+        }
         for (node, batch) in &mut self.in_flight {
             if batch.retry_at <= now {
                 batch.retry_at = now + options.retry.0;
@@ -248,13 +246,26 @@ impl KeyTransfer {
         context.send(from, Message::Move(message));
     }
 
+    /// Lets the first scan of strays go on without the holders that have long not answered.
+    fn postpone_silent_holders(&mut self, context: &mut Context<'_>, options: &HandoverOptions) {
+        let patience = options.retry.0 * RETRIES_UNTIL_BLOCKED;
+        for node in Vec::from_iter(self.in_flight.keys().copied()) {
+            let batch = &self.in_flight[&node];
+            let is_silent = batch.offered_at + patience <= context.now.elapsed;
+            if is_silent
+                && self
+                    .strays
+                    .as_mut()
+                    .is_some_and(|strays| strays.postpone(node, &batch.keys))
+            {
+                self.end_batch(context, node);
+            }
+        }
+    }
+
     /// Stops waiting for recipients that are down or excluded, if the membership change can do without them. Their keys are offered to the
     /// other replicas.
     fn bypass_absent_recipients(&mut self, context: &mut Context<'_>, options: &HandoverOptions) {
-        // A stray is dropped afterwards, so every one of its holders must acknowledge it.
-        if self.strays.is_some() {
-            return;
-        }
         // A node is skipped only after an offer has gone unanswered, because a failure detector can be wrong.
         let overdue = self
             .in_flight
@@ -345,17 +356,11 @@ impl KeyTransfer {
             if planted!("hand-over-loses-a-range") && place(&key) > u64::MAX / 2 {
                 continue;
             }
-            let key_recipients = recipients(context, &key, &self.skipped);
-            offered_count += usize::from(!key_recipients.is_empty());
-            if let Some(strays) = &mut self.strays
-                && !key_recipients.is_empty()
-            {
-                let digest = stored_digest(context, &key);
-                strays.push(OfferedStray {
-                    key: key.clone(),
-                    digest,
-                });
+            let mut key_recipients = recipients(context, &key, &self.skipped);
+            if let Some(strays) = &mut self.strays {
+                strays.offer(context, &key, &mut key_recipients);
             }
+            offered_count += usize::from(!key_recipients.is_empty());
             for node in key_recipients {
                 keys_by_recipient.entry(node).or_default().push(key.clone());
             }
@@ -425,32 +430,20 @@ impl KeyTransfer {
         if self.in_flight.is_empty() {
             self.advance_cursor();
             self.store_cursor(context);
-            self.drop_acknowledged_strays(context);
-        }
-    }
-
-    /// Drops the keys of the completed page that this node does not own (*strays*), now that their replicas have acknowledged them. A key
-    /// that has changed since it was offered is kept, and queued to be offered again.
-    fn drop_acknowledged_strays(&mut self, context: &mut Context<'_>) {
-        let Some(strays) = &mut self.strays else {
-            return;
-        };
-        let mut unchanged = Vec::new();
-        for stray in std::mem::take(strays) {
-            if stored_digest(context, &stray.key) == stray.digest {
-                unchanged.push(stray.key);
-            } else {
-                // The key has changed since its offer, so the holders may lack the new version.
-                self.changed_keys.insert(stray.key);
+            if let Some(strays) = &mut self.strays {
+                self.changed_keys.extend(strays.drop_acknowledged(context));
             }
         }
-        drop_keys(context, unchanged);
     }
 
-    /// Moves the cursor to the end of the current page.
+    /// Moves the cursor to the end of the current page, or back to the start if the strays need another scan.
     fn advance_cursor(&mut self) {
         if let Some(page_end) = self.page_end.take() {
             self.cursor = Some(page_end);
+        }
+        if self.is_scan_complete && self.strays.as_mut().is_some_and(OfferedStrays::end_scan) {
+            self.is_scan_complete = false;
+            self.cursor = None;
         }
     }
 
