@@ -12,6 +12,7 @@ mod clients;
 mod concurrent_states;
 mod connections;
 pub mod copies;
+mod copy_tracking;
 mod event;
 mod fault;
 mod interception;

@@ -100,15 +100,6 @@ impl Simulation {
         let replica: &Replica = machines.find_map(|machine| machine.replica.as_ref())?;
         Some(replica.merged(first, second))
     }
-
-    /// See [`Replica::repeats_offers`].
-    #[must_use]
-    pub fn repeats_offers(&self) -> bool {
-        let machines = self.world.machines.iter();
-        machines
-            .flat_map(|machine| &machine.replica)
-            .any(Replica::repeats_offers)
-    }
 }
 
 impl World {

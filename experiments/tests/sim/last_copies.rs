@@ -3,10 +3,15 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use std::convert::Infallible;
+use std::ops::Range;
 use std::time::Duration;
 use tidemark_core::event::{Event, Milestone};
+use tidemark_core::id::NodeId;
+use tidemark_core::maintenance::MaintenanceKind;
+use tidemark_core::message::Method;
 use tidemark_core::registry::Promise;
 use tidemark_fuzz::{Guarantee, PlanMutation, broken, claims};
+use tidemark_harness::backend::RunContext;
 use tidemark_plan_language::{Plan, load};
 use tidemark_test_support::output::text_of;
 use tidemark_verdict::{Coverage, Status};
@@ -17,12 +22,55 @@ fn a_key_survives_a_fault_on_its_new_replica() {
     for fault in [
         WIPE_AFTER_JOIN,
         "fault=[{ at = '1s', join = 'n4' }, { at = '1500ms', bit_rot = 'n4' }]",
+        "fault=[{ at = '1s', join = 'n4' }, { at = '1200ms', wipe = 'n4', restart_after = '10ms' }, { at = '1300ms', leave = 'n2' }, { at = '1900ms', wipe = 'n2' }]",
     ] {
         let Status::Held { evidence, .. } = status(&[fault]) else {
             panic!("{fault}: {:?}", status(&[fault]));
         };
         assert!(!evidence.contains("destroyed"), "{fault}: {evidence}");
     }
+}
+
+/// If this fails, a replacement ends while the old node is still handing over the only copies of its keys.
+#[test]
+fn a_replaced_node_that_answers_hands_over_its_keys_first() {
+    let faults = "fault=[{ at = '600ms', replace = { node = 'n3', by = 'n4' } }]";
+    let events = events(&[faults, "handover={ rate = 100, batch = 5 }"]);
+    let is_of_end = |event: &Event| matches!(event, Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::LeftCluster);
+    let is_of_move =
+        |event: &Event| matches!(event, Event::Stored(stored) if stored.node == NodeId::node(4));
+    assert!(
+        events.iter().rposition(is_of_move).unwrap() < events.iter().position(is_of_end).unwrap()
+    );
+}
+
+/// If this fails, one dead node keeps the last copies of other nodes' keys from them, or never gets its own.
+#[test]
+fn old_keys_reach_their_live_replicas_while_another_is_down() {
+    let faults = "fault=[{ at = '600ms', leave = 'n3' }, { at = '1s', wipe = 'n1', restart_after = '10ms' }, { at = '1s', wipe = 'n2' }]";
+    let events = events(&[faults, "handover.batch=5", "duration=5s"]);
+    let keys_moved_to = |node: u16, seconds: Range<u64>| {
+        let is_move = |event: &&Event| matches!(event, Event::Stored(stored) if stored.node == NodeId::node(node) && stored.method == Method::Move);
+        events
+            .iter()
+            .filter(is_move)
+            .filter(|event| seconds.contains(&event.at().as_secs()))
+            .count()
+    };
+    assert!(keys_moved_to(1, 0..1) > 10 && keys_moved_to(2, 0..1) > 10);
+    assert_eq!(keys_moved_to(1, 1..5), keys_moved_to(1, 0..1));
+    assert_eq!(keys_moved_to(2, 5..8), keys_moved_to(2, 0..1));
+}
+
+/// If this fails, the old keys of a node that has restarted overwrite newer values in a store without clocks.
+#[test]
+fn a_late_offer_overwrites_no_value() {
+    let status = status(&[
+        "versioning={ kind = 'vote' }",
+        "fault=[{ at = '600ms', leave = 'n3' }, { at = '800ms', crash = 'n3', restart_after = '1ms' }]",
+        "workload.step=[{ at = '500ms', client = 'c1', do = 'put', node = 'n1', times = 2, every = '500ms' }]",
+    ]);
+    assert!(matches!(status, Status::Held { .. }), "{status:?}");
 }
 
 /// If this fails, a change drops the writes that a fallback has stored without hints.
@@ -188,6 +236,19 @@ fn status(settings: &[&str]) -> Status {
         .find(|claim| claim.statement == Guarantee::KeepsLastCopy.text())
         .unwrap()
         .status
+}
+
+fn events(settings: &[&str]) -> Vec<Event> {
+    let run = RunContext {
+        plan: plan(settings),
+        progress: Default::default(),
+    };
+    let mut events = Vec::new();
+    tidemark_sim::simulate(&run, &mut Default::default(), &mut |event| {
+        events.push(event)
+    })
+    .unwrap();
+    events
 }
 
 fn plan(settings: &[&str]) -> Plan {

@@ -41,8 +41,11 @@ impl Guarantee {
             Self::ChangesComplete => planned_changes(plan).next().is_some() || has_removal(trial),
             // Only the simulator sees every copy.
             Self::KeepsLastCopy => {
-                let final_state = trial.final_state.as_ref();
-                final_state.is_some_and(|final_state| final_state.last_copies.chances > 0)
+                let mut histories = trial
+                    .final_state
+                    .iter()
+                    .flat_map(|final_state| final_state.copies.keys.values());
+                histories.any(|history| !history.acknowledged.is_empty())
             }
             Self::RunEnds | Self::NoPanic | Self::Deterministic | Self::ReturnsOnce => true,
         }

@@ -14,6 +14,7 @@ use super::exclusions::{
 use super::features::{converges_by_plugin, has_option, prunes_clocks, syncs_late};
 use super::healing::broken_quorums;
 use super::history::{Ancestry, RetryMemory};
+use super::last_copy::check_last_copies;
 use super::network::{hinders_repairs, outlasts_anti_entropy};
 use super::read_repair::check_read_repair;
 use super::recovery::check_recovery;
@@ -136,12 +137,7 @@ impl CheckContext<'_> {
                 let planned = check_changes(trial).excused_by(|| self.hinders_progress());
                 with_drill(trial, planned, || self.hinders_progress())
             }
-            Guarantee::KeepsLastCopy => {
-                let final_state = trial.final_state.as_ref();
-                final_state.map_or_else(CheckResult::default, |final_state| {
-                    final_state.last_copies.clone()
-                })
-            }
+            Guarantee::KeepsLastCopy => check_last_copies(trial),
             Guarantee::NoInventedValue => judge_with_exclusions(
                 trial,
                 [corrupt_calls(trial)],

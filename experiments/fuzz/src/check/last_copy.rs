@@ -14,34 +14,43 @@ use super::message_faults::first_rule_on_calls;
 use super::storage_loss::disk_losses;
 use crate::run::trial_run::TrialRun;
 use gap::{CopyGap, FormerCopy, GapFinder};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::{Event, Operation};
-use tidemark_core::id::Role;
+use tidemark_core::id::{NodeId, Role};
 use tidemark_core::maintenance::MaintenanceKind;
-use tidemark_core::message::Method;
+use tidemark_core::message::Message;
 use tidemark_core::span::Span;
+use tidemark_replica::config::simulated_storage;
+use tidemark_replica::replica::Replica;
 use tidemark_replica::replication::log::CollectionMode;
 use tidemark_replica::versioning::{Tombstone, operations};
-use tidemark_sim::Simulation;
 use tidemark_sim::copies::{CopyChange, CopyLog, KeyHistory};
 use tidemark_stats::words::counted;
 use tidemark_verdict::NotJudgedReason;
 
-/// Finds out what became of every acknowledged write in `log`. The `simulation` is needed to merge copies.
-pub(crate) fn check_last_copies(
-    trial: &TrialRun<'_>,
-    simulation: &Simulation,
-    log: &CopyLog,
-) -> CheckResult {
+/// Finds out what became of every acknowledged write of a simulated run.
+pub(crate) fn check_last_copies(trial: &TrialRun<'_>) -> CheckResult {
     let mut result = CheckResult::default();
+    let Some(log) = trial
+        .final_state
+        .as_ref()
+        .map(|final_state| &final_state.copies)
+    else {
+        return result;
+    };
+    let config = trial.plan.config();
+    let node = NodeId::node(1);
+    let replica = simulated_storage(&config, node)
+        .and_then(|storage| Replica::new(&config, node, 1, storage));
+    let replica = &replica.expect("the plan has run");
     let mut destroyed = 0;
     for (key, history) in &log.keys {
-        let finder = GapFinder::new(trial.plan, simulation, history);
+        let finder = GapFinder::new(trial.plan, replica, history);
         for write in &history.acknowledged {
             let trail = WriteTrail {
                 trial,
-                simulation,
+                replica,
                 log,
                 history,
                 write,
@@ -50,7 +59,7 @@ pub(crate) fn check_last_copies(
             match trail.loss(&finder) {
                 None => {}
                 Some(Loss::ByFault) => destroyed += 1,
-                Some(Loss::ByOption(option)) => result.obstacle = Some(option),
+                Some(Loss::ByDesign(cause)) => result.obstacle = Some(cause),
                 Some(Loss::ByStore(evidence)) => {
                     let name = String::from_utf8_lossy(key);
                     let id = write.id;
@@ -79,8 +88,8 @@ pub(crate) fn check_last_copies(
 enum Loss {
     /// A fault has destroyed the last copy.
     ByFault,
-    /// An option has dropped it by design.
-    ByOption(NotJudgedReason),
+    /// An option has dropped it by design, or a log whose hosts have lost their storage.
+    ByDesign(NotJudgedReason),
     /// The store has dropped it. The text says where and when.
     ByStore(String),
 }
@@ -88,7 +97,8 @@ enum Loss {
 /// One acknowledged write, with all that is known about the copies of its key.
 struct WriteTrail<'a> {
     trial: &'a TrialRun<'a>,
-    simulation: &'a Simulation,
+    /// A node of the plan, which knows how its store behaves.
+    replica: &'a Replica,
     log: &'a CopyLog,
     history: &'a KeyHistory,
     write: &'a Operation,
@@ -97,35 +107,74 @@ struct WriteTrail<'a> {
 impl WriteTrail<'_> {
     /// Why the write was lost; `None` if some copy has always covered it, or if it was deleted.
     fn loss(&self, finder: &GapFinder<'_>) -> Option<Loss> {
-        if self.is_rolled_back(finder) {
-            return Some(by_option(
+        let (loss, at) = if self.is_rolled_back(finder) {
+            let loss = by_option(
                 "replication.failed_write",
                 "choose another value than \"roll-back\"",
-            ));
-        }
-        let CopyGap { former_copies } = finder.first_gap(self.write)?;
-        let Some(last) = former_copies.last() else {
-            return Some(self.loss_before_any_copy());
+            );
+            (loss, self.write.returned)
+        } else {
+            let CopyGap { former_copies } = finder.first_gap(self.write)?;
+            if former_copies
+                .iter()
+                .any(|copy| self.is_collected_tombstone(copy))
+            {
+                return None;
+            }
+            match former_copies.last() {
+                Some(last) => (
+                    self.cause_of_drop(last.end, &former_copies, finder),
+                    last.end.at,
+                ),
+                None => (self.loss_before_any_copy(), self.write.returned),
+            }
         };
-        if former_copies
-            .iter()
-            .any(|copy| self.is_collected_tombstone(copy))
-        {
-            return None;
-        }
-        let drop = last.end;
+        // The fuzzer destroys nodes after the run. What that is bound to cost is no result of the user's plan.
+        (matches!(loss, Loss::ByStore(_)) || !self.is_after_run(at)).then_some(loss)
+    }
+
+    /// What is to blame for the `drop` of the last of the `former_copies`.
+    fn cause_of_drop(
+        &self,
+        drop: &CopyChange,
+        former_copies: &[FormerCopy<'_>],
+        finder: &GapFinder<'_>,
+    ) -> Loss {
         let mut destroyed = former_copies.iter().filter(|copy| copy.end.fault.is_some());
-        if drop.fault.is_some()
-            || destroyed.clone().any(|copy| self.was_confirmed(copy, drop))
-            || self.has_lost_log(drop.at)
-        {
-            return Some(Loss::ByFault);
+        if drop.fault.is_some() || destroyed.clone().any(|copy| self.was_confirmed(copy, drop)) {
+            return Loss::ByFault;
+        }
+        if self.has_lost_log(drop.at) {
+            let cause =
+                "an acknowledged write was lost after a host of its log had lost its storage";
+            return Loss::ByDesign(outside_conditions(cause, "spare the disks of the hosts"));
+        }
+        if !finder.has_clocks && self.has_value_after(drop) {
+            return by_option(
+                "versioning",
+                "choose one with clocks, so that no older value takes the place of a write",
+            );
         }
         let by_design = match drop.location.hint_for {
             Some(_) => self.discarded_hint(drop),
             None => destroyed.find_map(|copy| self.unrepeatable_offer(copy)),
         };
-        by_design.or_else(|| Some(Loss::ByStore(self.describe(drop))))
+        by_design.unwrap_or_else(|| Loss::ByStore(self.describe(drop)))
+    }
+
+    /// True if some copy of the key was left after the `drop`.
+    fn has_value_after(&self, drop: &CopyChange) -> bool {
+        let changes = self
+            .history
+            .changes
+            .iter()
+            .take_while(|change| change.at <= drop.at);
+        let copies = BTreeMap::from_iter(changes.map(|change| (change.location, &change.versions)));
+        copies.values().any(|versions| !versions.is_empty())
+    }
+
+    fn is_after_run(&self, time: Duration) -> bool {
+        time > self.trial.plan.duration.0 + self.trial.plan.settle.0
     }
 
     /// Why no copy has ever covered the write.
@@ -174,12 +223,14 @@ impl WriteTrail<'_> {
     /// strikes after the reply has left.
     fn was_confirmed(&self, destroyed: &FormerCopy<'_>, drop: &CopyChange) -> bool {
         self.log.confirmations.iter().any(|reply| {
-            let allows_drop = match drop.location.hint_for {
-                Some(_) => reply.method == Method::HandoffReply,
+            let key = &self.write.key;
+            let allows_drop = match (&reply.message, drop.location.hint_for) {
+                (Message::HandoffReply(hint), Some(_)) => hint.key == key,
                 // A reply from an earlier step of the membership change is too old to rely on.
-                None => {
-                    reply.method == Method::MoveReply && reply.config_number == drop.config_number
+                (Message::MoveReply(batch), None) => {
+                    reply.config_number == drop.config_number && !batch.wanted.contains(key)
                 }
+                _ => false,
             };
             allows_drop
                 && reply.from == destroyed.end.location.node
@@ -194,7 +245,8 @@ impl WriteTrail<'_> {
         let Some(log) = self.trial.plan.log() else {
             return false;
         };
-        let losses = disk_losses(self.trial);
+        let mut losses = disk_losses(self.trial);
+        losses.retain(|loss| self.has_hosted_key(loss.node));
         let lost_disks = losses
             .iter()
             .filter(|loss| loss.at <= time)
@@ -204,10 +256,20 @@ impl WriteTrail<'_> {
             .log
             .wiped_at
             .iter()
-            .filter(|(_, at)| **at <= time)
+            .filter(|(_, at)| **at <= time && self.is_after_run(**at))
             .map(|(node, _)| *node);
         losses.iter().any(|loss| loss.back_at <= time)
             || 2 * BTreeSet::from_iter(lost_disks.chain(wiped)).len() > log.n
+    }
+
+    /// True if the node had a copy of the key at some time, or was meant to have one.
+    fn has_hosted_key(&self, node: NodeId) -> bool {
+        let is_placement = |event: &Event| matches!(event, Event::Placed { key, nodes } if *key == self.write.key && nodes.contains(&node));
+        self.history
+            .copies
+            .keys()
+            .any(|location| location.node == node)
+            || self.trial.events.iter().any(is_placement)
     }
 
     /// The option because of which a node has made the `drop` of a hint; `None` if there is none.
@@ -228,7 +290,7 @@ impl WriteTrail<'_> {
         let has_change_begun = self.trial.events.iter().any(|event| {
             matches!(event, Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::MembersChanged && upkeep.at <= destroyed.end.at)
         });
-        if !has_change_begun || plan.quorums().is_none() || self.simulation.repeats_offers() {
+        if !has_change_begun || plan.quorums().is_none() || self.replica.repeats_offers() {
             None
         } else if plan.deletion.kind == "keep" {
             Some(by_option(
@@ -244,9 +306,8 @@ impl WriteTrail<'_> {
     }
 
     fn describe(&self, drop: &CopyChange) -> String {
-        let plan = self.trial.plan;
         let node = drop.location.node;
-        let when = if drop.at > plan.duration.0 + plan.settle.0 {
+        let when = if self.is_after_run(drop.at) {
             "after the run".to_owned()
         } else {
             format!("at {}", Span(drop.at))
@@ -267,5 +328,5 @@ fn hint_overflow() -> Loss {
 
 fn by_option(option: &str, remedy: &str) -> Loss {
     let cause = format!("an acknowledged write was lost because of the option `{option}`");
-    Loss::ByOption(outside_conditions(cause, remedy))
+    Loss::ByDesign(outside_conditions(cause, remedy))
 }

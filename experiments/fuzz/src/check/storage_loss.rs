@@ -78,17 +78,15 @@ pub(crate) fn damaged_copies(trial: &TrialRun<'_>) -> Option<Exclusion> {
     Exclusion::of_copies(damaged.collect(), of_keys.obstacle)
 }
 
-/// Waives a promise for the keys of a replaced node, if one node can be a quorum. With larger quorums, the replacement waits for a member
-/// that has the same writes.
+/// Waives a promise for the keys of a replaced node, if one node can be a quorum. That node may have the only copy of a write, or may go on
+/// answering reads by itself. With larger quorums, the replacement waits for a member that has the same writes.
 fn replaced_quorum(trial: &TrialRun<'_>) -> Option<Exclusion> {
     let of_all_keys = first_fault(
         trial,
         FaultType::Replace,
         "a node was replaced by an empty one",
     )?;
-    let Some(options) = trial.plan.replication.quorums() else {
-        return Some(of_all_keys);
-    };
+    let options = trial.plan.replication.quorums()?;
     if options.quorums.r.min(options.quorums.w) > 1 && !options.is_by_site() {
         return None;
     }

@@ -2,8 +2,6 @@
 
 use super::{drill, final_requests};
 use crate::PlanMutation;
-use crate::check::check_result::CheckResult;
-use crate::check::last_copy::check_last_copies;
 use bytes::Bytes;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -47,8 +45,6 @@ pub(crate) struct FinalState {
     /// What has happened to every copy of every key, in the run and after it. It is empty for a custom protocol, which may keep writes
     /// anywhere.
     pub(crate) copies: CopyLog,
-    /// Whether the store has kept the last copy of every write. This check needs the nodes, so it is made before they are gone.
-    pub(crate) last_copies: CheckResult,
 }
 
 impl<'a> TrialRun<'a> {
@@ -204,10 +200,8 @@ impl<'a> TrialRun<'a> {
         let outcome = final_requests::make(self.plan, simulation, &requests);
         // The drill destroys nodes, so it comes last.
         let drill = drill(simulation);
-        let copies = simulation.take_copies();
         FinalState {
-            last_copies: check_last_copies(self, simulation, &copies),
-            copies,
+            copies: simulation.take_copies(),
             damaged,
             first_damage,
             concurrent_states,

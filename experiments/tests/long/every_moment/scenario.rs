@@ -31,6 +31,8 @@ pub(super) enum Change {
     Leave(NodeId),
     /// The node dies for good before the change.
     Replace(NodeId),
+    /// The node is replaced although it is up.
+    ReplaceLive(NodeId),
     /// A join that the operator cancels once it has reached this step.
     Cancel(ChangePhase),
 }
@@ -45,6 +47,7 @@ impl Scenario {
             Change::Leave(n3),
             Change::Replace(n1),
             Change::Replace(n3),
+            Change::ReplaceLive(n3),
             Change::Cancel(ChangePhase::Moving),
             Change::Cancel(ChangePhase::Closing),
         ];
@@ -70,7 +73,9 @@ impl Scenario {
         match self.change {
             Change::Join | Change::Cancel(_) => MembershipChange::Join(SPARE),
             Change::Leave(node) => MembershipChange::Leave(node),
-            Change::Replace(old) => MembershipChange::Replace { old, new: SPARE },
+            Change::Replace(old) | Change::ReplaceLive(old) => {
+                MembershipChange::Replace { old, new: SPARE }
+            }
         }
     }
 
@@ -111,7 +116,7 @@ impl Scenario {
         faults.extend(match self.change {
             Change::Join => Some(json!({ "at": at, "join": SPARE })),
             Change::Leave(node) => Some(json!({ "at": at, "leave": node })),
-            Change::Replace(node) => {
+            Change::Replace(node) | Change::ReplaceLive(node) => {
                 Some(json!({ "at": at, "replace": { "node": node, "by": SPARE } }))
             }
             // A plan cannot cancel a change, so the trial gives both orders.

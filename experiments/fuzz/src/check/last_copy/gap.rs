@@ -7,17 +7,18 @@ use std::time::Duration;
 use tidemark_core::event::{Operation, OperationKind};
 use tidemark_core::id::OperationId;
 use tidemark_plan_language::Plan;
+use tidemark_replica::replica::Replica;
 use tidemark_replica::versioning::{Versions, operations};
-use tidemark_sim::Simulation;
 use tidemark_sim::copies::{CopyChange, CopyLocation, KeyHistory};
 
 /// Finds gaps in the history of one key.
 pub(super) struct GapFinder<'a> {
-    /// Its nodes merge copies.
-    simulation: &'a Simulation,
+    /// A node of the plan, which merges copies.
+    replica: &'a Replica,
     history: &'a KeyHistory,
-    /// False if the versioning has no clocks, so that any value replaces any other.
-    has_clocks: bool,
+    /// False if the versioning has no clocks, so that only real time orders the writes.
+    pub(super) has_clocks: bool,
+    acknowledged: BTreeMap<OperationId, &'a Operation>,
     /// True if every acknowledged put must be stored, as in a log. Elsewhere, it may lose to what its coordinator holds.
     stores_every_put: bool,
     /// For each write, the first stored versions that include it, or else those that its coordinator sent.
@@ -49,11 +50,16 @@ struct CoveringCopy<'a> {
 }
 
 impl<'a> GapFinder<'a> {
-    pub(super) fn new(plan: &Plan, simulation: &'a Simulation, history: &'a KeyHistory) -> Self {
+    pub(super) fn new(plan: &Plan, replica: &'a Replica, history: &'a KeyHistory) -> Self {
         let mut finder = Self {
-            simulation,
+            replica,
             history,
             has_clocks: plan.quorums().is_none() || plan.versioning.kind != "vote",
+            acknowledged: history
+                .acknowledged
+                .iter()
+                .map(|write| (write.id, write))
+                .collect(),
             stores_every_put: plan.log().is_some(),
             first_versions: BTreeMap::new(),
             setbacks: Vec::new(),
@@ -179,12 +185,21 @@ impl<'a> GapFinder<'a> {
         {
             return false;
         }
-        let is_replaced = || {
-            self.simulation
-                .merged(with_write, copy)
-                .is_some_and(|merged| !holds(&merged, write))
-        };
-        holds(copy, write) || !self.has_clocks || is_replaced()
+        if !self.has_clocks {
+            return !operations(copy)
+                .into_iter()
+                .all(|held| self.precedes(held, write));
+        }
+        holds(copy, write) || !holds(&self.replica.merged(with_write, copy), write)
+    }
+
+    /// True if the write `first` was acknowledged before `second` began.
+    fn precedes(&self, first: OperationId, second: OperationId) -> bool {
+        let writes = self
+            .acknowledged
+            .get(&first)
+            .zip(self.acknowledged.get(&second));
+        writes.is_some_and(|(first, second)| first.returned < second.invoked)
     }
 }
 
