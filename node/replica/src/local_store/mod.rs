@@ -184,6 +184,8 @@ impl LocalStore {
         operation: OperationId,
     ) -> Hint {
         let (versions, since) = match self.hints.get(replica, key) {
+            // Without clocks, a hint keeps what has arrived last, as its replica would.
+            Some(old) if !self.versioning.has_clocks() => (versions.clone(), old.since),
             Some(old) => (self.versioning.sync(&old.versions, versions), old.since),
             None => (versions.clone(), now),
         };
