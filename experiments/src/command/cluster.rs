@@ -216,7 +216,8 @@ fn failure(failed: &FailedStart) -> String {
     let mut text = format!("{node} did not start: {reason}; see the output of `cluster up`\n");
     if !folder.is_empty() {
         text += &format!(
-            "  if its storage is damaged: delete {folder} and heal again; its keys are then copied from the other replicas\n"
+            "  if its storage is damaged: keep {folder}, and put a spare in its place with `cluster replace`\n  \
+             or delete that folder and heal again, which can lose acknowledged writes, with a replicated log even on other nodes\n"
         );
     }
     text

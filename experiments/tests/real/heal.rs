@@ -30,7 +30,7 @@ fn a_node_that_was_killed_this_moment_is_started_again() {
 
 /// If this fails, a node that cannot start counts as started, or the user does not learn how to recover it.
 #[test]
-fn a_node_with_a_damaged_disk_is_named_with_the_folder_that_may_go() {
+fn a_node_with_a_damaged_disk_is_named_with_its_folder() {
     let up = Up::start();
     up.kill("n2");
     let data = up.data("n2");
@@ -45,7 +45,8 @@ fn a_node_with_a_damaged_disk_is_named_with_the_folder_that_may_go() {
     let said = up.tidemark(&["cluster", "heal"]);
     for part in [
         "n2 did not start: ",
-        &format!("delete {} and heal again", data.display()),
+        &format!("keep {}, and put a spare in its place", data.display()),
+        "heal again, which can lose acknowledged writes",
     ] {
         assert!(said.contains(part), "{part:?} in {said}");
     }
