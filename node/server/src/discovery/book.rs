@@ -166,8 +166,14 @@ impl PeersFile {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             text => text?,
         };
+        let damaged = |error: serde_json::Error| {
+            io::Error::other(format!(
+                "it is damaged ({error}); delete it, and give --join the address of another member"
+            ))
+        };
         // A byte order mark at the start is ignored.
-        let content: Value = serde_json::from_str(text.trim_start_matches('\u{feff}'))?;
+        let content: Value =
+            serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(damaged)?;
         if let Some(format) = content["format"]
             .as_u64()
             .filter(|format| *format > FORMAT.into())
@@ -176,7 +182,7 @@ impl PeersFile {
                 "it has format {format}, but this version reads formats up to {FORMAT}"
             )));
         }
-        let stored: Self = serde_json::from_value(content)?;
+        let stored: Self = serde_json::from_value(content).map_err(damaged)?;
         // Stored addresses must pass the same checks as those from a peer.
         AddressBook::read(&stored.addresses.to_wire()).map_err(io::Error::other)?;
         Ok(Some(stored))

@@ -277,6 +277,7 @@ fn a_rescue_keeps_the_tables_and_warns() {
     let folder = folder_with(&files);
     let mut engine = open(folder.path(), json!({})).unwrap();
     assert!(engine.warnings()[0].contains("may have lost acknowledged writes"));
+    assert!(engine.warnings()[1].contains("the latest writes are lost"));
     check_writes(&mut *engine, 2, "the rescue").unwrap();
     write_round(&mut *engine, 3);
     engine.sync().unwrap();
@@ -288,6 +289,25 @@ fn a_rescue_keeps_the_tables_and_warns() {
     files.remove(Path::new("keyspaces/4/current"));
     let error = open(folder_with(&files).path(), json!({})).err().unwrap();
     assert!(error.contains("keyspaces/4/current is missing"), "{error}");
+}
+
+/// If this fails, a backup within an intact folder crashes the node, or counts as damage.
+#[test]
+fn a_backup_within_the_folder_is_named() {
+    let intact = files_of_a_stopped_engine();
+    for (file, entry) in [
+        ("0 copy.jnl", "0 copy.jnl"),
+        ("keyspaces/2.bak/current", "keyspaces/2.bak"),
+        ("keyspaces/2/tables/0.bak", "keyspaces/2/tables/0.bak"),
+    ] {
+        let mut files = intact.clone();
+        files.insert(file.into(), Vec::new());
+        let error = open(folder_with(&files).path(), json!({})).err().unwrap();
+        assert!(
+            error.contains(&format!("{entry} is not from the storage engine")),
+            "{error}"
+        );
+    }
 }
 
 /// If this fails, the record of the journals has another layout than its format 1, or a missing journal goes unnoticed.

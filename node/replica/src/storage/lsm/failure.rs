@@ -52,6 +52,9 @@ impl From<fjall::Error> for FolderError {
                 error.into()
             }
             fjall::Error::Locked => Self::Other("another process has it open".to_owned()),
+            fjall::Error::JournalRecovery(cause) => Self::Damaged(format!(
+                "a journal (a file named like 0.jnl) cannot be read ({cause:?})"
+            )),
             fjall::Error::Poisoned | fjall::Error::KeyspaceDeleted => {
                 Self::Other(error.to_string())
             }

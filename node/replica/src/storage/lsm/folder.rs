@@ -7,10 +7,10 @@ use super::failure::FolderError;
 use super::synced_journals::{RECORD_FILE, SyncedJournals, journal_numbers};
 use super::{KEY_KEYSPACE, tables};
 use crate::storage::PLACEMENT_FILE;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// A data folder that the engine may open.
@@ -47,7 +47,48 @@ pub(super) fn find_false_journal(folder: &Path) -> Option<String> {
     Some(stray.file_name().to_string_lossy().into_owned())
 }
 
+/// Finds an entry that the engine would take for one of its own, although it has no number as its name. A backup such as `2.bak` would
+/// crash the process, or count as damage.
+fn find_foreign_entry(folder: &Path) -> io::Result<Option<PathBuf>> {
+    let is_number = |name: &OsStr| {
+        name.to_str()
+            .is_some_and(|name| name.parse::<u64>().is_ok())
+    };
+    for name in names_in(folder)?.into_iter().map(PathBuf::from) {
+        let is_like_journal = name
+            .extension()
+            .is_some_and(|extension| extension.eq_ignore_ascii_case("jnl"));
+        if is_like_journal && !name.file_stem().is_some_and(is_number) {
+            return Ok(Some(name));
+        }
+    }
+    for name in names_in(&folder.join("keyspaces"))? {
+        let keyspace = Path::new("keyspaces").join(&name);
+        if !folder.join(&keyspace).is_dir() {
+            continue;
+        }
+        if !is_number(&name) {
+            return Ok(Some(keyspace));
+        }
+        // The engine passes over the files that macOS adds.
+        let is_from_macos =
+            |name: &OsStr| name == ".DS_Store" || name.as_encoded_bytes().starts_with(b"._");
+        let tables = keyspace.join("tables");
+        let mut names = names_in(&folder.join(&tables))?.into_iter();
+        if let Some(name) = names.find(|name| !is_number(name) && !is_from_macos(name)) {
+            return Ok(Some(tables.join(name)));
+        }
+    }
+    Ok(None)
+}
+
 fn check_used(folder: &Path) -> Result<CheckedFolder, FolderError> {
+    if let Some(entry) = find_foreign_entry(folder)? {
+        return Err(FolderError::Other(format!(
+            "{} is not from the storage engine; move it out of the folder",
+            entry.display()
+        )));
+    }
     let version = fs::read(folder.join(VERSION_FILE))
         .map_err(|error| FolderError::of_file("the file version", &error))?;
     if !version.starts_with(ENGINE_VERSION) {
@@ -86,6 +127,10 @@ fn check_used(folder: &Path) -> Result<CheckedFolder, FolderError> {
                 "the journal (a file named like 0.jnl)",
             ));
         }
+        warnings.push(
+            "the journal (a file named like 0.jnl) is missing, so the latest writes are lost"
+                .to_owned(),
+        );
         // Without any journal, the engine would number its writes from 0 again, and take them for flushed at the next start.
         File::create_new(folder.join(FIRST_JOURNAL))?;
     }
