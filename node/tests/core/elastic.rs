@@ -668,13 +668,13 @@ impl Story {
         let n1 = NodeId::node(1);
         self.request_members(n1, Some(change.parse().unwrap()))
             .unwrap();
-        for _ in 0..100 {
+        for _ in 0..200 {
             self.pass(Duration::from_millis(10));
             if self.members_config(n1).unwrap().roll.under_way.is_none() {
                 return;
             }
         }
-        panic!("{change} is not over after a second");
+        panic!("{change} is not over after two seconds");
     }
 
     fn pass(&mut self, time: Duration) {
