@@ -33,8 +33,8 @@ pub(super) enum Change {
     Replace(NodeId),
     /// The node is replaced although it is up.
     ReplaceLive(NodeId),
-    /// A join that the operator cancels once it has reached this step.
-    Cancel(ChangePhase),
+    /// A change that the operator cancels once it has reached this step.
+    Cancel(MembershipChange, ChangePhase),
 }
 
 impl Scenario {
@@ -48,8 +48,9 @@ impl Scenario {
             Change::Replace(n1),
             Change::Replace(n3),
             Change::ReplaceLive(n3),
-            Change::Cancel(ChangePhase::Moving),
-            Change::Cancel(ChangePhase::Closing),
+            Change::Cancel(MembershipChange::Join(SPARE), ChangePhase::Moving),
+            Change::Cancel(MembershipChange::Join(SPARE), ChangePhase::Closing),
+            Change::Cancel(MembershipChange::Leave(n3), ChangePhase::Closing),
         ];
         let mut scenarios = Vec::new();
         for change in changes {
@@ -71,7 +72,8 @@ impl Scenario {
 
     pub(super) fn membership_change(&self) -> MembershipChange {
         match self.change {
-            Change::Join | Change::Cancel(_) => MembershipChange::Join(SPARE),
+            Change::Join => MembershipChange::Join(SPARE),
+            Change::Cancel(change, _) => change,
             Change::Leave(node) => MembershipChange::Leave(node),
             Change::Replace(old) | Change::ReplaceLive(old) => {
                 MembershipChange::Replace { old, new: SPARE }
@@ -120,7 +122,7 @@ impl Scenario {
                 Some(json!({ "at": at, "replace": { "node": node, "by": SPARE } }))
             }
             // A plan cannot cancel a change, so the trial gives both orders.
-            Change::Cancel(_) => None,
+            Change::Cancel(..) => None,
         });
         plan["fault"] = faults.into();
         Plan::simulated(plan).unwrap()

@@ -82,6 +82,12 @@ impl<'a> Trial<'a> {
             strikes.len(),
             "{scenario:?}: {strikes:?}"
         );
+        if let Change::Cancel(..) = scenario.change {
+            assert!(
+                trial.is_cancelled || !strikes.is_empty(),
+                "{scenario:?} was not cancelled"
+            );
+        }
         trial
     }
 
@@ -91,7 +97,7 @@ impl<'a> Trial<'a> {
             simulation.destroy(old);
         }
         self.run_until(simulation, CHANGE_AT);
-        if let Change::Cancel(_) = self.scenario.change {
+        if let Change::Cancel(..) = self.scenario.change {
             simulation
                 .order(MembershipOrder::begin(self.scenario.membership_change()))
                 .unwrap();
@@ -174,7 +180,7 @@ impl<'a> Trial<'a> {
         }
         self.config_numbers = simulation.config_numbers();
         self.steps = Vec::from_iter(simulation.answers().into_values().map(|answer| answer.step));
-        if matches!(self.scenario.change, Change::Cancel(step) if self.is_any_node_in(step))
+        if matches!(self.scenario.change, Change::Cancel(_, step) if self.is_any_node_in(step))
             && !self.is_cancelled
         {
             self.is_cancelled = simulation
