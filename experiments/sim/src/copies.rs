@@ -4,12 +4,12 @@
 //! has destroyed.
 
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::{Event, MachineChange, Operation, OperationKind, Outcome};
 use tidemark_core::id::{NodeId, OperationId};
 use tidemark_core::maintenance::{MaintenanceEvent, MaintenanceKind};
-use tidemark_core::message::Message;
+use tidemark_core::message::Method;
 use tidemark_plan_language::faults::machine::FaultEffect;
 use tidemark_replica::versioning::Versions;
 
@@ -18,10 +18,20 @@ use tidemark_replica::versioning::Versions;
 pub struct CopyLog {
     /// The history of each key.
     pub keys: BTreeMap<Bytes, KeyHistory>,
-    /// The replies with which nodes have taken on keys or hints from other nodes.
-    pub confirmations: Vec<Confirmation>,
     /// When each node that was wiped first lost its disk.
     pub wiped_at: BTreeMap<NodeId, Duration>,
+    /// The keys that each call of a client has named, by the number of its attempt.
+    pub(super) keys_of_calls: BTreeMap<u64, Vec<Bytes>>,
+    /// The keys that each batch has offered. A reply names only the batch.
+    pub(super) offered_keys: BTreeMap<BatchId, BTreeSet<Bytes>>,
+}
+
+/// Identifies a batch of moving keys.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct BatchId {
+    pub(super) sender: NodeId,
+    pub(super) receiver: NodeId,
+    pub(super) number: u64,
 }
 
 /// What has happened to the copies of one key.
@@ -35,6 +45,10 @@ pub struct KeyHistory {
     pub acknowledged: Vec<Operation>,
     /// The versions that the coordinator of each write first sent to a replica. They may never have arrived.
     pub sent: BTreeMap<OperationId, Versions>,
+    /// The replies with which nodes have taken on the key from other nodes.
+    pub confirmations: Vec<Confirmation>,
+    /// When a bit first flipped in a client's call for this key, or turned another call into one for this key.
+    pub first_corrupted_call: Option<Duration>,
     /// The events in which a hint expired, or found no room.
     pub discarded_hints: Vec<MaintenanceEvent>,
 }
@@ -63,16 +77,16 @@ pub struct CopyChange {
     pub config_number: Option<u64>,
 }
 
-/// A reply to a batch of moving keys, or to a hint. Its receiver may drop its own copies because of it.
+/// A reply that confirms a moving key or a hint. Its receiver may drop its own copy because of it.
 pub struct Confirmation {
     /// When the reply was sent.
     pub at: Duration,
-    /// The node that has taken on the copies.
+    /// The node that has taken on the copy.
     pub from: NodeId,
-    /// The node that had sent them.
+    /// The node that had sent it.
     pub to: NodeId,
-    /// A `MoveReply` or a `HandoffReply`.
-    pub message: Message,
+    /// `MoveReply` or `HandoffReply`.
+    pub method: Method,
     /// The number of the membership configuration of `from`.
     pub config_number: Option<u64>,
 }

@@ -1,7 +1,7 @@
 //! Keeps the [`CopyLog`] of a simulation up to date.
 
 use super::Simulation;
-use super::copies::{Confirmation, CopyChange, CopyLocation, CopyLog};
+use super::copies::{BatchId, Confirmation, CopyChange, CopyLocation, CopyLog};
 use super::world::World;
 use tidemark_core::id::NodeId;
 use tidemark_core::message::Message;
@@ -9,6 +9,7 @@ use tidemark_plan_language::faults::machine::FaultEffect;
 use tidemark_replica::local_store::KeyCopy;
 use tidemark_replica::local_store::hints::HintStore;
 use tidemark_replica::replica::Replica;
+use tidemark_replica::request::Request;
 
 impl Simulation {
     /// Starts to follow the copies of all keys that are written from now on.
@@ -60,28 +61,70 @@ impl World {
         }
     }
 
-    /// Logs a message if it carries a write, or confirms that copies have arrived.
+    /// Logs a message if it carries a write, offers keys, or confirms that copies have arrived.
     #[inline]
     pub(super) fn log_message(&mut self, from: NodeId, to: NodeId, message: &Message) {
         let Some(log) = &mut self.copy_log else {
             return;
         };
-        match message {
+        let batch_id = |sender, receiver, number| BatchId {
+            sender,
+            receiver,
+            number,
+        };
+        let confirmed_keys = match message {
             Message::Store(store) => {
                 let sent = log.history(&store.key).sent.entry(message.operation());
                 sent.or_insert_with(|| store.versions.clone());
+                return;
             }
-            Message::MoveReply(_) | Message::HandoffReply(_) => {
-                let sender = &self.machines[self.lanes.index_of(from)];
-                log.confirmations.push(Confirmation {
-                    at: self.now,
-                    from,
-                    to,
-                    message: message.clone(),
-                    config_number: sender.replica.as_ref().map(Replica::config_number),
-                });
+            Message::Move(batch) => {
+                let offered = log.offered_keys.entry(batch_id(from, to, batch.request));
+                offered
+                    .or_default()
+                    .extend(batch.keys.iter().map(|entry| entry.key.clone()));
+                return;
             }
-            _ => {}
+            Message::MoveReply(reply) => {
+                let offered = log.offered_keys.get(&batch_id(to, from, reply.request));
+                let offered = offered.into_iter().flatten();
+                offered
+                    .filter(|key| !reply.wanted.contains(key))
+                    .cloned()
+                    .collect()
+            }
+            Message::HandoffReply(reply) => vec![reply.key.clone()],
+            _ => return,
+        };
+        let sender = &self.machines[self.lanes.index_of(from)];
+        for key in confirmed_keys {
+            log.history(&key).confirmations.push(Confirmation {
+                at: self.now,
+                from,
+                to,
+                method: message.method(),
+                config_number: sender.replica.as_ref().map(Replica::config_number),
+            });
+        }
+    }
+
+    /// Adds the keys of a request to those of its call. A flipped bit can make a call arrive with other keys than it was sent with.
+    #[inline]
+    pub(super) fn log_call(&mut self, attempt: u64, request: &Request) {
+        if let Some(log) = &mut self.copy_log {
+            let keys = request.parts().iter().map(|part| part.key.clone());
+            log.keys_of_calls.entry(attempt).or_default().extend(keys);
+        }
+    }
+
+    /// Logs that a bit has flipped in the request or the reply of a call.
+    pub(super) fn log_corrupted_call(&mut self, attempt: u64) {
+        if let Some(log) = &mut self.copy_log {
+            for key in log.keys_of_calls.get(&attempt).cloned().unwrap_or_default() {
+                log.history(&key)
+                    .first_corrupted_call
+                    .get_or_insert(self.now);
+            }
         }
     }
 

@@ -38,6 +38,7 @@ impl World {
         for part in request.parts() {
             self.record_sent(part.operation, client, node, method, position.k);
         }
+        self.log_call(attempt, &request);
 
         let content_size = || request_content_size(&request) + token_size;
         let encoded_size =
@@ -82,7 +83,11 @@ impl World {
         let request = match corruption {
             None => request,
             Some(corruption) => match corrupt_request(request, corruption) {
-                Ok(request) => request,
+                Ok(request) => {
+                    self.log_call(call.attempt, &request);
+                    self.log_corrupted_call(call.attempt);
+                    request
+                }
                 Err(refusal) => return self.send_reply(call_id, Reply::Refused(refusal)),
             },
         };
@@ -209,6 +214,9 @@ impl World {
             let reply = Reply::Refused(refusal).with_session(token);
             self.deliver_reply(Duration::ZERO, call.attempt, reply);
         } else if let Some(copy) = fate.copies.first() {
+            if copy.corruption.is_some() {
+                self.log_corrupted_call(call.attempt);
+            }
             // A call has only one reply, so duplicates are ignored.
             let reply = reply_as_received(call.method, reply, copy.corruption).with_session(token);
             self.deliver_reply(copy.delay, call.attempt, reply);

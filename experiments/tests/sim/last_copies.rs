@@ -109,6 +109,32 @@ fn a_store_that_loses_a_write_is_caught_after_a_wipe() {
     }
 }
 
+/// If this fails, a power loss excuses the loss of a write that the node has acknowledged before its sync.
+#[test]
+fn a_store_that_does_not_sync_is_caught() {
+    let never_syncs: PlanMutation = &|plan| {
+        plan.storage.options.insert("sync".to_owned(), "off".into());
+    };
+    let plan = plan(&["fault=[{ at = '1s', power_loss = 'all', restart_after = '10ms' }]"]);
+    assert!(broken(&plan, &|_| {}).is_empty());
+    assert!(broken(&plan, never_syncs).contains_key(Guarantee::KeepsLastCopy.text()));
+}
+
+/// If this fails, a flipped bit in a call excuses the stale reads of another key.
+#[test]
+fn a_corrupted_call_excuses_only_its_keys() {
+    let never_replicates: PlanMutation =
+        &|plan| plan.replication.kind = "never-replicates".to_owned();
+    let plan = plan(&[
+        "fault=[{ at = '0s', for = '200ms', corrupt = 1 }]",
+        "workload.keys=1",
+        "replication={ kind = 'strict', n = 3, r = 2, w = 2 }",
+        "workload.step=[{ at = '100ms', client = 'c1', do = 'put', node = 'n1', key = 'another key', times = 20, every = '1ms' }, { at = '500ms', client = 'c1', do = 'put', node = 'n1' }, { at = '1s', client = 'c1', do = 'get', node = 'n2' }]",
+    ]);
+    assert!(broken(&plan, &|_| {}).is_empty());
+    assert!(broken(&plan, never_replicates).contains_key(Promise::FreshWhenQuorumsOverlap.text()));
+}
+
 /// If this fails, a fault excuses stale reads although it has destroyed no copy of their keys.
 #[test]
 fn a_fault_that_destroys_nothing_excuses_nothing() {
@@ -182,6 +208,16 @@ fn an_option_that_drops_a_write_is_named() {
                 ROLL_BACK,
                 "client.retries=3",
                 "fault=[{ at = '0s', for = '600ms', links = 'peers', loss = 1 }]",
+            ],
+            "failed_write",
+        ),
+        (
+            &[
+                ROLL_BACK,
+                "fault=[{ at = '1s', for = '600ms', links = 'peers', loss = 1 }]",
+                "workload.step=[{ at = '500ms', client = 'c1', do = 'put', node = 'n1', times = 2, every = '600ms' }]",
+                "replication.n=2",
+                "cluster.nodes=2",
             ],
             "failed_write",
         ),

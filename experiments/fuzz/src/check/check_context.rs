@@ -20,7 +20,9 @@ use super::read_repair::check_read_repair;
 use super::recovery::check_recovery;
 use super::reordering::{REORDERING_HINT, with_reordering};
 use super::replica_checks::ReplicaContents;
-use super::storage_loss::{bit_rot, damaged_copies, lost_storage, lost_writes};
+use super::storage_loss::{
+    bit_rot, damaged_copies, ever_damaged_copies, lost_storage, lost_writes,
+};
 use super::{
     client_checks, consistency_levels, convergence, hints, log_checks, placement, tombstones,
 };
@@ -215,7 +217,7 @@ impl CheckContext<'_> {
                 judge_with_exclusions(trial, exclusions, of_replicas)
             }
             Promise::SurvivesCrash => {
-                judge_with_exclusions(trial, [damaged_copies(trial)], of_replicas)
+                judge_with_exclusions(trial, [ever_damaged_copies(trial)], of_replicas)
                     .explain_if_no_chances(
                         "no node held a key when it crashed",
                         "crash a replica after the first writes",

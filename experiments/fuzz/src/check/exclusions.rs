@@ -15,6 +15,7 @@ use super::message_faults::{
     first_corrupted_call, first_rule_on_calls, has_all_messages,
     reaches_coordinator_across_restart, repeated_writes,
 };
+use super::storage_loss::{copies_of_independent_keys, copy_log};
 use crate::run::trial_run::TrialRun;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,9 +27,12 @@ use tidemark_core::registry::Promise;
 use tidemark_metrics::judge::ConflictModel;
 use tidemark_plan_language::faults::machine::{ClockFault, FaultKind};
 use tidemark_plan_language::workload;
+use tidemark_plan_language::workload::StepOperation;
+use tidemark_replica::level::Level;
 use tidemark_replica::promises::promises;
 use tidemark_replica::refusals::RefusalReason;
 use tidemark_replica::replication::log::ReadMode;
+use tidemark_sim::copies::CopyChange;
 use tidemark_verdict::{NotJudgedReason, ReasonKind};
 
 /// A part of a run in which a promise does not have to hold, because a condition of the promise is not met.
@@ -42,8 +46,8 @@ pub(crate) struct Exclusion {
 enum ExclusionStart {
     AllKeys(Duration),
     SomeKeys(BTreeMap<Bytes, Duration>),
-    /// Only what these nodes store of these keys is left out, from the start.
-    SomeCopies(BTreeSet<(NodeId, Bytes)>),
+    /// A time for each key on each affected node. Only what that node stores is left out.
+    SomeCopies(BTreeMap<NodeId, BTreeMap<Bytes, Duration>>),
 }
 
 impl Exclusion {
@@ -69,15 +73,27 @@ impl Exclusion {
         })
     }
 
-    /// Waives a promise about single replicas for each node's copy of a key in `copies`. Returns `None` if no copy is listed.
-    pub(super) fn of_copies(
-        copies: BTreeSet<(NodeId, Bytes)>,
+    /// Waives a promise about single replicas for each copy of a key, from the `start` of its first change in `changes`. Returns `None` if
+    /// there is none.
+    pub(super) fn of_copies<'a>(
+        changes: impl Iterator<Item = (&'a Bytes, &'a CopyChange)>,
+        start: impl Fn(&CopyChange) -> Duration,
         obstacle: NotJudgedReason,
     ) -> Option<Self> {
-        (!copies.is_empty()).then_some(Self {
-            extent: ExclusionStart::SomeCopies(copies),
+        let mut nodes = BTreeMap::<_, BTreeMap<_, _>>::new();
+        for (key, change) in changes {
+            let keys = nodes.entry(change.location.node).or_default();
+            keys.entry(key.clone()).or_insert(start(change));
+        }
+        (!nodes.is_empty()).then_some(Self {
+            extent: ExclusionStart::SomeCopies(nodes),
             obstacle,
         })
+    }
+
+    /// True if the promise does not have to hold for this operation.
+    pub(crate) fn covers_operation(&self, operation: &Operation) -> bool {
+        self.covers(&Event::Returned(Box::new(operation.clone())))
     }
 
     /// True if the event falls into the part of the run in which the promise does not have to hold.
@@ -91,9 +107,12 @@ impl Exclusion {
         let from = match &self.extent {
             ExclusionStart::AllKeys(from) => Some(from),
             ExclusionStart::SomeKeys(keys) => key.and_then(|key| keys.get(key)),
-            ExclusionStart::SomeCopies(copies) => {
-                return matches!(event, Event::Stored(stored) if copies.contains(&(stored.node, stored.key.clone())));
-            }
+            ExclusionStart::SomeCopies(nodes) => match event {
+                Event::Stored(stored) => nodes
+                    .get(&stored.node)
+                    .and_then(|keys| keys.get(&stored.key)),
+                _ => None,
+            },
         };
         from.is_some_and(|from| *from <= event.at())
     }
@@ -168,16 +187,25 @@ pub(crate) fn excess_drift(trial: &TrialRun<'_>) -> Option<Exclusion> {
 }
 
 /// Waives a promise once bits have flipped in a client's call. Unlike messages between nodes, calls have no checksum over the key and the
-/// context, so the store may then do what no client asked for.
+/// context, so the store may then do what no client asked for. With quorums, that affects only the keys that the call has named.
 pub(crate) fn corrupt_calls(trial: &TrialRun<'_>) -> Option<Exclusion> {
     let rule_start = first_rule_on_calls(trial.plan, "corrupt")?;
-    let from = if has_all_messages(trial) {
+    let cause = "bits flipped in a call of a client";
+    let obstacle = outside_conditions(cause, "set links = \"peers\" in the rule `corrupt`");
+    let from = if let Some(copies) = copy_log(trial) {
+        let times = copies
+            .keys
+            .iter()
+            .filter_map(|(key, history)| Some((key, history.first_corrupted_call?)));
+        if copies_of_independent_keys(trial).is_some() {
+            return Exclusion::of_keys(times, obstacle);
+        }
+        times.map(|(_, time)| time).min()?
+    } else if has_all_messages(trial) {
         first_corrupted_call(trial)?
     } else {
         rule_start
     };
-    let cause = "bits flipped in a call of a client";
-    let obstacle = outside_conditions(cause, "set links = \"peers\" in the rule `corrupt`");
     Some(Exclusion::from(from, obstacle))
 }
 
@@ -186,16 +214,19 @@ pub(crate) fn own_quorums(trial: &TrialRun<'_>) -> Option<Exclusion> {
     let plan = trial.plan;
     let workload = workload::of(&plan.workload).ok()?;
     let script = workload.script()?;
-    let largest_planned = plan
-        .quorums()
-        .map_or(usize::MAX, |quorums| quorums.r.max(quorums.w));
     let mut weaker_steps = script.steps().to_vec();
     weaker_steps.retain(|step| {
+        let planned = plan.quorums().map_or(usize::MAX, |quorums| match step.act {
+            StepOperation::Get => quorums.r,
+            StepOperation::Put | StepOperation::Delete => quorums.w,
+            // An update reads and writes.
+            _ => quorums.r.max(quorums.w),
+        });
         step.local
-            || step.level.is_some()
+            || step.level.is_some_and(|level| level != Level::All)
             || step
                 .quorum
-                .is_some_and(|quorum| (quorum as usize) < largest_planned)
+                .is_some_and(|quorum| (quorum as usize) < planned)
     });
     // The history does not name an operation's step, so any later operation of the step's client may be it.
     let operations = trial.operations().filter(|operation| {
@@ -215,8 +246,11 @@ pub(crate) fn own_quorums(trial: &TrialRun<'_>) -> Option<Exclusion> {
 
 /// Waives a promise for the keys of an oversized multi-key operation, once it has begun. A replicated log may serve them one by one.
 pub(crate) fn oversized_operations(trial: &TrialRun<'_>) -> Option<Exclusion> {
-    // A log's limit is 4 MiB. This leaves room for the bytes of a request that the history does not count.
-    const MAX_BYTES: usize = 4_000_000;
+    // A log's limits are 8 MiB and 4 MiB. These leave room for the bytes that the history does not count.
+    let max_bytes = |part: &Operation| match part.kind {
+        OperationKind::Get => 8_000_000,
+        OperationKind::Put | OperationKind::Delete => 4_000_000,
+    };
 
     let mut bytes_by_operation = BTreeMap::<_, usize>::new();
     let parts = || trial.operations().filter(|part| part.part_of.is_some());
@@ -224,28 +258,34 @@ pub(crate) fn oversized_operations(trial: &TrialRun<'_>) -> Option<Exclusion> {
         *bytes_by_operation.entry(part.part_of).or_default() +=
             part.key.len() + part.value_bytes as usize;
     }
-    let oversized = parts().filter(|part| bytes_by_operation[&part.part_of] > MAX_BYTES);
-    let cause = "an operation on several keys had more than 4 MB";
+    let oversized = parts().filter(|part| bytes_by_operation[&part.part_of] > max_bytes(part));
+    let cause = "an operation on several keys wrote more than 4 MB, or read more than 8 MB";
     let obstacle = outside_conditions(cause, "use fewer keys or smaller values");
     Exclusion::of_keys(oversized.map(|part| (&part.key, part.invoked)), obstacle)
 }
 
-/// Waives a promise for a key once a client uses it again after its session token has had to drop some key.
+/// Waives a promise for a key once a client uses it again after its session token has had to drop a key. No event says which key that was.
 pub(crate) fn full_token(trial: &TrialRun<'_>) -> Option<Exclusion> {
-    let mut forgetful_clients = BTreeSet::new();
-    let mut used_keys = BTreeSet::new();
+    // For each client, when its token last dropped a key, and when it first used each key.
+    let mut dropped_at = BTreeMap::new();
+    let mut used_at = BTreeMap::new();
     let mut times = Vec::new();
     for event in &trial.events {
         match event {
             Event::Refused {
-                operation, reason, ..
+                at,
+                operation,
+                reason,
+                ..
             } if RefusalReason::from_text(reason) == RefusalReason::SessionForgotKey => {
-                forgetful_clients.insert(operation.issuer());
+                dropped_at.insert(operation.issuer(), *at);
             }
             Event::Returned(operation) => {
                 let client = operation.id.issuer();
-                let is_first_use = used_keys.insert((client, &operation.key));
-                if !is_first_use && forgetful_clients.contains(&client) {
+                let first_use = *used_at
+                    .entry((client, &operation.key))
+                    .or_insert(operation.invoked);
+                if first_use < operation.invoked && dropped_at.get(&client) >= Some(&first_use) {
                     times.push((&operation.key, operation.invoked));
                 }
             }

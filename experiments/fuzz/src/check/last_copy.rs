@@ -9,21 +9,22 @@
 mod gap;
 
 use super::check_result::{CheckResult, ViolatedKey, outside_conditions};
-use super::features::has_option;
-use super::message_faults::first_rule_on_calls;
+use super::exclusions::corrupt_calls;
+use super::features::{destructive_changes, has_option};
+use super::message_faults::repeated_writes;
 use super::storage_loss::disk_losses;
 use crate::run::trial_run::TrialRun;
 use gap::{CopyGap, FormerCopy, GapFinder};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Event, Operation};
+use tidemark_core::event::{Event, MachineChange, Operation};
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::maintenance::MaintenanceKind;
-use tidemark_core::message::Message;
+use tidemark_core::message::Method;
 use tidemark_core::span::Span;
+use tidemark_plan_language::faults::machine::FaultEffect;
 use tidemark_replica::config::simulated_storage;
 use tidemark_replica::replica::Replica;
-use tidemark_replica::replication::log::CollectionMode;
 use tidemark_replica::versioning::{Tombstone, operations};
 use tidemark_sim::copies::{CopyChange, CopyLog, KeyHistory};
 use tidemark_stats::words::counted;
@@ -44,9 +45,10 @@ pub(crate) fn check_last_copies(trial: &TrialRun<'_>) -> CheckResult {
     let replica = simulated_storage(&config, node)
         .and_then(|storage| Replica::new(&config, node, 1, storage));
     let replica = &replica.expect("the plan has run");
+    let repeated = BTreeSet::from_iter(repeated_writes(trial).map(|write| write.id));
     let mut destroyed = 0;
     for (key, history) in &log.keys {
-        let finder = GapFinder::new(trial.plan, replica, history);
+        let finder = GapFinder::new(trial.plan, replica, history, &repeated);
         for write in &history.acknowledged {
             let trail = WriteTrail {
                 trial,
@@ -114,7 +116,8 @@ impl WriteTrail<'_> {
             );
             (loss, self.write.returned)
         } else {
-            let CopyGap { former_copies } = finder.first_gap(self.write)?;
+            let CopyGap { mut former_copies } = finder.first_gap(self.write)?;
+            former_copies.retain(|copy| !self.was_unsynced(copy));
             if former_copies
                 .iter()
                 .any(|copy| self.is_collected_tombstone(copy))
@@ -144,10 +147,14 @@ impl WriteTrail<'_> {
         if drop.fault.is_some() || destroyed.clone().any(|copy| self.was_confirmed(copy, drop)) {
             return Loss::ByFault;
         }
-        if self.has_lost_log(drop.at) {
-            let cause =
-                "an acknowledged write was lost after a host of its log had lost its storage";
-            return Loss::ByDesign(outside_conditions(cause, "spare the disks of the hosts"));
+        // A log removes a key only from a former host, whose copy may be outdated. So that copy could not restore a damaged one.
+        let is_leftover_of_damaged_key = self.trial.plan.log().is_some()
+            && drop.versions.is_empty()
+            && destroyed
+                .clone()
+                .any(|copy| matches!(copy.end.fault, Some(FaultEffect::Rot(_))));
+        if is_leftover_of_damaged_key || self.has_lost_log(drop.at) {
+            return lost_log();
         }
         if !finder.has_clocks && self.has_value_after(drop) {
             return by_option(
@@ -157,9 +164,21 @@ impl WriteTrail<'_> {
         }
         let by_design = match drop.location.hint_for {
             Some(_) => self.discarded_hint(drop),
-            None => destroyed.find_map(|copy| self.unrepeatable_offer(copy)),
+            None => destroyed.find_map(|copy| self.unrepeatable_offer(copy, drop)),
         };
         by_design.unwrap_or_else(|| Loss::ByStore(self.describe(drop)))
+    }
+
+    /// True if a fault has taken a copy, although the plan's storage keeps what it has synced through such a fault. No write may depend on
+    /// that copy. A log is exempt, because its hosts sync their entries, and make their copies from those again.
+    fn was_unsynced(&self, copy: &FormerCopy<'_>) -> bool {
+        let change = match copy.end.fault {
+            Some(FaultEffect::Crash) => MachineChange::Crashed,
+            Some(FaultEffect::PowerLoss) => MachineChange::LostPower,
+            _ => return false,
+        };
+        let plan = self.trial.plan;
+        plan.log().is_none() && !destructive_changes(plan).contains(&change)
     }
 
     /// True if some copy of the key was left after the `drop`.
@@ -180,28 +199,31 @@ impl WriteTrail<'_> {
     /// Why no copy has ever covered the write.
     fn loss_before_any_copy(&self) -> Loss {
         let plan = self.trial.plan;
-        let mut collections = plan.log().into_iter().flat_map(|log| log.collections);
         let mut discarded_hints = self.history.discarded_hints.iter();
         if plan.replication.kind == "fire-and-forget" {
             by_option("replication.w = 0", "let writes wait for a replica")
-        } else if collections.any(|collection| collection.mode != CollectionMode::Consensus) {
+        } else if plan
+            .log()
+            .is_some_and(|log| log.is_asynchronous(&self.write.key))
+        {
             by_option(
                 "replication.collections",
                 "give every collection the mode \"consensus\"",
             )
+        } else if self.has_lost_log(self.write.returned) {
+            lost_log()
         } else if discarded_hints.any(|hint| hint.operation == self.write.id) {
             hint_overflow()
-        } else if first_rule_on_calls(plan, "corrupt")
-            .is_some_and(|from| from <= self.write.returned)
+        } else if corrupt_calls(self.trial).is_some_and(|calls| calls.covers_operation(self.write))
         {
             // A flipped bit in the client's call can turn it into a write of another key.
             Loss::ByFault
         } else {
-            Loss::ByStore("no node has stored it".to_owned())
+            Loss::ByStore("no node has stored it safely".to_owned())
         }
     }
 
-    /// True if the first thing to replace the write was the tombstone of a rollback, whose writer is a node.
+    /// True if the tombstone of a rollback, whose writer is a node, has replaced the write before any acknowledged write did.
     fn is_rolled_back(&self, finder: &GapFinder<'_>) -> bool {
         if !has_option(&self.trial.plan.replication, "failed_write", "roll-back") {
             return false;
@@ -222,15 +244,13 @@ impl WriteTrail<'_> {
     /// True if the node of the `destroyed` copy had confirmed it to the node that made the `drop`. That node cannot know of a fault that
     /// strikes after the reply has left.
     fn was_confirmed(&self, destroyed: &FormerCopy<'_>, drop: &CopyChange) -> bool {
-        self.log.confirmations.iter().any(|reply| {
-            let key = &self.write.key;
-            let allows_drop = match (&reply.message, drop.location.hint_for) {
-                (Message::HandoffReply(hint), Some(_)) => hint.key == key,
+        self.history.confirmations.iter().any(|reply| {
+            let allows_drop = match drop.location.hint_for {
+                Some(_) => reply.method == Method::HandoffReply,
                 // A reply from an earlier step of the membership change is too old to rely on.
-                (Message::MoveReply(batch), None) => {
-                    reply.config_number == drop.config_number && !batch.wanted.contains(key)
+                None => {
+                    reply.method == Method::MoveReply && reply.config_number == drop.config_number
                 }
-                _ => false,
             };
             allows_drop
                 && reply.from == destroyed.end.location.node
@@ -284,13 +304,14 @@ impl WriteTrail<'_> {
         })
     }
 
-    /// The option that keeps nodes from offering their keys a second time, if the copy was `destroyed` after they may have handed them over.
-    fn unrepeatable_offer(&self, destroyed: &FormerCopy<'_>) -> Option<Loss> {
+    /// The option that kept a node from offering the key a second time before its `drop`, if the copy was `destroyed` after that node may
+    /// have handed the key over.
+    fn unrepeatable_offer(&self, destroyed: &FormerCopy<'_>, drop: &CopyChange) -> Option<Loss> {
         let plan = self.trial.plan;
-        let has_change_begun = self.trial.events.iter().any(|event| {
-            matches!(event, Event::Upkeep(upkeep) if upkeep.kind == MaintenanceKind::MembersChanged && upkeep.at <= destroyed.end.at)
-        });
-        if !has_change_begun || plan.quorums().is_none() || self.replica.repeats_offers() {
+        let may_have_handed_over = self
+            .start_of_unbroken_steps(drop)
+            .is_some_and(|since| since <= destroyed.end.at);
+        if !may_have_handed_over || plan.quorums().is_none() || self.replica.repeats_offers() {
             None
         } else if plan.deletion.kind == "keep" {
             Some(by_option(
@@ -305,6 +326,38 @@ impl WriteTrail<'_> {
         }
     }
 
+    /// Since when the node that made the `drop` had followed the membership changes without a restart, a missed step or an override. Those
+    /// oblige it to offer all its old keys. Returns `None` if it had seen no step since.
+    fn start_of_unbroken_steps(&self, drop: &CopyChange) -> Option<Duration> {
+        let mut since = None;
+        let mut last_number = 0;
+        for event in self
+            .trial
+            .events
+            .iter()
+            .filter(|event| event.at() <= drop.at)
+        {
+            match event {
+                Event::Upkeep(step)
+                    if step.kind == MaintenanceKind::MembersChanged
+                        && step.node == drop.location.node =>
+                {
+                    since = since
+                        .or(Some(step.at))
+                        .filter(|_| step.count == last_number + 1);
+                    last_number = step.count;
+                }
+                Event::Machine { node, change, .. }
+                    if *node == drop.location.node && change.is_death() =>
+                {
+                    since = None
+                }
+                _ => {}
+            }
+        }
+        since
+    }
+
     fn describe(&self, drop: &CopyChange) -> String {
         let node = drop.location.node;
         let when = if self.is_after_run(drop.at) {
@@ -317,6 +370,11 @@ impl WriteTrail<'_> {
             None => format!("{when}, {node} dropped its last copy"),
         }
     }
+}
+
+fn lost_log() -> Loss {
+    let cause = "an acknowledged write was lost after a host of its log had lost data";
+    Loss::ByDesign(outside_conditions(cause, "spare the disks of the hosts"))
 }
 
 fn hint_overflow() -> Loss {

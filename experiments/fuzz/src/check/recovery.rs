@@ -154,7 +154,7 @@ fn lost_data(
     losses
         .into_iter()
         .flatten()
-        .next()
+        .find(|loss| plan.quorums().is_none() || loss.covers_operation(failure))
         .map(|loss| loss.obstacle)
 }
 

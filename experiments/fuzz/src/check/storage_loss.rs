@@ -70,12 +70,24 @@ pub(crate) fn bit_rot(trial: &TrialRun<'_>) -> Option<Exclusion> {
 
 /// Like [`bit_rot`], for a promise about single replicas: the other copies of a damaged key are still judged.
 pub(crate) fn damaged_copies(trial: &TrialRun<'_>) -> Option<Exclusion> {
+    damaged_copies_from(trial, |damage| damage.at)
+}
+
+/// Like [`damaged_copies`], but also before the damage. No event says that a copy is gone, so a check that compares a node's keys before
+/// and after a crash would blame the crash.
+pub(crate) fn ever_damaged_copies(trial: &TrialRun<'_>) -> Option<Exclusion> {
+    damaged_copies_from(trial, |_| Duration::ZERO)
+}
+
+fn damaged_copies_from(
+    trial: &TrialRun<'_>,
+    start: impl Fn(&CopyChange) -> Duration,
+) -> Option<Exclusion> {
     let of_keys = bit_rot(trial)?;
     let Some(copies) = copy_log(trial) else {
         return Some(of_keys);
     };
-    let damaged = damage(copies).map(|(key, change)| (change.location.node, key.clone()));
-    Exclusion::of_copies(damaged.collect(), of_keys.obstacle)
+    Exclusion::of_copies(damage(copies), start, of_keys.obstacle)
 }
 
 /// Waives a promise for the keys of a replaced node, if one node can be a quorum. That node may have the only copy of a write, or may go on
@@ -206,13 +218,13 @@ fn member_lists(plan: &Plan) -> Vec<MemberList> {
 }
 
 /// What has happened to every copy; `None` if the simulator has not followed them all.
-fn copy_log<'a>(trial: &'a TrialRun<'_>) -> Option<&'a CopyLog> {
+pub(super) fn copy_log<'a>(trial: &'a TrialRun<'_>) -> Option<&'a CopyLog> {
     let is_complete = !trial.plan.replication.is_protocol() && !trial.plan.sim.bulk_load;
     is_complete.then_some(&trial.final_state.as_ref()?.copies)
 }
 
 /// Like [`copy_log`], but only for a store with quorums.
-fn copies_of_independent_keys<'a>(trial: &'a TrialRun<'_>) -> Option<&'a CopyLog> {
+pub(super) fn copies_of_independent_keys<'a>(trial: &'a TrialRun<'_>) -> Option<&'a CopyLog> {
     trial.plan.quorums().and(copy_log(trial))
 }
 

@@ -2,11 +2,13 @@
 //!
 //! The end of a run would not show most gaps, because a later write covers the lost one again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tidemark_core::event::{Operation, OperationKind};
-use tidemark_core::id::OperationId;
+use tidemark_core::id::{OperationId, Role};
+use tidemark_core::registry::Promise;
 use tidemark_plan_language::Plan;
+use tidemark_replica::promises::promises;
 use tidemark_replica::replica::Replica;
 use tidemark_replica::versioning::{Versions, operations};
 use tidemark_sim::copies::{CopyChange, CopyLocation, KeyHistory};
@@ -19,7 +21,7 @@ pub(super) struct GapFinder<'a> {
     /// False if the versioning has no clocks, so that only real time orders the writes.
     pub(super) has_clocks: bool,
     acknowledged: BTreeMap<OperationId, &'a Operation>,
-    /// True if every acknowledged put must be stored, as in a log. Elsewhere, it may lose to what its coordinator holds.
+    /// True if every acknowledged put must be stored, as in a log or with siblings. Elsewhere, it may lose to what its coordinator holds.
     stores_every_put: bool,
     /// For each write, the first stored versions that include it, or else those that its coordinator sent.
     first_versions: BTreeMap<OperationId, &'a Versions>,
@@ -50,7 +52,15 @@ struct CoveringCopy<'a> {
 }
 
 impl<'a> GapFinder<'a> {
-    pub(super) fn new(plan: &Plan, replica: &'a Replica, history: &'a KeyHistory) -> Self {
+    /// The `repeated` writes may have reached the store twice.
+    pub(super) fn new(
+        plan: &Plan,
+        replica: &'a Replica,
+        history: &'a KeyHistory,
+        repeated: &BTreeSet<OperationId>,
+    ) -> Self {
+        let stores_every_put = plan.log().is_some()
+            || promises(&plan.config(), true).contains(&Promise::KeepsConcurrent);
         let mut finder = Self {
             replica,
             history,
@@ -60,12 +70,17 @@ impl<'a> GapFinder<'a> {
                 .iter()
                 .map(|write| (write.id, write))
                 .collect(),
-            stores_every_put: plan.log().is_some(),
+            stores_every_put,
             first_versions: BTreeMap::new(),
             setbacks: Vec::new(),
         };
         let stored = history.changes.iter().map(|change| &change.versions);
-        for versions in stored.chain(history.sent.values()) {
+        // Another copy of a repeated write may have got an earlier timestamp than the one that was sent first, and have lost by it.
+        let sent = history
+            .sent
+            .iter()
+            .filter(|(write, _)| stores_every_put || !repeated.contains(write));
+        for versions in stored.chain(sent.map(|(_, versions)| versions)) {
             for write in operations(versions) {
                 finder.first_versions.entry(write).or_insert(versions);
             }
@@ -124,7 +139,7 @@ impl<'a> GapFinder<'a> {
         covering.is_empty().then_some(CopyGap { former_copies })
     }
 
-    /// The first stored versions that have replaced the write.
+    /// The first stored versions that have replaced the write, and do not consist of clients' writes that were never acknowledged.
     pub(super) fn first_successor(&self, write: &Operation) -> Option<&'a Versions> {
         let later = self
             .history
@@ -132,7 +147,14 @@ impl<'a> GapFinder<'a> {
             .iter()
             .filter(|change| change.at >= write.invoked);
         let mut states = later.map(|change| &change.versions);
-        states.find(|versions| !holds(versions, write.id) && self.covers(versions, write.id))
+        let has_failed = |other: OperationId| {
+            other.issuer().role() == Role::Client && !self.acknowledged.contains_key(&other)
+        };
+        states.find(|versions| {
+            !holds(versions, write.id)
+                && self.covers(versions, write.id)
+                && !operations(versions).into_iter().all(has_failed)
+        })
     }
 
     /// The copies that cover a write after these changes. With timestamps, a copy can do so before the write has begun.

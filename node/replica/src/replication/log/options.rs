@@ -340,7 +340,9 @@ impl LogOptions {
         self.wait && !self.is_asynchronous(key)
     }
 
-    fn is_asynchronous(&self, key: &[u8]) -> bool {
+    /// True if the key is in a collection whose writes are acknowledged before they are committed.
+    #[must_use]
+    pub fn is_asynchronous(&self, key: &[u8]) -> bool {
         self.collection(key)
             .is_some_and(|collection| collection.mode == CollectionMode::Asynchronous)
     }
