@@ -181,7 +181,7 @@ impl WriteTrail<'_> {
         plan.log().is_none() && !destructive_changes(plan).contains(&change)
     }
 
-    /// True if some copy of the key was left after the `drop`.
+    /// True if the `drop` has stored another value or a tombstone, or if some copy of the key was left after it.
     fn has_value_after(&self, drop: &CopyChange) -> bool {
         let changes = self
             .history
@@ -189,7 +189,7 @@ impl WriteTrail<'_> {
             .iter()
             .take_while(|change| change.at <= drop.at);
         let copies = BTreeMap::from_iter(changes.map(|change| (change.location, &change.versions)));
-        copies.values().any(|versions| !versions.is_empty())
+        !drop.versions.is_empty() || copies.values().any(|versions| !versions.is_empty())
     }
 
     fn is_after_run(&self, time: Duration) -> bool {
