@@ -39,12 +39,22 @@ pub(super) fn add_replacement_during_outage(
         "kind": "heartbeat", "period": time_text(period), "fanout": 10,
         "detector": { "dead_after": time_text(period * 5 / 2) }, "kill_after": "1000s",
     });
-    plan["workload"] = json!({ "kind": "uniform", "keys": 20, "reads": 0.5, "value_bytes": 1 });
+    plan["workload"] = json!({ "kind": "uniform", "keys": 20, "reads": 0.6, "value_bytes": 1 });
+    // A repair soon makes up for the missing copies. Hints stay, because some other options need them.
+    if rng.with_probability(0.7)
+        && let Some(Value::Array(repairs)) = plan.get_mut("repair")
+    {
+        repairs.retain(|repair| repair["kind"] == "hint");
+    }
+    // Most plans have so few operations that none would read such a write during the outage.
+    if let Some(rate) = plan["client"].get_mut("rate") {
+        *rate = (OPERATIONS / load.as_secs_f64()).ceil().into();
+    }
 
     let dead = rng.up_to(nodes);
     let away = (dead - 1 + rng.up_to(nodes - 1)) % nodes + 1;
     let [dead, away, spare] = [dead, away, nodes + 1].map(|number| format!("n{number}"));
-    let outage_at = load.mul_f64(rng.between(0.2, 0.5));
+    let outage_at = load.mul_f64(rng.between(0.2, 0.4));
     let mut after_outage = |from, to| time_text(outage_at + load.mul_f64(rng.between(from, to)));
     let outage_at = time_text(outage_at);
     let Value::Array(faults) = &mut plan[FAULT] else {
@@ -58,7 +68,10 @@ pub(super) fn add_replacement_during_outage(
     faults.extend([
         json!({ "name": "few copies", "at": "0s", "for": outage_at, "links": "peers", "methods": ["Store"], "loss": 0.4 }),
         json!({ "name": "death", "at": outage_at, "wipe": dead }),
-        json!({ "name": "second outage", "at": outage_at, "until": after_outage(0.2, 0.45), "partition": { "isolate": away } }),
+        json!({ "name": "second outage", "at": outage_at, "until": after_outage(0.2, 0.6), "partition": { "isolate": away } }),
         json!({ "name": "replacement", "at": after_outage(0.01, 0.2), "replace": { "node": dead, "by": spare } }),
     ]);
 }
+
+/// About how many operations such a plan has.
+const OPERATIONS: f64 = 400.0;

@@ -10,7 +10,7 @@
 use super::current_step;
 use crate::context::Context;
 use crate::membership_config::{ChangePhase, MembershipConfig};
-use crate::partitioner::Partitioner;
+use crate::partitioner::{MembershipChange, Partitioner};
 use std::sync::Arc;
 
 /// The keys that this node has handed over, but may not have dropped yet.
@@ -35,8 +35,8 @@ impl FormerKeys {
 
     /// True if this node has handed over `key`, and drops it without another offer.
     pub(super) fn needs_no_offer(&self, context: &Context<'_>, key: &[u8]) -> bool {
-        let drops_unseen =
-            planted!("strays-are-dropped-unseen") || planted!("replacement-loses-writes");
+        let drops_unseen = planted!("strays-are-dropped-unseen")
+            || planted!("replacement-loses-writes") && is_after_replacement(context);
         drops_unseen && current_step(context).is_none()
             || !self.repeats_offers && self.contains(context, key)
     }
@@ -86,4 +86,10 @@ impl FormerKeys {
     pub(super) fn forget(&mut self) {
         *self = Self::new(self.repeats_offers);
     }
+}
+
+/// True if the last membership change was a replacement.
+fn is_after_replacement(context: &Context<'_>) -> bool {
+    let history = context.view.members_config().roster.history();
+    matches!(history.last(), Some(MembershipChange::Replace { .. }))
 }
