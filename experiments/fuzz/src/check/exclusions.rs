@@ -10,12 +10,11 @@
 //! `storage_loss.rs` has the exclusions for lost and damaged data.
 
 use super::check_result::{CheckResult, outside_conditions};
-use super::features::has_option;
+use super::features::{copies_of_independent_keys, copy_log, has_option};
 use super::message_faults::{
     first_corrupted_call, first_rule_on_calls, has_all_messages,
     reaches_coordinator_across_restart, repeated_writes,
 };
-use super::storage_loss::{copies_of_independent_keys, copy_log};
 use crate::run::trial_run::TrialRun;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};

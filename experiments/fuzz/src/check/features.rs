@@ -11,6 +11,7 @@ use tidemark_plan_language::{Plan, workload};
 use tidemark_replica::config::StrategyChoice;
 use tidemark_replica::declaration::DeclaredPromise;
 use tidemark_replica::promises::{LevelPromise, level_promises, promises};
+use tidemark_sim::copies::CopyLog;
 
 /// True if the run deletes keys, or its plan may. Rolling back a failed write counts as a delete.
 pub(crate) fn has_deletes(trial: &TrialRun<'_>) -> bool {
@@ -70,6 +71,17 @@ pub(crate) fn destructive_changes(plan: &Plan) -> Vec<MachineChange> {
         destructive.push(MachineChange::LostPower);
     }
     destructive
+}
+
+/// What has happened to every copy; `None` if the simulator has not followed them all.
+pub(super) fn copy_log<'a>(trial: &'a TrialRun<'_>) -> Option<&'a CopyLog> {
+    let is_complete = !trial.plan.replication.is_protocol() && !trial.plan.sim.bulk_load;
+    is_complete.then_some(&trial.final_state.as_ref()?.copies)
+}
+
+/// Like [`copy_log`], but only for a store with quorums.
+pub(super) fn copies_of_independent_keys<'a>(trial: &'a TrialRun<'_>) -> Option<&'a CopyLog> {
+    trial.plan.quorums().and(copy_log(trial))
 }
 
 /// True if the plan has a machine fault of a kind for which `is_wanted` is true.

@@ -5,7 +5,9 @@
 
 use super::check_result::outside_conditions;
 use super::exclusions::{Exclusion, first_fault};
-use super::features::{completed_leaves, destructive_changes};
+use super::features::{
+    completed_leaves, copies_of_independent_keys, copy_log, destructive_changes,
+};
 use super::placement::last_members;
 use crate::run::trial_run::TrialRun;
 use bytes::Bytes;
@@ -215,17 +217,6 @@ fn member_lists(plan: &Plan) -> Vec<MemberList> {
         lists.push(members.clone());
     }
     lists
-}
-
-/// What has happened to every copy; `None` if the simulator has not followed them all.
-pub(super) fn copy_log<'a>(trial: &'a TrialRun<'_>) -> Option<&'a CopyLog> {
-    let is_complete = !trial.plan.replication.is_protocol() && !trial.plan.sim.bulk_load;
-    is_complete.then_some(&trial.final_state.as_ref()?.copies)
-}
-
-/// Like [`copy_log`], but only for a store with quorums.
-pub(super) fn copies_of_independent_keys<'a>(trial: &'a TrialRun<'_>) -> Option<&'a CopyLog> {
-    trial.plan.quorums().and(copy_log(trial))
 }
 
 /// Every change that a fault has made to a copy, with the copy's key.
