@@ -120,7 +120,11 @@ pub fn route(answers: &Answers, mut order: MembershipOrder) -> Result<RoutedOrde
         }
     }
     if let Some(registrar) = leading.registrar {
-        if sides.connected.contains_key(&registrar) && !order.without.contains(&registrar) {
+        // A member that has missed the step in which it takes over from a leaving registrar would refuse to cancel.
+        let takes_order = sides.connected.get(&registrar).is_some_and(|own| {
+            order.action != OrderAction::Cancel || own.registrar == Some(registrar)
+        });
+        if takes_order && !order.without.contains(&registrar) {
             let node = registrar;
             return Ok(RoutedOrder { node, order });
         }
