@@ -32,7 +32,8 @@ fn main() -> anyhow::Result<ExitCode> {
     let watchful = watchful();
     let deleting = deleting_sessions();
     let elastic = elastic();
-    let mut bugs = bugs(&watchful, &deleting, &elastic);
+    let unwatched = unwatched();
+    let mut bugs = bugs(&watchful, &deleting, &elastic, &unwatched);
     let names: Vec<&str> = bugs.iter().map(|bug| bug.name).collect();
     for name in &wanted {
         let is_known = names.contains(&name.as_str());
@@ -53,7 +54,7 @@ fn main() -> anyhow::Result<ExitCode> {
     let mut sizes = Vec::new();
     let mut mistakes = Vec::new();
     // For each kind of plan, the last seed that was tried without a bug.
-    let mut last_clean_seed = [0; 6];
+    let mut last_clean_seed = [0; 7];
     for bug in &bugs {
         let base = bug.plans;
         let Some(finding) = Finding::new(bug, base) else {
@@ -126,7 +127,12 @@ struct Bug<'a> {
 }
 
 /// All planted bugs. The arguments are the base plans for the bugs that fully random plans rarely show.
-fn bugs<'a>(watchful: &'a Plan, deleting: &'a Plan, elastic: &'a Plan) -> Vec<Bug<'a>> {
+fn bugs<'a>(
+    watchful: &'a Plan,
+    deleting: &'a Plan,
+    elastic: &'a Plan,
+    unwatched: &'a Plan,
+) -> Vec<Bug<'a>> {
     let of_store = BUGS.iter().map(|bug| {
         let (plan_kind, plans) = match bug.breaks {
             // No node can leave the watchful cluster.
@@ -160,14 +166,20 @@ fn bugs<'a>(watchful: &'a Plan, deleting: &'a Plan, elastic: &'a Plan) -> Vec<Bu
             plan_kind,
         }
     });
-    let of_changes = CHANGE_BUGS.iter().map(|bug| Bug {
-        name: bug.name,
-        about: bug.about,
-        promise_name: "ChangesComplete".to_owned(),
-        promise: changes_complete(),
-        follows: vec![Promise::FreshWhenQuorumsOverlap.text()],
-        plans: Plans::Like(elastic),
-        plan_kind: 5,
+    let of_changes = CHANGE_BUGS.iter().map(|bug| {
+        let (plan_kind, plans) = match bug.name {
+            "only-the-registrar-ends-a-change" => (6, Plans::Like(unwatched)),
+            _ => (5, Plans::Like(elastic)),
+        };
+        Bug {
+            name: bug.name,
+            about: bug.about,
+            promise_name: "ChangesComplete".to_owned(),
+            promise: changes_complete(),
+            follows: vec![Promise::FreshWhenQuorumsOverlap.text()],
+            plans,
+            plan_kind,
+        }
     });
     let of_last_copies = Bug {
         name: LAST_COPY_BUG.name,
@@ -363,6 +375,23 @@ fn elastic() -> Plan {
         "storage": { "kind": "lsm" },
         "workload": { "kind": "uniform", "keys": 30, "reads": 0.2, "value_bytes": 1 },
         "client": { "count": 2, "rate": 30.0 },
+    }));
+    plan.expect("the plan is valid")
+}
+
+/// A base plan without a failure detector, so that no member takes over from a registrar that is cut off.
+fn unwatched() -> Plan {
+    let plan = Plan::simulated(json!({
+        "question": "Does a membership change end for every member?",
+        "seed": 1,
+        "duration": "1s",
+        "warmup": "0s",
+        "settle": "4s",
+        "cluster": { "nodes": 3, "spares": 1 },
+        "replication": { "kind": "strict", "n": 1, "r": 1, "w": 1, "timeout": "100ms" },
+        "workload": { "kind": "uniform", "keys": 1, "reads": 0.5, "value_bytes": 1 },
+        "client": { "count": 1, "rate": 5.0 },
+        "network": [{ "links": "peers", "latency": { "exponential": "1ms" } }],
     }));
     plan.expect("the plan is valid")
 }
