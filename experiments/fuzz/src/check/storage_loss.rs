@@ -37,6 +37,10 @@ pub(crate) fn lost_writes(trial: &TrialRun<'_>) -> Option<Exclusion> {
         _ => "set storage = { kind = \"lsm\", sync = \"batch\" }",
     };
     let obstacle = outside_conditions(format!("{} lost its storage", first.node), remedy);
+    // Nobody knows how a custom protocol goes on without the node, and its promises allow for any loss of storage.
+    if trial.plan.replication.is_protocol() {
+        return Some(Exclusion::from(losses[0].at, obstacle));
+    }
     let Some(copies) = copies_of_independent_keys(trial) else {
         return Some(Exclusion::from(first.back_at, obstacle));
     };
