@@ -9,7 +9,6 @@
 mod gap;
 
 use super::check_result::{CheckResult, ViolatedKey, outside_conditions};
-use super::exclusions::corrupt_calls;
 use super::features::{destructive_changes, has_option};
 use super::message_faults::repeated_writes;
 use super::storage_loss::disk_losses;
@@ -17,7 +16,7 @@ use crate::run::trial_run::TrialRun;
 use gap::{CopyGap, FormerCopy, GapFinder};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tidemark_core::event::{Event, MachineChange, Operation};
+use tidemark_core::event::{Event, MachineChange, Operation, Purpose};
 use tidemark_core::id::{NodeId, Role};
 use tidemark_core::maintenance::MaintenanceKind;
 use tidemark_core::message::Method;
@@ -50,6 +49,10 @@ pub(crate) fn check_last_copies(trial: &TrialRun<'_>) -> CheckResult {
     for (key, history) in &log.keys {
         let finder = GapFinder::new(trial.plan, replica, history, &repeated);
         for write in &history.acknowledged {
+            // A bulk load stores its keys before the simulator follows any copies.
+            if trial.plan.sim.bulk_load && write.purpose == Purpose::Preload {
+                continue;
+            }
             let trail = WriteTrail {
                 trial,
                 replica,
@@ -147,6 +150,10 @@ impl WriteTrail<'_> {
         if drop.fault.is_some() || destroyed.clone().any(|copy| self.was_confirmed(copy, drop)) {
             return Loss::ByFault;
         }
+        // A flipped bit in a context can claim writes that are yet to come. Two writes may then replace each other.
+        if self.has_corrupted_call(drop.at) {
+            return Loss::ByFault;
+        }
         // A log removes a key only from a former host, whose copy may be outdated. So that copy could not restore a damaged one.
         let is_leftover_of_damaged_key = self.trial.plan.log().is_some()
             && drop.versions.is_empty()
@@ -192,6 +199,13 @@ impl WriteTrail<'_> {
         !drop.versions.is_empty() || copies.values().any(|versions| !versions.is_empty())
     }
 
+    /// True if a bit had flipped in a client's call for the key by `time`.
+    fn has_corrupted_call(&self, time: Duration) -> bool {
+        self.history
+            .first_corrupted_call
+            .is_some_and(|at| at <= time)
+    }
+
     fn is_after_run(&self, time: Duration) -> bool {
         time > self.trial.plan.duration.0 + self.trial.plan.settle.0
     }
@@ -214,8 +228,7 @@ impl WriteTrail<'_> {
             lost_log()
         } else if discarded_hints.any(|hint| hint.operation == self.write.id) {
             hint_overflow()
-        } else if corrupt_calls(self.trial).is_some_and(|calls| calls.covers_operation(self.write))
-        {
+        } else if self.has_corrupted_call(self.write.returned) {
             // A flipped bit in the client's call can turn it into a write of another key.
             Loss::ByFault
         } else {
