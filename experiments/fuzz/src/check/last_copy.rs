@@ -63,9 +63,9 @@ pub(crate) fn check_last_copies(trial: &TrialRun<'_>) -> CheckResult {
             result.chances += 1;
             match trail.loss(&finder) {
                 None => {}
-                Some(Loss::ByFault) => destroyed += 1,
-                Some(Loss::ByDesign(cause)) => result.obstacle = Some(cause),
-                Some(Loss::ByStore(evidence)) => {
+                Some(LossCause::Fault) => destroyed += 1,
+                Some(LossCause::Design(cause)) => result.obstacle = Some(cause),
+                Some(LossCause::Store(evidence)) => {
                     let name = String::from_utf8_lossy(key);
                     let id = write.id;
                     result.broken = Some(format!(
@@ -90,13 +90,13 @@ pub(crate) fn check_last_copies(trial: &TrialRun<'_>) -> CheckResult {
 }
 
 /// Why no copy covers a write.
-enum Loss {
+enum LossCause {
     /// A fault has destroyed the last copy.
-    ByFault,
+    Fault,
     /// An option has dropped it by design, or a log whose hosts have lost their storage.
-    ByDesign(NotJudgedReason),
+    Design(NotJudgedReason),
     /// The store has dropped it. The text says where and when.
-    ByStore(String),
+    Store(String),
 }
 
 /// One acknowledged write, with all that is known about the copies of its key.
@@ -111,7 +111,7 @@ struct WriteTrail<'a> {
 
 impl WriteTrail<'_> {
     /// Why the write was lost; `None` if some copy has always covered it, or if it was deleted.
-    fn loss(&self, finder: &GapFinder<'_>) -> Option<Loss> {
+    fn loss(&self, finder: &GapFinder<'_>) -> Option<LossCause> {
         let (loss, at) = if self.is_rolled_back(finder) {
             let loss = by_option(
                 "replication.failed_write",
@@ -136,7 +136,7 @@ impl WriteTrail<'_> {
             }
         };
         // The fuzzer destroys nodes after the run. What that is bound to cost is no result of the user's plan.
-        (matches!(loss, Loss::ByStore(_)) || !self.is_after_run(at)).then_some(loss)
+        (matches!(loss, LossCause::Store(_)) || !self.is_after_run(at)).then_some(loss)
     }
 
     /// What is to blame for the `drop` of the last of the `former_copies`.
@@ -145,14 +145,14 @@ impl WriteTrail<'_> {
         drop: &CopyChange,
         former_copies: &[FormerCopy<'_>],
         finder: &GapFinder<'_>,
-    ) -> Loss {
+    ) -> LossCause {
         let mut destroyed = former_copies.iter().filter(|copy| copy.end.fault.is_some());
         if drop.fault.is_some() || destroyed.clone().any(|copy| self.was_confirmed(copy, drop)) {
-            return Loss::ByFault;
+            return LossCause::Fault;
         }
         // A flipped bit in a context can claim writes that are yet to come. Two writes may then replace each other.
         if self.has_corrupted_call(drop.at) {
-            return Loss::ByFault;
+            return LossCause::Fault;
         }
         // A log removes a key only from a former host, whose copy may be outdated. So that copy could not restore a damaged one.
         let is_leftover_of_damaged_key = self.trial.plan.log().is_some()
@@ -173,7 +173,7 @@ impl WriteTrail<'_> {
             Some(_) => self.discarded_hint(drop),
             None => destroyed.find_map(|copy| self.unrepeatable_offer(copy, drop)),
         };
-        by_design.unwrap_or_else(|| Loss::ByStore(self.describe(drop)))
+        by_design.unwrap_or_else(|| LossCause::Store(self.describe(drop)))
     }
 
     /// True if a fault has taken a copy, although the plan's storage keeps what it has synced through such a fault. No write may depend on
@@ -211,7 +211,7 @@ impl WriteTrail<'_> {
     }
 
     /// Why no copy has ever covered the write.
-    fn loss_before_any_copy(&self) -> Loss {
+    fn loss_before_any_copy(&self) -> LossCause {
         let plan = self.trial.plan;
         let mut discarded_hints = self.history.discarded_hints.iter();
         if plan.replication.kind == "fire-and-forget" {
@@ -230,9 +230,9 @@ impl WriteTrail<'_> {
             hint_overflow()
         } else if self.has_corrupted_call(self.write.returned) {
             // A flipped bit in the client's call can turn it into a write of another key.
-            Loss::ByFault
+            LossCause::Fault
         } else {
-            Loss::ByStore("no node has stored it safely".to_owned())
+            LossCause::Store("no node has stored it safely".to_owned())
         }
     }
 
@@ -306,7 +306,7 @@ impl WriteTrail<'_> {
     }
 
     /// The option because of which a node has made the `drop` of a hint; `None` if there is none.
-    fn discarded_hint(&self, drop: &CopyChange) -> Option<Loss> {
+    fn discarded_hint(&self, drop: &CopyChange) -> Option<LossCause> {
         let mut discarded = self.history.discarded_hints.iter();
         let event =
             discarded.find(|event| event.at == drop.at && event.node == drop.location.node)?;
@@ -319,7 +319,11 @@ impl WriteTrail<'_> {
 
     /// The option that kept a node from offering the key a second time before its `drop`, if the copy was `destroyed` after that node may
     /// have handed the key over.
-    fn unrepeatable_offer(&self, destroyed: &FormerCopy<'_>, drop: &CopyChange) -> Option<Loss> {
+    fn unrepeatable_offer(
+        &self,
+        destroyed: &FormerCopy<'_>,
+        drop: &CopyChange,
+    ) -> Option<LossCause> {
         let plan = self.trial.plan;
         let may_have_handed_over = self
             .start_of_unbroken_steps(drop)
@@ -385,19 +389,19 @@ impl WriteTrail<'_> {
     }
 }
 
-fn lost_log() -> Loss {
+fn lost_log() -> LossCause {
     let cause = "an acknowledged write was lost after a host of its log had lost data";
-    Loss::ByDesign(outside_conditions(cause, "spare the disks of the hosts"))
+    LossCause::Design(outside_conditions(cause, "spare the disks of the hosts"))
 }
 
-fn hint_overflow() -> Loss {
+fn hint_overflow() -> LossCause {
     by_option(
         "overflow = \"drop\"",
         "give the repair `hint` more room, or let it refuse writes",
     )
 }
 
-fn by_option(option: &str, remedy: &str) -> Loss {
+fn by_option(option: &str, remedy: &str) -> LossCause {
     let cause = format!("an acknowledged write was lost because of the option `{option}`");
-    Loss::ByDesign(outside_conditions(cause, remedy))
+    LossCause::Design(outside_conditions(cause, remedy))
 }
