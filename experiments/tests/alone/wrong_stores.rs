@@ -19,6 +19,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tidemark_core::event::{Event, Invocation, Milestone, OperationKind, Purpose};
 use tidemark_core::id::{NodeId, OperationId};
+use tidemark_fuzz::Guarantee;
 use tidemark_plan_language::Plan;
 use tidemark_replica::planted::{BUGS, LEVEL_BUGS};
 use tidemark_replica::promises::LevelPromise;
@@ -40,6 +41,8 @@ fn no_claim_holds_for_a_store_that_breaks_it() {
         .iter()
         .map(|it| it.breaks.text())
         .chain(LEVEL_BUGS.iter().map(|it| it.breaks.text()))
+        // The planted `LAST_COPY_BUG` breaks it.
+        .chain([Guarantee::KeepsLastCopy.text()])
         // `weak_promises.rs` requires that two wrong protocols break it.
         .chain([LevelPromise::ReadAtomic.text()]);
     let known = json!({
