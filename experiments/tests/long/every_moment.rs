@@ -67,10 +67,15 @@ impl Search {
     fn run(&self, scenario: &Scenario, plan: &Plan, strikes: &[Strike]) -> usize {
         let trial = Trial::run(scenario, plan, strikes);
         let finding = format!("{scenario:?}, {:?}: {:?}", trial.struck, trial.findings);
-        self.0
-            .lock()
-            .unwrap()
-            .push((!trial.findings.is_empty()).then_some(finding));
+        let mut runs = self.0.lock().unwrap();
+        // The full search takes an hour, so it shows its findings and its progress at once.
+        if !trial.findings.is_empty() {
+            println!("{finding}");
+        }
+        runs.push((!trial.findings.is_empty()).then_some(finding));
+        if runs.len().is_multiple_of(5_000) {
+            println!("{} runs so far", runs.len());
+        }
         trial.messages
     }
 
