@@ -125,7 +125,11 @@ fn is_about_requests(figure: &FigureDefinition<'_>) -> bool {
         Subject::Anomaly,
         Subject::Siblings,
         Subject::Strategy,
-        Subject::Other,
+        Subject::LostWrites,
+        Subject::Writes,
+        Subject::Replicas,
+        Subject::Recovery,
+        Subject::Cluster,
     ];
     !needs_no_load.contains(&figure.chance()) || !may_need_no_load.contains(&figure.subject())
 }

@@ -72,6 +72,7 @@ impl<'a> FigureDefinition<'a> {
     pub(crate) const fn new(
         name: &'a str,
         label: &'static str,
+        subject: Subject,
         quantity: Quantity,
         direction: Direction,
         basis: &'static Basis,
@@ -82,16 +83,19 @@ impl<'a> FigureDefinition<'a> {
             meaning: "",
             unit: quantity.unit(),
             over_seeds: Aggregation::Mean,
-            compared: match quantity {
-                Quantity::Points => ComparisonStyle::Difference,
+            compared: match (quantity, subject) {
+                // A rise from 99% to 99.9% is not usefully described as "1% higher".
+                (Quantity::Points, _) | (_, Subject::Availability | Subject::Freshness) => {
+                    ComparisonStyle::Difference
+                }
                 _ => ComparisonStyle::Level,
             },
             shown: Visibility::IfAsked,
-            is_wrong: false,
+            is_wrong: matches!(subject, Subject::Error),
             quantity,
             direction,
             basis,
-            subject: Subject::Other,
+            subject,
             stem: name,
             statistic: None,
             has_phases: false,
@@ -106,17 +110,6 @@ impl<'a> FigureDefinition<'a> {
     /// Adds the phrase that defines the figure for readers of the report.
     pub(crate) const fn means(self, meaning: &'static str) -> Self {
         Self { meaning, ..self }
-    }
-
-    pub(crate) const fn with_subject(mut self, subject: Subject) -> Self {
-        self.subject = subject;
-        self.is_wrong = matches!(subject, Subject::Error);
-        // A rise from 99% to 99.9% is not usefully described as "1% higher".
-        let is_near_100_percent = matches!(subject, Subject::Availability | Subject::Freshness);
-        if is_near_100_percent {
-            self.compared = ComparisonStyle::Difference;
-        }
-        self
     }
 
     /// Says that runs also compute the figure for each phase.
@@ -248,7 +241,7 @@ impl<'a> FigureDefinition<'a> {
     pub fn is_anomaly(&self) -> bool {
         matches!(
             self.subject,
-            Subject::Staleness | Subject::Anomaly | Subject::Error
+            Subject::Staleness | Subject::Anomaly | Subject::LostWrites | Subject::Error
         )
     }
 }

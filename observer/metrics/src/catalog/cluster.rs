@@ -5,7 +5,7 @@ use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeO
 use crate::definition::Quantity::{
     Bytes, Count, Milliseconds, PerMinute, PerSecond, Ratio, Seconds, Share,
 };
-use crate::definition::{Basis, Events, FigureDefinition as Figure, Flaw};
+use crate::definition::{Basis, Events, FigureDefinition as Figure, Flaw, Subject};
 use tidemark_verdict::{Chance, ObservationKind};
 
 pub(super) fn define(catalog: &mut Catalog) {
@@ -27,6 +27,7 @@ pub(super) fn define(catalog: &mut Catalog) {
         catalog.add_distribution(Figure::new(
             stem,
             label,
+            Subject::Cluster,
             Milliseconds,
             LowerIsBetter,
             MESSAGES,
@@ -36,53 +37,53 @@ pub(super) fn define(catalog: &mut Catalog) {
 
 #[rustfmt::skip]
 const TRAFFIC: [Figure<'static>; 5] = [
-    Figure::new("messages", "messages", Count, LowerIsBetter, MESSAGES),
-    Figure::new("messages_per_second", "messages per second", PerSecond, LowerIsBetter, MESSAGES),
-    Figure::new("bytes_per_second", "bytes per second", PerSecond, LowerIsBetter, MESSAGES),
-    Figure::new("messages_touched", "messages touched by a fault", Count, Neutral, NODE_REPORTS),
-    Figure::new("operations_touched", "operations touched by a fault", Count, Neutral, MESSAGES_OF_REQUESTS),
+    Figure::new("messages", "messages", Subject::Cluster, Count, LowerIsBetter, MESSAGES),
+    Figure::new("messages_per_second", "messages per second", Subject::Cluster, PerSecond, LowerIsBetter, MESSAGES),
+    Figure::new("bytes_per_second", "bytes per second", Subject::Cluster, PerSecond, LowerIsBetter, MESSAGES),
+    Figure::new("messages_touched", "messages touched by a fault", Subject::Cluster, Count, Neutral, NODE_REPORTS),
+    Figure::new("operations_touched", "operations touched by a fault", Subject::Requests, Count, Neutral, MESSAGES_OF_REQUESTS),
 ];
 
 #[rustfmt::skip]
 const DETECTION: [Figure<'static>; 5] = [
-    Figure::new("crashes_detected", "crashes detected", Share, HigherIsBetter, NODE_REPORTS),
-    Figure::new("false_positives_per_minute", "false positives per minute", PerMinute, LowerIsBetter, NODE_REPORTS)
+    Figure::new("crashes_detected", "crashes detected", Subject::Cluster, Share, HigherIsBetter, NODE_REPORTS),
+    Figure::new("false_positives_per_minute", "false positives per minute", Subject::Cluster, PerMinute, LowerIsBetter, NODE_REPORTS)
         .means("how often a node declared another down although it was up"),
-    Figure::new("false_suspicions_per_minute", "false suspicions per minute", PerMinute, LowerIsBetter, NODE_REPORTS),
-    Figure::new("false_probes_per_minute", "failed probes of nodes that are up, per minute", PerMinute, LowerIsBetter, NODE_REPORTS),
-    Figure::new("time_to_failed_probe_whole_s", "time to the first failed probe, in whole seconds", Seconds, LowerIsBetter, NODE_REPORTS),
+    Figure::new("false_suspicions_per_minute", "false suspicions per minute", Subject::Cluster, PerMinute, LowerIsBetter, NODE_REPORTS),
+    Figure::new("false_probes_per_minute", "failed probes of nodes that are up, per minute", Subject::Cluster, PerMinute, LowerIsBetter, NODE_REPORTS),
+    Figure::new("time_to_failed_probe_whole_s", "time to the first failed probe, in whole seconds", Subject::Recovery, Seconds, LowerIsBetter, NODE_REPORTS),
 ];
 
 #[rustfmt::skip]
 const POOLED_TIMES: [Figure<'static>; 2] = [
-    Figure::new("time_to_detect", "detection time", Milliseconds, LowerIsBetter, DETECTIONS)
+    Figure::new("time_to_detect", "detection time", Subject::Recovery, Milliseconds, LowerIsBetter, DETECTIONS)
         .means("time from a node's crash until another node marks it down"),
-    Figure::new("false_positive", "false positive duration", Milliseconds, SizeOf(FALSE_POSITIVE), NODE_REPORTS),
+    Figure::new("false_positive", "false positive duration", Subject::Recovery, Milliseconds, SizeOf(FALSE_POSITIVE), NODE_REPORTS),
 ];
 
 #[rustfmt::skip]
 const DETECTION_TIMES: [Figure<'static>; 3] = [
-    Figure::new("time_to_detect_first", "time until the first node detects a crash", Milliseconds, LowerIsBetter, NODE_REPORTS),
-    Figure::new("time_to_detect_all", "time until all nodes detect a crash", Milliseconds, LowerIsBetter, DETECTIONS),
-    Figure::new("time_to_failed_probe", "time to the first failed probe", Milliseconds, LowerIsBetter, NODE_REPORTS),
+    Figure::new("time_to_detect_first", "time until the first node detects a crash", Subject::Recovery, Milliseconds, LowerIsBetter, NODE_REPORTS),
+    Figure::new("time_to_detect_all", "time until all nodes detect a crash", Subject::Recovery, Milliseconds, LowerIsBetter, DETECTIONS),
+    Figure::new("time_to_failed_probe", "time to the first failed probe", Subject::Recovery, Milliseconds, LowerIsBetter, NODE_REPORTS),
 ];
 
 #[rustfmt::skip]
 const MEMBERS: [Figure<'static>; 7] = [
-    Figure::new("member_changes", "completed membership changes", Count, Neutral, OWN_REPORTS),
-    Figure::new("member_change_s_max", "longest membership change", Seconds, LowerIsBetter, OWN_REPORTS),
-    Figure::new("copies_moved", "copies moved, per copy stored", Ratio, LowerIsBetter, STORED),
-    Figure::new("copies_moved_ideal", "fewest copies to move, per copy stored", Ratio, Neutral, STORED),
-    Figure::new("copies_moved_over_ideal", "copies moved, as a multiple of the fewest", Ratio, LowerIsBetter, STORED),
-    Figure::new("handed_over_keys", "keys handed over", Count, Neutral, NODE_REPORTS),
-    Figure::new("handed_over_bytes", "bytes handed over", Bytes, Neutral, NODE_REPORTS),
+    Figure::new("member_changes", "completed membership changes", Subject::Cluster, Count, Neutral, OWN_REPORTS),
+    Figure::new("member_change_s_max", "longest membership change", Subject::Recovery, Seconds, LowerIsBetter, OWN_REPORTS),
+    Figure::new("copies_moved", "copies moved, per copy stored", Subject::Cluster, Ratio, LowerIsBetter, STORED),
+    Figure::new("copies_moved_ideal", "fewest copies to move, per copy stored", Subject::Cluster, Ratio, Neutral, STORED),
+    Figure::new("copies_moved_over_ideal", "copies moved, as a multiple of the fewest", Subject::Cluster, Ratio, LowerIsBetter, STORED),
+    Figure::new("handed_over_keys", "keys handed over", Subject::Cluster, Count, Neutral, NODE_REPORTS),
+    Figure::new("handed_over_bytes", "bytes handed over", Subject::Cluster, Bytes, Neutral, NODE_REPORTS),
 ];
 
 #[rustfmt::skip]
 const HISTORY: [Figure<'static>; 3] = [
-    Figure::new("events_missing", "events missing from the history", Count, LowerIsBetter, OWN_REPORTS),
-    Figure::new("clock_error_ms", "clock error between clients", Milliseconds, LowerIsBetter, OWN_REPORTS),
-    Figure::new("clock_bound_ms", "largest bound on a clock's error", Milliseconds, LowerIsBetter, OWN_REPORTS),
+    Figure::new("events_missing", "events missing from the history", Subject::Cluster, Count, LowerIsBetter, OWN_REPORTS),
+    Figure::new("clock_error_ms", "clock error between clients", Subject::Cluster, Milliseconds, LowerIsBetter, OWN_REPORTS),
+    Figure::new("clock_bound_ms", "largest bound on a clock's error", Subject::Cluster, Milliseconds, LowerIsBetter, OWN_REPORTS),
 ];
 
 const FALSE_POSITIVE: Flaw = Flaw {

@@ -18,7 +18,7 @@ pub(super) fn define(catalog: &mut Catalog) {
         catalog.add(figure);
     }
     for staleness in STALENESS {
-        catalog.add_histogram(staleness.with_subject(Subject::Staleness).per_phase());
+        catalog.add_histogram(staleness.per_phase());
     }
     for score in ATOMICITY_SCORES {
         catalog.add_distribution(score);
@@ -38,6 +38,7 @@ pub(super) fn with_age(name: &str) -> Option<Figure<'_>> {
             ..Figure::new(
                 FRESH_AFTER,
                 "fresh after",
+                Subject::Freshness,
                 Share,
                 HigherIsBetter,
                 AGES_OF_READS,
@@ -49,13 +50,18 @@ pub(super) fn with_age(name: &str) -> Option<Figure<'_>> {
         let meaning = "the share of reads that see a write this long after it completes";
         Figure {
             over_seeds: Aggregation::FreshAt(age.parse().ok()?),
-            ..Figure::new(FRESH_AT, "fresh at", Share, HigherIsBetter, ARRIVAL_TIMES).means(meaning)
+            ..Figure::new(
+                FRESH_AT,
+                "fresh at",
+                Subject::Freshness,
+                Share,
+                HigherIsBetter,
+                ARRIVAL_TIMES,
+            )
+            .means(meaning)
         }
     };
-    Some(Figure {
-        name,
-        ..figure.with_subject(Subject::Freshness)
-    })
+    Some(Figure { name, ..figure })
 }
 
 /// Defines the t-visibilities: the times after a write from which a certain share of reads sees that write.
@@ -66,9 +72,15 @@ fn define_visibility(catalog: &mut Catalog) {
             continue;
         };
         let visibility = |stem, label: String, basis| {
-            let figure = Figure::new(stem, label.leak(), Milliseconds, LowerIsBetter, basis)
-                .with_subject(Subject::Visibility)
-                .means("how long until a write is visible to this share of reads");
+            let figure = Figure::new(
+                stem,
+                label.leak(),
+                Subject::Visibility,
+                Milliseconds,
+                LowerIsBetter,
+                basis,
+            )
+            .means("how long until a write is visible to this share of reads");
             Figure {
                 name: figure.name_of(statistic.name).leak(),
                 statistic: Some(statistic),
@@ -91,20 +103,27 @@ fn define_visibility(catalog: &mut Catalog) {
 /// Defines, for each session guarantee, how many reads and sessions broke it, and how stale those reads were.
 fn define_guarantees(catalog: &mut Catalog) {
     for (stem, guarantee) in GUARANTEES {
-        let figure = |suffix, label: String, quantity, direction| {
+        let figure = |suffix, label: String, subject, quantity, direction| {
             let name = format!("{stem}_{suffix}").leak();
-            Figure::new(name, label.leak(), quantity, direction, SESSIONS)
+            Figure::new(name, label.leak(), subject, quantity, direction, SESSIONS)
         };
         let violations = format!("{guarantee} violations");
-        let reads = figure("broken", violations.clone(), Share, LowerIsBetter);
+        let reads = figure(
+            "broken",
+            violations.clone(),
+            Subject::Anomaly,
+            Share,
+            LowerIsBetter,
+        );
         let sessions = figure(
             "sessions_broken",
             format!("sessions with {violations}"),
+            Subject::Anomaly,
             Count,
             LowerIsBetter,
         );
-        catalog.add(reads.with_subject(Subject::Anomaly));
-        catalog.add(sessions.with_subject(Subject::Anomaly));
+        catalog.add(reads);
+        catalog.add(sessions);
 
         let flaw = Flaw {
             indicator: reads.name,
@@ -113,8 +132,8 @@ fn define_guarantees(catalog: &mut Catalog) {
         };
         for (letter, quantity) in [("t", Milliseconds), ("k", Count)] {
             let label = format!("{letter}-staleness of {violations}");
-            let staleness = figure(letter, label, quantity, SizeOf(flaw));
-            catalog.add_distribution(staleness.with_subject(Subject::Staleness));
+            let staleness = figure(letter, label, Subject::Staleness, quantity, SizeOf(flaw));
+            catalog.add_distribution(staleness);
         }
     }
 }
@@ -127,6 +146,7 @@ fn define_causes(catalog: &mut Catalog) {
         catalog.add(Figure::new(
             name.leak(),
             label.leak(),
+            Subject::Reads,
             Share,
             SizeOf(STALE_READ),
             CAUSES,
@@ -140,6 +160,7 @@ fn define_causes(catalog: &mut Catalog) {
         catalog.add(Figure::new(
             name.leak(),
             label.leak(),
+            Subject::Reads,
             Share,
             Neutral,
             CAUSES,
@@ -149,46 +170,38 @@ fn define_causes(catalog: &mut Catalog) {
 
 #[rustfmt::skip]
 const SINGLES: [Figure<'static>; 11] = [
-    Figure::new("stale", "stale reads", Share, LowerIsBetter, JUDGED_READS)
-        .with_subject(Subject::Staleness)
+    Figure::new("stale", "stale reads", Subject::Staleness, Share, LowerIsBetter, JUDGED_READS)
         .per_phase()
         .per_site()
         .means("share of reads that missed an already completed write; reads of unwritten keys are excluded"),
-    Figure::new("stale_single_value", "stale reads (single-value check)", Share, LowerIsBetter, JUDGED_READS)
-        .with_subject(Subject::Staleness)
+    Figure::new("stale_single_value", "stale reads (single-value check)", Subject::Staleness, Share, LowerIsBetter, JUDGED_READS)
         .per_phase(),
-    Figure::new("concurrent_reads", "reads that overlapped a write", Count, Neutral, ANSWERED_READS).per_phase(),
-    Figure::new("unjudged_reads", "reads that could not be judged", Count, LowerIsBetter, ANSWERED_READS),
-    Figure::new("fresh_by_reads_at_0ms", "fresh at 0, by reads", Share, HigherIsBetter, AGES_OF_READS)
-        .with_subject(Subject::Freshness),
-    Figure::new("gamma_positive", "values that break linearizability", Share, LowerIsBetter, ATOMICITY)
-        .with_subject(Subject::Anomaly),
-    Figure::new("keys_linearizable", "linearizable keys", Share, HigherIsBetter, ATOMICITY)
-        .with_subject(Subject::Anomaly),
-    Figure::new("keys_two_atomic", "2-atomic keys", Share, HigherIsBetter, ATOMICITY),
-    Figure::new("siblings", "reads with siblings", Share, LowerIsBetter, RETURNED_VALUES)
-        .with_subject(Subject::Siblings)
+    Figure::new("concurrent_reads", "reads that overlapped a write", Subject::Reads, Count, Neutral, ANSWERED_READS).per_phase(),
+    Figure::new("unjudged_reads", "reads that could not be judged", Subject::Reads, Count, LowerIsBetter, ANSWERED_READS),
+    Figure::new("fresh_by_reads_at_0ms", "fresh at 0, by reads", Subject::Freshness, Share, HigherIsBetter, AGES_OF_READS),
+    Figure::new("gamma_positive", "values that break linearizability", Subject::Anomaly, Share, LowerIsBetter, ATOMICITY),
+    Figure::new("keys_linearizable", "linearizable keys", Subject::Anomaly, Share, HigherIsBetter, ATOMICITY),
+    Figure::new("keys_two_atomic", "2-atomic keys", Subject::Reads, Share, HigherIsBetter, ATOMICITY),
+    Figure::new("siblings", "reads with siblings", Subject::Siblings, Share, LowerIsBetter, RETURNED_VALUES)
         .per_phase()
         .means("the share of reads that returned several concurrent versions"),
-    Figure::new("siblings_after", "reads with siblings after the partition", Share, LowerIsBetter, RETURNED_VALUES)
-        .with_subject(Subject::Siblings),
-    Figure::new("duplicates", "writes returned twice by one read", Count, LowerIsBetter, RETURNED_WRITES)
-        .with_subject(Subject::Anomaly),
+    Figure::new("siblings_after", "reads with siblings after the partition", Subject::Siblings, Share, LowerIsBetter, RETURNED_VALUES),
+    Figure::new("duplicates", "writes returned twice by one read", Subject::Anomaly, Count, LowerIsBetter, RETURNED_WRITES),
 ];
 
 #[rustfmt::skip]
 const STALENESS: [Figure<'static>; 2] = [
-    Figure::new("t_staleness", "t-staleness", Milliseconds, SizeOf(STALE_READ), JUDGED_READS)
+    Figure::new("t_staleness", "t-staleness", Subject::Staleness, Milliseconds, SizeOf(STALE_READ), JUDGED_READS)
         .means("time from the completion of the oldest missed write to the start of the stale read"),
-    Figure::new("k_staleness", "k-staleness", Count, SizeOf(STALE_READ), JUDGED_READS)
+    Figure::new("k_staleness", "k-staleness", Subject::Staleness, Count, SizeOf(STALE_READ), JUDGED_READS)
         .means("how many completed writes a stale read missed"),
 ];
 
 #[rustfmt::skip]
 const ATOMICITY_SCORES: [Figure<'static>; 3] = [
-    Figure::new("gamma", "Γ", Milliseconds, SizeOf(NOT_LINEARIZABLE), ATOMICITY),
-    Figure::new("delta", "Δ", Milliseconds, SizeOf(NOT_LINEARIZABLE), ATOMICITY),
-    Figure::new("k_atomicity", "k-atomicity", Count, LowerIsBetter, ATOMICITY),
+    Figure::new("gamma", "Γ", Subject::Reads, Milliseconds, SizeOf(NOT_LINEARIZABLE), ATOMICITY),
+    Figure::new("delta", "Δ", Subject::Reads, Milliseconds, SizeOf(NOT_LINEARIZABLE), ATOMICITY),
+    Figure::new("k_atomicity", "k-atomicity", Subject::Reads, Count, LowerIsBetter, ATOMICITY),
 ];
 
 /// For each session guarantee: the stem of its figures' names, and its label.

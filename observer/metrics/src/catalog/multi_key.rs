@@ -48,33 +48,29 @@ pub(super) fn define(catalog: &mut Catalog) {
     }
     for latency in LATENCIES {
         let meaning = "latency of the multi-key operations that succeeded for all keys, from their scheduled start";
-        let latency = latency.with_subject(Subject::Latency).means(meaning);
-        catalog.add_histogram(latency.per_phase());
+        catalog.add_histogram(latency.means(meaning).per_phase());
     }
 }
 
 /// The definitions of the multi-key figures that are shares, such as the share of fractured reads.
 #[rustfmt::skip]
 pub const SHARES: [Figure<'static>; 5] = [
-    Figure::new(FRACTURED, "fractured reads", Share, LowerIsBetter, ATOMICITY)
-        .with_subject(Subject::Anomaly)
+    Figure::new(FRACTURED, "fractured reads", Subject::Anomaly, Share, LowerIsBetter, ATOMICITY)
         .means("share of answered multi-key reads that returned one key from a write, and an older version for another key of that write"),
-    Figure::new(NON_SNAPSHOT, "non-snapshot reads", Share, LowerIsBetter, SNAPSHOTS)
-        .with_subject(Subject::Anomaly)
+    Figure::new(NON_SNAPSHOT, "non-snapshot reads", Subject::Anomaly, Share, LowerIsBetter, SNAPSHOTS)
         .means("share of answered multi-key reads that returned a version, but missed a write of another key on which that version depends"),
-    Figure::new(UNJUDGED, "unjudged multi-key reads", Share, LowerIsBetter, ANSWERED_READS)
+    Figure::new(UNJUDGED, "unjudged multi-key reads", Subject::Reads, Share, LowerIsBetter, ANSWERED_READS)
         .means("share of answered multi-key reads that the fractured or the non-snapshot reads leave out, because writes are unknown or no longer in memory"),
-    Figure::new(AVAILABILITY, "multi-key availability", Share, HigherIsBetter, OUTCOMES)
-        .with_subject(Subject::Availability)
+    Figure::new(AVAILABILITY, "multi-key availability", Subject::Availability, Share, HigherIsBetter, OUTCOMES)
         .means("share of multi-key operations that succeeded for all their keys"),
-    Figure::new(PARTIAL, "partial successes", Share, LowerIsBetter, OUTCOMES)
+    Figure::new(PARTIAL, "partial successes", Subject::Requests, Share, LowerIsBetter, OUTCOMES)
         .means("share of multi-key operations that succeeded for some of their keys, but not for all"),
 ];
 
 #[rustfmt::skip]
 const LATENCIES: [Figure<'static>; 2] = [
-    Figure::new(READ_LATENCY, "multi-key read latency", Milliseconds, LowerIsBetter, READ_TIMES),
-    Figure::new(WRITE_LATENCY, "multi-key write latency", Milliseconds, LowerIsBetter, WRITE_TIMES),
+    Figure::new(READ_LATENCY, "multi-key read latency", Subject::Latency, Milliseconds, LowerIsBetter, READ_TIMES),
+    Figure::new(WRITE_LATENCY, "multi-key write latency", Subject::Latency, Milliseconds, LowerIsBetter, WRITE_TIMES),
 ];
 
 const ATOMICITY: &Basis = &Basis {

@@ -16,7 +16,14 @@ pub(super) fn define(catalog: &mut Catalog) {
     for (stem, mechanism) in MECHANISMS {
         let mut add = |what, label: String, quantity, basis| {
             let name = format!("{stem}_repair_{what}").leak();
-            catalog.add(Figure::new(name, label.leak(), quantity, Neutral, basis));
+            catalog.add(Figure::new(
+                name,
+                label.leak(),
+                Subject::Replicas,
+                quantity,
+                Neutral,
+                basis,
+            ));
         };
         add("bytes", format!("{mechanism} bytes"), Bytes, MESSAGES);
         add("messages", format!("{mechanism} messages"), Count, MESSAGES);
@@ -35,32 +42,32 @@ pub(super) fn define(catalog: &mut Catalog) {
 
 #[rustfmt::skip]
 const CONVERGENCE: [Figure<'static>; 8] = [
-    Figure::new("keys_diverged", "diverged keys", Level, LowerIsBetter, CONTENTS).per_phase(),
-    Figure::new("keys_diverged_at_heal", "keys whose replicas differ when the load ends", Count, LowerIsBetter, CONTENTS),
-    Figure::new("keys_diverged_at_end", "keys whose replicas differ at the end", Count, LowerIsBetter, CONTENTS),
-    Figure::new("converged_after_heal_s", "time to converge after the load", Seconds, LowerIsBetter, AFTER_LOAD),
-    Figure::new("converged_after_partition_s", "time to converge after the partition", Seconds, LowerIsBetter, AFTER_PARTITION)
+    Figure::new("keys_diverged", "diverged keys", Subject::Replicas, Level, LowerIsBetter, CONTENTS).per_phase(),
+    Figure::new("keys_diverged_at_heal", "keys whose replicas differ when the load ends", Subject::Replicas, Count, LowerIsBetter, CONTENTS),
+    Figure::new("keys_diverged_at_end", "keys whose replicas differ at the end", Subject::Replicas, Count, LowerIsBetter, CONTENTS),
+    Figure::new("converged_after_heal_s", "time to converge after the load", Subject::Replicas, Seconds, LowerIsBetter, AFTER_LOAD),
+    Figure::new("converged_after_partition_s", "time to converge after the partition", Subject::Replicas, Seconds, LowerIsBetter, AFTER_PARTITION)
         .means("how long all diverged keys took to converge after the last partition healed; later divergence is ignored"),
-    Figure::new("content_divergence_open", "content divergences left at the end", Count, LowerIsBetter, CONTENTS),
-    Figure::new("order_divergence_open", "order divergences left at the end", Count, LowerIsBetter, CONTENTS),
-    Figure::new(REMOTE_NEVER_VISIBLE, "writes never visible in another site", Share, LowerIsBetter, REMOTE_ARRIVALS)
+    Figure::new("content_divergence_open", "content divergences left at the end", Subject::Replicas, Count, LowerIsBetter, CONTENTS),
+    Figure::new("order_divergence_open", "order divergences left at the end", Subject::Replicas, Count, LowerIsBetter, CONTENTS),
+    Figure::new(REMOTE_NEVER_VISIBLE, "writes never visible in another site", Subject::Replicas, Share, LowerIsBetter, REMOTE_ARRIVALS)
         .means("share of acknowledged writes that another site still lacks when the run ends, counted once for each other site"),
 ];
 
 #[rustfmt::skip]
 const REPAIR: [Figure<'static>; 12] = [
-    Figure::new("repairs_at_idle", "needless repair messages when idle", Count, LowerIsBetter, MESSAGES),
-    Figure::new("sweep_keys_compared", "keys compared by anti-entropy, whole run", Count, Neutral, STORED),
-    Figure::new("sweep_keys_compared_after_heal", "keys compared by anti-entropy", Count, Neutral, STORED),
-    Figure::new("hints_waiting", "waiting hints", Level, Neutral, STORED).per_phase(),
-    Figure::new("hints_kept", "hints kept", Count, Neutral, STORED),
-    Figure::new("hints_delivered", "hints delivered", Count, Neutral, STORED),
-    Figure::new("hints_dropped", "hints dropped", Count, LowerIsBetter, STORED),
-    Figure::new("hints_expired", "hints expired", Count, LowerIsBetter, STORED),
-    Figure::new("hints_outstanding", "hints left at the end", Count, LowerIsBetter, STORED),
-    Figure::new("hints_merged", "hints merged into earlier ones", Count, Neutral, STORED),
-    Figure::new("hints_passed_on", "hints passed on or readdressed", Count, Neutral, STORED),
-    Figure::new("hints_lost", "hints lost with a node's storage", Count, LowerIsBetter, STORED),
+    Figure::new("repairs_at_idle", "needless repair messages when idle", Subject::Replicas, Count, LowerIsBetter, MESSAGES),
+    Figure::new("sweep_keys_compared", "keys compared by anti-entropy, whole run", Subject::Replicas, Count, Neutral, STORED),
+    Figure::new("sweep_keys_compared_after_heal", "keys compared by anti-entropy", Subject::Replicas, Count, Neutral, STORED),
+    Figure::new("hints_waiting", "waiting hints", Subject::Replicas, Level, Neutral, STORED).per_phase(),
+    Figure::new("hints_kept", "hints kept", Subject::Replicas, Count, Neutral, STORED),
+    Figure::new("hints_delivered", "hints delivered", Subject::Replicas, Count, Neutral, STORED),
+    Figure::new("hints_dropped", "hints dropped", Subject::Replicas, Count, LowerIsBetter, STORED),
+    Figure::new("hints_expired", "hints expired", Subject::Replicas, Count, LowerIsBetter, STORED),
+    Figure::new("hints_outstanding", "hints left at the end", Subject::Replicas, Count, LowerIsBetter, STORED),
+    Figure::new("hints_merged", "hints merged into earlier ones", Subject::Replicas, Count, Neutral, STORED),
+    Figure::new("hints_passed_on", "hints passed on or readdressed", Subject::Replicas, Count, Neutral, STORED),
+    Figure::new("hints_lost", "hints lost with a node's storage", Subject::Replicas, Count, LowerIsBetter, STORED),
 ];
 
 /// For each repair mechanism: the stem of its figures' names, and its label.
@@ -72,17 +79,16 @@ const MECHANISMS: [(&str, &str); 4] = [
 ];
 
 #[rustfmt::skip]
-const REMOTE_VISIBILITY: Figure<'static> = Figure::new(REMOTE_VISIBLE, "remote visibility", Milliseconds, LowerIsBetter, REMOTE_ARRIVALS)
-    .with_subject(Subject::Visibility)
+const REMOTE_VISIBILITY: Figure<'static> = Figure::new(REMOTE_VISIBLE, "remote visibility", Subject::Visibility, Milliseconds, LowerIsBetter, REMOTE_ARRIVALS)
     .means("time from a write's acknowledgement until a replica in another site holds it or a newer write; no value if too many writes never get there");
 
 #[rustfmt::skip]
 const TIMES: [Figure<'static>; 3] = [
-    Figure::new("replication_lag_N", "lag of replica N", Milliseconds, LowerIsBetter, LAGS)
+    Figure::new("replication_lag_N", "lag of replica N", Subject::Replicas, Milliseconds, LowerIsBetter, LAGS)
         .numbered_by(Numbering::Replica)
         .means("time from a write's completion until this many replicas hold it"),
-    Figure::new("content_divergence", "content divergence", Milliseconds, SizeOf(DIVERGED_CONTENTS), CONTENT_DIVERGENCES),
-    Figure::new("order_divergence", "order divergence", Milliseconds, SizeOf(DIVERGED_ORDERS), ORDER_DIVERGENCES),
+    Figure::new("content_divergence", "content divergence", Subject::Replicas, Milliseconds, SizeOf(DIVERGED_CONTENTS), CONTENT_DIVERGENCES),
+    Figure::new("order_divergence", "order divergence", Subject::Replicas, Milliseconds, SizeOf(DIVERGED_ORDERS), ORDER_DIVERGENCES),
 ];
 
 /// The name in `histograms.hlog` of the times until writes are visible in another site.

@@ -15,19 +15,20 @@ pub(super) fn define(catalog: &mut Catalog) {
         catalog.add(rate.per_phase());
     }
     for availability in AVAILABILITIES {
-        catalog.add(availability.with_subject(Subject::Availability).per_phase());
+        catalog.add(availability.per_phase());
     }
     for side in SIDES {
         catalog.add(side.numbered_by(Numbering::Side));
     }
     for latency in LATENCIES {
-        catalog.add_histogram(latency.with_subject(Subject::Latency).per_phase());
+        catalog.add_histogram(latency.per_phase());
     }
     for cause in FailureCause::ALL {
         let label = format!("failures by cause: {}", cause.words()).leak();
         catalog.add(Figure::new(
             cause.figure().leak(),
             label,
+            Subject::Requests,
             Count,
             LowerIsBetter,
             FAILURES,
@@ -37,6 +38,7 @@ pub(super) fn define(catalog: &mut Catalog) {
     catalog.add(Figure::new(
         FailureReason::LIKELY,
         label,
+        Subject::Requests,
         Count,
         LowerIsBetter,
         FAILURES,
@@ -45,51 +47,46 @@ pub(super) fn define(catalog: &mut Catalog) {
 
 #[rustfmt::skip]
 const RATES: [Figure<'static>; 4] = [
-    Figure::new(GOODPUT, "goodput", PerSecond, HigherIsBetter, LOAD)
-        .with_subject(Subject::Throughput)
+    Figure::new(GOODPUT, "goodput", Subject::Throughput, PerSecond, HigherIsBetter, LOAD)
         .means("operations that succeeded before their client gave up; the same as the served load"),
-    Figure::new("offered_load", "offered load", PerSecond, Neutral, LOAD)
+    Figure::new("offered_load", "offered load", Subject::Requests, PerSecond, Neutral, LOAD)
         .means("operations that the workload asked for; a scan counts as one, and so does a write with the read before it"),
-    Figure::new("served_load", "served load", PerSecond, HigherIsBetter, LOAD)
-        .with_subject(Subject::Throughput)
+    Figure::new("served_load", "served load", Subject::Throughput, PerSecond, HigherIsBetter, LOAD)
         .means("the part of the offered load that succeeded, at the time of its last answer"),
-    Figure::new("attempts_per_second", "attempts per second", PerSecond, Neutral, LOAD)
+    Figure::new("attempts_per_second", "attempts per second", Subject::Requests, PerSecond, Neutral, LOAD)
         .means("requests that clients sent, with retries, at the time when their operation began"),
 ];
 
 #[rustfmt::skip]
 const AVAILABILITIES: [Figure<'static>; 3] = [
-    Figure::new("availability", "availability", Share, HigherIsBetter, OUTCOMES)
+    Figure::new("availability", "availability", Subject::Availability, Share, HigherIsBetter, OUTCOMES)
         .per_site()
         .means("the share of operations that succeeded"),
-    Figure::new("reads_available", "successful reads", Share, HigherIsBetter, READ_OUTCOMES),
-    Figure::new("writes_available", "successful writes", Share, HigherIsBetter, WRITE_OUTCOMES),
+    Figure::new("reads_available", "successful reads", Subject::Availability, Share, HigherIsBetter, READ_OUTCOMES),
+    Figure::new("writes_available", "successful writes", Subject::Availability, Share, HigherIsBetter, WRITE_OUTCOMES),
 ];
 
 #[rustfmt::skip]
 const SIDES: [Figure<'static>; 6] = [
-    Figure::new("side_N_available", "available on side N", Share, HigherIsBetter, OUTCOMES)
-        .with_subject(Subject::Availability),
-    Figure::new("side_N_undetected_available", "available before detection on side N", Share, HigherIsBetter, OUTCOMES)
-        .with_subject(Subject::Availability),
-    Figure::new("side_N_detected_available", "available after detection on side N", Share, HigherIsBetter, OUTCOMES)
-        .with_subject(Subject::Availability),
-    Figure::new("side_N_placed", "expected availability on side N", Share, HigherIsBetter, LOAD),
-    Figure::new("side_N_excess", "available on side N, minus expected", Points, Neutral, OUTCOMES),
-    Figure::new("side_N_undetected_excess", "measured minus expected availability on side N, before detection", Points, Neutral, OUTCOMES),
+    Figure::new("side_N_available", "available on side N", Subject::Availability, Share, HigherIsBetter, OUTCOMES),
+    Figure::new("side_N_undetected_available", "available before detection on side N", Subject::Availability, Share, HigherIsBetter, OUTCOMES),
+    Figure::new("side_N_detected_available", "available after detection on side N", Subject::Availability, Share, HigherIsBetter, OUTCOMES),
+    Figure::new("side_N_placed", "expected availability on side N", Subject::Requests, Share, HigherIsBetter, LOAD),
+    Figure::new("side_N_excess", "available on side N, minus expected", Subject::Requests, Points, Neutral, OUTCOMES),
+    Figure::new("side_N_undetected_excess", "measured minus expected availability on side N, before detection", Subject::Requests, Points, Neutral, OUTCOMES),
 ];
 
 #[rustfmt::skip]
 const LATENCIES: [Figure<'static>; 9] = [
-    Figure::new(READ_LATENCY, "read latency", Milliseconds, LowerIsBetter, READ_TIMES).per_site().means(OF_SUCCESSES),
-    Figure::new("latency_get_failed", "failed read latency", Milliseconds, SizeOf(FAILURE), FAILED_READ_TIMES),
-    Figure::new("latency_get_unknown", "unknown read latency", Milliseconds, SizeOf(FAILURE), FAILED_READ_TIMES),
-    Figure::new(WRITE_LATENCY, "write latency", Milliseconds, LowerIsBetter, WRITE_TIMES).per_site().means(OF_SUCCESSES),
-    Figure::new("latency_put_failed", "failed write latency", Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
-    Figure::new("latency_put_unknown", "unknown write latency", Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
-    Figure::new("latency_delete_ok", "delete latency", Milliseconds, LowerIsBetter, DELETE_TIMES).means(OF_SUCCESSES),
-    Figure::new("latency_delete_failed", "failed delete latency", Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
-    Figure::new("latency_delete_unknown", "unknown delete latency", Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
+    Figure::new(READ_LATENCY, "read latency", Subject::Latency, Milliseconds, LowerIsBetter, READ_TIMES).per_site().means(OF_SUCCESSES),
+    Figure::new("latency_get_failed", "failed read latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_READ_TIMES),
+    Figure::new("latency_get_unknown", "unknown read latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_READ_TIMES),
+    Figure::new(WRITE_LATENCY, "write latency", Subject::Latency, Milliseconds, LowerIsBetter, WRITE_TIMES).per_site().means(OF_SUCCESSES),
+    Figure::new("latency_put_failed", "failed write latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
+    Figure::new("latency_put_unknown", "unknown write latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
+    Figure::new("latency_delete_ok", "delete latency", Subject::Latency, Milliseconds, LowerIsBetter, DELETE_TIMES).means(OF_SUCCESSES),
+    Figure::new("latency_delete_failed", "failed delete latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
+    Figure::new("latency_delete_unknown", "unknown delete latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
 ];
 
 const OF_SUCCESSES: &str =

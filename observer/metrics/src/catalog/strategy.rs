@@ -12,9 +12,15 @@ pub(super) fn named(name: &str) -> Option<FigureDefinition<'_>> {
     let figure = |strategy_name: &str, word: &str, quantity| {
         is_figure_name(strategy_name).then(|| {
             let label = interned(format!("{} {word}", strategy_name.replace('_', " ")).trim_end());
-            FigureDefinition::new(name, label, quantity, Direction::Neutral, OWN_REPORTS)
-                .with_subject(Subject::Strategy)
-                .per_phase()
+            FigureDefinition::new(
+                name,
+                label,
+                Subject::Strategy,
+                quantity,
+                Direction::Neutral,
+                OWN_REPORTS,
+            )
+            .per_phase()
         })
     };
     if let Some(stem) = name.strip_suffix(PER_SECOND)

@@ -8,10 +8,7 @@ use crate::definition::{Basis, Events, FigureDefinition as Figure, Flaw, Subject
 use tidemark_verdict::{Chance, ObservationKind};
 
 pub(super) fn define(catalog: &mut Catalog) {
-    for anomaly in ANOMALIES {
-        catalog.add(anomaly.with_subject(Subject::Anomaly));
-    }
-    for figure in OTHERS {
+    for figure in ANOMALIES.into_iter().chain(OTHERS) {
         catalog.add(figure);
     }
     for time in TIMES {
@@ -21,27 +18,26 @@ pub(super) fn define(catalog: &mut Catalog) {
 
 #[rustfmt::skip]
 const ANOMALIES: [Figure<'static>; 5] = [
-    Figure::new("lost_writes", "lost acknowledged writes", Share, LowerIsBetter, SURVIVAL)
+    Figure::new("lost_writes", "lost acknowledged writes", Subject::LostWrites, Share, LowerIsBetter, SURVIVAL)
         .means("writes that no node holds at the end, and that no later write replaced; an append replaces nothing"),
-    Figure::new("lost_with_storage", "writes lost with a node's storage", Share, LowerIsBetter, SURVIVAL),
-    Figure::new("lost_updates", "lost updates", Share, LowerIsBetter, LATER_READS),
-    Figure::new("writes_stale", "writes that a read missed", Count, LowerIsBetter, LATER_READS),
-    Figure::new("writes_lost", "writes that the last reads missed", Count, LowerIsBetter, LAST_READS),
+    Figure::new("lost_with_storage", "writes lost with a node's storage", Subject::Anomaly, Share, LowerIsBetter, SURVIVAL),
+    Figure::new("lost_updates", "lost updates", Subject::Anomaly, Share, LowerIsBetter, LATER_READS),
+    Figure::new("writes_stale", "writes that a read missed", Subject::Anomaly, Count, LowerIsBetter, LATER_READS),
+    Figure::new("writes_lost", "writes that the last reads missed", Subject::Anomaly, Count, LowerIsBetter, LAST_READS),
 ];
 
 #[rustfmt::skip]
 const OTHERS: [Figure<'static>; 3] = [
-    Figure::new("overwritten_unseen", "writes overwritten by clients that had not seen them", Share, LowerIsBetter, SURVIVAL),
-    Figure::new("writes_stable", "writes that no read missed", Count, HigherIsBetter, LATER_READS),
-    Figure::new("writes_never_read", "writes never read", Count, Neutral, ACKNOWLEDGEMENTS),
+    Figure::new("overwritten_unseen", "writes overwritten by clients that had not seen them", Subject::Writes, Share, LowerIsBetter, SURVIVAL),
+    Figure::new("writes_stable", "writes that no read missed", Subject::Reads, Count, HigherIsBetter, LATER_READS),
+    Figure::new("writes_never_read", "writes never read", Subject::Writes, Count, Neutral, ACKNOWLEDGEMENTS),
 ];
 
 #[rustfmt::skip]
 const TIMES: [Figure<'static>; 3] = [
-    Figure::new("stable_latency", "time until a write is stable", Milliseconds, LowerIsBetter, WINDOWS),
-    Figure::new("lost_latency", "time until a write is lost", Milliseconds, SizeOf(LOST_WRITE), LAST_READS)
-        .with_subject(Subject::Anomaly),
-    Figure::new("inconsistency_window", "inconsistency window", Milliseconds, SizeOf(STALE_READ), WINDOWS),
+    Figure::new("stable_latency", "time until a write is stable", Subject::Reads, Milliseconds, LowerIsBetter, WINDOWS),
+    Figure::new("lost_latency", "time until a write is lost", Subject::Anomaly, Milliseconds, SizeOf(LOST_WRITE), LAST_READS),
+    Figure::new("inconsistency_window", "inconsistency window", Subject::Reads, Milliseconds, SizeOf(STALE_READ), WINDOWS),
 ];
 
 const LOST_WRITE: Flaw = Flaw {

@@ -84,6 +84,8 @@ pub enum Subject {
     Visibility,
     /// Something that a consistent store never does. A goal that forbids it is a claim of safety.
     Anomaly,
+    /// All acknowledged writes that the store has lost, in whatever way. It is an [anomaly](Self::Anomaly).
+    LostWrites,
     /// An anomaly that not even a weakly consistent store may show. The verdict on a run reports it without being asked.
     Error,
     /// Concurrent versions of a key.
@@ -92,8 +94,18 @@ pub enum Subject {
     Cost,
     /// A counter or a timing that a strategy reports.
     Strategy,
-    /// The figure is about none of the other topics.
-    Other,
+    /// How long the cluster took to notice a fault, or to get over it.
+    Recovery,
+    /// Anything else about the clients' requests, such as their number or why they failed.
+    Requests,
+    /// Anything else about what reads returned.
+    Reads,
+    /// Anything else about what became of acknowledged writes.
+    Writes,
+    /// What the replicas hold, and what repairs them.
+    Replicas,
+    /// The cluster's own doings, such as its traffic, its elections and its changes of members.
+    Cluster,
 }
 
 /// What the number in a name like `side_3_available` stands for.

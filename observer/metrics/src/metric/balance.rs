@@ -4,7 +4,7 @@
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::cluster::STORED;
-use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use crate::timeline::LOAD_BALANCE;
 use tidemark_core::event::Event;
@@ -16,7 +16,7 @@ use tidemark_verdict::Chance;
 /// The metric for how evenly requests are spread over the nodes.
 pub(super) const OF_LOAD: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
-    figures: &[FigureDefinition::new(LOAD_BALANCE, "load balance", Quantity::Balance, Direction::HigherIsBetter, BASIS).means(
+    figures: &[FigureDefinition::new(LOAD_BALANCE, "load balance", Subject::Requests, Quantity::Balance, Direction::HigherIsBetter, BASIS).means(
         "the operations that an average node handled as coordinator or replica, divided by those of the busiest node; 1 is even",
     )],
     wants: &[EventClass::Operations, EventClass::Received],
@@ -26,7 +26,7 @@ pub(super) const OF_LOAD: MetricDefinition = MetricDefinition {
 /// The metric for how evenly keys are spread over the nodes.
 pub(super) const OF_KEYS: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
-    figures: &[FigureDefinition::new("key_balance", "key balance", Quantity::Balance, Direction::HigherIsBetter, STORED)
+    figures: &[FigureDefinition::new("key_balance", "key balance", Subject::Replicas, Quantity::Balance, Direction::HigherIsBetter, STORED)
         .means("the keys that an average node holds at the end, divided by those of the fullest node; 1 is even")],
     wants: &[],
     start: || Box::new(KeyBalance),

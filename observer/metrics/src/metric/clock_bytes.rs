@@ -6,7 +6,7 @@
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::requests::LOAD;
-use crate::definition::{Direction, FigureDefinition, Quantity};
+use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use tidemark_core::event::Outcome;
 use tidemark_stats::spread::{Distribution, ONE};
@@ -16,6 +16,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         "clock_bytes_mean",
         "context size in bytes",
+        Subject::Requests,
         Quantity::Bytes,
         Direction::LowerIsBetter,
         LOAD,

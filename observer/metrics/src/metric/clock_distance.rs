@@ -7,7 +7,7 @@
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::freshness::JUDGED_READS;
-use crate::definition::{Direction, FigureDefinition, Quantity};
+use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
 use crate::judge::Verdict;
 use crate::measured::Value;
 use crate::phases::PhaseAndBlock;
@@ -26,6 +26,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
         FigureDefinition::new(
             "clock_distance_l1_mean",
             "clock distance, all actors",
+            Subject::Reads,
             Quantity::Count,
             Direction::LowerIsBetter,
             JUDGED_READS,
@@ -35,6 +36,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
         FigureDefinition::new(
             "clock_distance_l_infinity_mean",
             "clock distance, one actor",
+            Subject::Reads,
             Quantity::Count,
             Direction::LowerIsBetter,
             JUDGED_READS,
@@ -44,6 +46,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
         FigureDefinition::new(
             "version_lag_mean",
             "writes missing from the clock",
+            Subject::Reads,
             Quantity::Count,
             Direction::LowerIsBetter,
             JUDGED_READS,

@@ -25,18 +25,18 @@ pub const BETWEEN_NODES: &str = "bytes_between_nodes_per_operation";
 pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
     figures: &[
-        FigureDefinition::new("messages_per_operation", "messages per operation", Quantity::Ratio, LowerIsBetter, MESSAGES_OF_REQUESTS).with_subject(Subject::Cost)
+        FigureDefinition::new("messages_per_operation", "messages per operation", Subject::Cost, Quantity::Ratio, LowerIsBetter, MESSAGES_OF_REQUESTS)
         .means(
             "all messages of nodes and clients, background work included, divided by the number of operations",
         ),
-        FigureDefinition::new("bytes_per_operation", "bytes per operation", Quantity::BytesPerOperation, LowerIsBetter, MESSAGES_OF_REQUESTS).with_subject(Subject::Cost).means(
+        FigureDefinition::new("bytes_per_operation", "bytes per operation", Subject::Cost, Quantity::BytesPerOperation, LowerIsBetter, MESSAGES_OF_REQUESTS).means(
             "the payload bytes of all messages of nodes and clients, background work and lost messages included, divided by the number of operations",
         ),
-        FigureDefinition::new("bytes_between_sites_per_operation", "bytes between sites per operation", Quantity::BytesPerOperation, LowerIsBetter, MESSAGES_OF_REQUESTS).with_subject(Subject::Cost)
+        FigureDefinition::new("bytes_between_sites_per_operation", "bytes between sites per operation", Subject::Cost, Quantity::BytesPerOperation, LowerIsBetter, MESSAGES_OF_REQUESTS)
         .means(
             "the part of the bytes per operation that nodes and gateways send to nodes and gateways in other sites; no value with fewer than two sites",
         ),
-        FigureDefinition::new(BETWEEN_NODES, "bytes between nodes per operation", Quantity::BytesPerOperation, LowerIsBetter, MESSAGES_OF_REQUESTS).with_subject(Subject::Cost).means(
+        FigureDefinition::new(BETWEEN_NODES, "bytes between nodes per operation", Subject::Cost, Quantity::BytesPerOperation, LowerIsBetter, MESSAGES_OF_REQUESTS).means(
             "the part of the bytes per operation that nodes and gateways send to each other, without the requests and replies of clients",
         ),
     ],

@@ -19,7 +19,7 @@ pub const EFFECT_BEFORE_CAUSE: &str = "effect_before_cause";
 
 pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
-    figures: &[FigureDefinition::new(EFFECT_BEFORE_CAUSE, "effects seen before their cause", Quantity::Share, Direction::LowerIsBetter, BASIS).with_subject(Subject::Anomaly)
+    figures: &[FigureDefinition::new(EFFECT_BEFORE_CAUSE, "effects seen before their cause", Subject::Anomaly, Quantity::Share, Direction::LowerIsBetter, BASIS)
     .means(
         "share of answered reads that missed a write although their client had already read a write that depends on it",
     )],

@@ -24,11 +24,11 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         "failed_seen",
         "reads of failed writes",
+        Subject::Error,
         Quantity::Share,
         Direction::LowerIsBetter,
         BASIS,
     )
-    .with_subject(Subject::Error)
     .means("a read returned a write whose client was told that it had failed")],
     wants: &[EventClass::Operations],
     start: || Box::new(FailedWritesRead::default()),

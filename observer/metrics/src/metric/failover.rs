@@ -4,7 +4,7 @@
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::cluster::NODE_REPORTS;
-use crate::definition::{Direction, FigureDefinition, Quantity};
+use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -19,6 +19,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         "failover_mean_ms",
         "time without a leader",
+        Subject::Recovery,
         Quantity::Milliseconds,
         Direction::LowerIsBetter,
         NODE_REPORTS,

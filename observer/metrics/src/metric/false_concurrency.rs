@@ -17,11 +17,11 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         "false_concurrency",
         "false concurrency",
+        Subject::Siblings,
         Quantity::Share,
         Direction::LowerIsBetter,
         RETURNED_VALUES,
     )
-    .with_subject(Subject::Siblings)
     .means("a read returned two versions as siblings, although one supersedes the other")],
     wants: &[EventClass::Reads],
     start: || Box::new(FalseConcurrency::default()),

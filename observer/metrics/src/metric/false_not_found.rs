@@ -11,11 +11,11 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         "false_not_found",
         "keys wrongly reported as not found",
+        Subject::Anomaly,
         Quantity::Share,
         Direction::LowerIsBetter,
         JUDGED_READS,
     )
-    .with_subject(Subject::Anomaly)
     .means("a read found no value, although a write to the key had been acknowledged")],
     wants: &[EventClass::Reads],
     start: || {

@@ -6,7 +6,7 @@
 //! Reference: Chang et al., Bigtable, OSDI 2006, §2 (tablets are ranges of keys).
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
-use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -18,7 +18,7 @@ use tidemark_verdict::Chance;
 pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
     figures: &[
-        FigureDefinition::new("hot_partition_writes", "writes in the busiest partition", Quantity::Share, Direction::LowerIsBetter, BASIS).means(
+        FigureDefinition::new("hot_partition_writes", "writes in the busiest partition", Subject::Requests, Quantity::Share, Direction::LowerIsBetter, BASIS).means(
             "the successful writes that went to the busiest partition of a log, which is found anew after each split",
         ),
     ],

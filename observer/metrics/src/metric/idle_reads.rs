@@ -4,7 +4,7 @@
 //! least a second after the key's last write returned, the last fault ended and the last machine changed state.
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
-use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use std::time::Duration;
 use tidemark_core::event::{Event, FaultSpan, Operation, OperationKind};
@@ -18,6 +18,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         "repairs_per_idle_read",
         "needless repairs per read",
+        Subject::Replicas,
         Quantity::Ratio,
         Direction::LowerIsBetter,
         BASIS,

@@ -5,7 +5,7 @@
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::cluster::MESSAGES;
-use crate::definition::{Direction, FigureDefinition, Quantity};
+use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use tidemark_core::event::{DeliveryOutcome, DetailLevel, Event};
 use tidemark_stats::spread::{Distribution, MS};
@@ -15,6 +15,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         LATENESS,
         "message lateness",
+        Subject::Cluster,
         Quantity::Milliseconds,
         Direction::LowerIsBetter,
         MESSAGES,

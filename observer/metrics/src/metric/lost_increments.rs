@@ -25,20 +25,20 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
         FigureDefinition::new(
             "lost_increments",
             "lost increments",
+            Subject::Error,
             Quantity::Share,
             Direction::LowerIsBetter,
             LAST_READS,
         )
-        .with_subject(Subject::Error)
         .means("an acknowledged increment is missing from the last total read of its key"),
         FigureDefinition::new(
             "doubled_increments",
             "doubled increments",
+            Subject::Error,
             Quantity::Share,
             Direction::LowerIsBetter,
             JUDGED_READS,
         )
-        .with_subject(Subject::Error)
         .means("the last total read of a key is higher than all its increments can explain"),
     ],
     wants: &[EventClass::Operations],

@@ -10,11 +10,11 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         "lost_keys",
         "lost keys",
+        Subject::Anomaly,
         Quantity::Count,
         Direction::LowerIsBetter,
         SURVIVAL,
     )
-    .with_subject(Subject::Anomaly)
     .means("keys that should have a value at the end, and of which no node holds any version")],
     wants: &[],
     start: || Box::new(LostKeys),

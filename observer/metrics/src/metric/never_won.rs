@@ -6,7 +6,7 @@
 use super::{
     EventClass, MAX_TRACKED, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext,
 };
-use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use crate::tally::{BlockCounts, whole_share};
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use tidemark_verdict::Chance;
 pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
     figures: &[
-        FigureDefinition::new("never_won", "writes that never won", Quantity::Share, Direction::LowerIsBetter, BASIS).means(
+        FigureDefinition::new("never_won", "writes that never won", Subject::Writes, Quantity::Share, Direction::LowerIsBetter, BASIS).means(
             "every replica ignored an acknowledged write, because an earlier write had a higher timestamp",
         ),
     ],

@@ -9,7 +9,7 @@
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::requests::FAILURE;
-use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::judge::Moment;
 use crate::measured::Value;
 use std::collections::VecDeque;
@@ -25,6 +25,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         "outage_mean_ms",
         "client outage",
+        Subject::Recovery,
         Quantity::Milliseconds,
         Direction::SizeOf(FAILURE),
         BASIS,

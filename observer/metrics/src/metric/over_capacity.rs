@@ -5,7 +5,7 @@ use super::{
     EventClass, Metric, MetricDefinition, ObservedEvent, PerPhase, ReportSection, RunContext,
 };
 use crate::catalog::requests::OUTCOMES;
-use crate::definition::{Direction, FigureDefinition, Quantity};
+use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use crate::tally::{BlockCounts, whole_share};
 use tidemark_core::event::OperationStatus;
@@ -18,6 +18,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         OVER_CAPACITY,
         "operations refused for lack of capacity",
+        Subject::Requests,
         Quantity::Share,
         Direction::LowerIsBetter,
         OUTCOMES,

@@ -11,7 +11,7 @@
 use super::{
     EventClass, Metric, MetricDefinition, ObservedEvent, PerPhase, ReportSection, RunContext,
 };
-use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use crate::tally::{BlockCounts, whole_share};
 use tidemark_verdict::Chance;
@@ -21,6 +21,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         "phi",
         "φ-consistency",
+        Subject::Replicas,
         Quantity::Share,
         Direction::HigherIsBetter,
         BASIS,

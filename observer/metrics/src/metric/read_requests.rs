@@ -6,7 +6,7 @@
 //! Reference: Dean and Barroso, The tail at scale, CACM 2013 (hedged requests and what they cost).
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
-use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use tidemark_core::event::Event;
 use tidemark_core::message::Method;
@@ -18,6 +18,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         "requests_per_read",
         "requests per read",
+        Subject::Requests,
         Quantity::Ratio,
         Direction::LowerIsBetter,
         BASIS,

@@ -10,7 +10,7 @@ use super::{
     EventClass, Metric, MetricDefinition, ObservedEvent, PerPhase, ReportSection, RunContext,
 };
 use crate::catalog::freshness::JUDGED_READS;
-use crate::definition::{Direction, FigureDefinition, Quantity};
+use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
 use crate::judge::Verdict;
 use crate::measured::Value;
 use crate::tally::{BlockCounts, whole_share};
@@ -102,6 +102,7 @@ const fn regular_share(name: &'static str, label: &'static str) -> FigureDefinit
     FigureDefinition::new(
         name,
         label,
+        Subject::Reads,
         Quantity::Share,
         Direction::HigherIsBetter,
         JUDGED_READS,

@@ -12,11 +12,11 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         "resurrected",
         "reads of deleted values",
+        Subject::Error,
         Quantity::Share,
         Direction::LowerIsBetter,
         JUDGED_READS,
     )
-    .with_subject(Subject::Error)
     .means(
         "a read returned a value that an acknowledged delete had removed before the \
                 read began",

@@ -4,7 +4,7 @@
 //! the page's first read, and that read names the nodes that answered.
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
-use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity};
+use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
 use crate::measured::Value;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -19,6 +19,7 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         "nodes_per_scan",
         "nodes per scan",
+        Subject::Requests,
         Quantity::Ratio,
         Direction::LowerIsBetter,
         BASIS,

@@ -9,7 +9,7 @@ use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
 
 pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
-    figures: &[FigureDefinition::new("seen_then_gone", "reads missing a value seen earlier", Quantity::Share, Direction::LowerIsBetter, JUDGED_READS).with_subject(Subject::Anomaly)
+    figures: &[FigureDefinition::new("seen_then_gone", "reads missing a value seen earlier", Subject::Anomaly, Quantity::Share, Direction::LowerIsBetter, JUDGED_READS)
     .means(
         "a value that some client had read was missing from a later read, without being overwritten",
     )],

@@ -18,12 +18,12 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         "sibling_lifetime_mean_ms",
         "sibling lifetime",
+        Subject::Siblings,
         Quantity::Milliseconds,
         Direction::SizeOf(SIBLINGS),
         RETURNED_VALUES,
     )
     .mean_of("sibling_lifetime")
-    .with_subject(Subject::Siblings)
     .means("how long reads of a key kept returning siblings")],
     wants: &[EventClass::Reads],
     start: || Box::new(SiblingLifetime::default()),

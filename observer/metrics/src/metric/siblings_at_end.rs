@@ -14,12 +14,12 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         "siblings_at_end_mean",
         "siblings at the end",
+        Subject::Siblings,
         Quantity::Count,
         Direction::LowerIsBetter,
         BASIS,
     )
     .mean_of("siblings_at_end")
-    .with_subject(Subject::Siblings)
     .means("how many versions the last read of a key returned")],
     wants: &[EventClass::Reads],
     start: || Box::new(SiblingsAtEnd::default()),

@@ -27,20 +27,20 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
         FigureDefinition::new(
             "thin_air",
             "reads of values never written",
+            Subject::Error,
             Quantity::Share,
             Direction::LowerIsBetter,
             RETURNED_VALUES,
         )
-        .with_subject(Subject::Error)
         .means("a read returned a value that no client ever wrote to the key"),
         FigureDefinition::new(
             "from_the_future",
             "reads from the future",
+            Subject::Error,
             Quantity::Share,
             Direction::LowerIsBetter,
             RETURNED_VALUES,
         )
-        .with_subject(Subject::Error)
         .means("a read returned a value whose write began after the read had ended"),
     ],
     wants: &[EventClass::Operations],

@@ -4,13 +4,14 @@
 
 use super::{EventClass, MetricDefinition, ReportSection, read_share};
 use crate::catalog::freshness::RETURNED_VALUES;
-use crate::definition::{Direction, FigureDefinition, Quantity};
+use crate::definition::{Direction, FigureDefinition, Quantity, Subject};
 
 pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     section: ReportSection::Oddities,
     figures: &[FigureDefinition::new(
         "unacknowledged_seen",
         "reads of unacknowledged writes",
+        Subject::Reads,
         Quantity::Share,
         Direction::LowerIsBetter,
         RETURNED_VALUES,

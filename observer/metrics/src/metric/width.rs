@@ -16,12 +16,12 @@ pub(super) const DEFINITION: MetricDefinition = MetricDefinition {
     figures: &[FigureDefinition::new(
         "divergence_width_mean",
         "versions across replicas",
+        Subject::Siblings,
         Quantity::Count,
         Direction::LowerIsBetter,
         BASIS,
     )
     .mean_of("divergence_width")
-    .with_subject(Subject::Siblings)
     .means("how many distinct versions the replicas of a key held at the moment of a read")],
     wants: &[EventClass::Reads],
     start: || Box::new(DivergenceWidth::default()),
