@@ -188,18 +188,10 @@ impl Catalog {
     }
 }
 
-/// Figures that are also computed for each site. An error message offers this list if a plan asks for a figure per site that is not
-/// computed that way.
-pub const OF_SITES: [&str; 6] = [
-    "availability",
-    "stale",
-    "latency_get_ok_p50_ms",
-    "latency_get_ok_p99_ms",
-    "latency_put_ok_p50_ms",
-    "latency_put_ok_p99_ms",
-];
 /// The name of the figure for successful operations per second. Earlier releases also counted the read before a write as an operation.
 pub const GOODPUT: &str = "goodput";
+/// The name of the share of acknowledged writes that the store has lost.
+pub const LOST_WRITES: &str = "lost_writes";
 /// The name of the distribution of t*: how long after a write has completed a read must start in order to see it.
 pub const T_STAR: &str = "t_star";
 /// The distribution of the latencies of successful reads.

@@ -11,7 +11,7 @@ mod statistic;
 pub(crate) use basis::{Basis, EACH_REPLICA, Events, OptionalMetric};
 pub use name::{DURING, FAULTS, FRESH_AFTER, FRESH_AT, FigureName, IN, THE_FAULT};
 pub use properties::{Aggregation, ComparisonStyle, Subject, Unit, Visibility};
-pub(crate) use properties::{Direction, Flaw, Numbering, Quantity};
+pub(crate) use properties::{Direction, Flaw, Numbering, Quantity, TimelineExtent};
 pub use statistic::{STATISTICS, Statistic};
 
 use tidemark_core::event::DetailLevel;
@@ -47,6 +47,10 @@ pub struct FigureDefinition<'a> {
     pub(crate) statistic: Option<Statistic>,
     pub(crate) has_phases: bool,
     pub(crate) has_sites: bool,
+    /// For how long a run's timeline has the figure; `None` if it is not measured over time.
+    pub(crate) timeline: Option<TimelineExtent>,
+    /// True if the summary of a sweep adds the figure by itself, when the sweep's settings change it much.
+    pub(crate) is_main: bool,
     /// What the placeholder `N` stands for in a name like `side_N_available`. `None` if the name has no placeholder.
     pub(crate) numbering: Option<Numbering>,
     /// The number that replaces the placeholder `N`, such as 3 in `side_3_available`.
@@ -100,6 +104,8 @@ impl<'a> FigureDefinition<'a> {
             statistic: None,
             has_phases: false,
             has_sites: false,
+            timeline: None,
+            is_main: false,
             numbering: None,
             number: None,
             site: None,
@@ -121,6 +127,12 @@ impl<'a> FigureDefinition<'a> {
     /// Says that runs also compute the figure for the clients of each site.
     pub(crate) const fn per_site(mut self) -> Self {
         self.has_sites = true;
+        self
+    }
+
+    /// Says that the timeline of a run has the figure.
+    pub(crate) const fn over_time(mut self, extent: TimelineExtent) -> Self {
+        self.timeline = Some(extent);
         self
     }
 
@@ -202,6 +214,11 @@ impl<'a> FigureDefinition<'a> {
     /// True if the figure is also computed for the clients of each site.
     pub fn has_sites(&self) -> bool {
         self.has_sites && self.site.is_none()
+    }
+
+    /// True if the summary of a sweep adds the figure by itself, when the sweep's settings change it much.
+    pub fn is_main(&self) -> bool {
+        self.is_main
     }
 
     /// True if the figure covers only the requests to one side of a partition.

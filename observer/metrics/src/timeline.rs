@@ -1,7 +1,6 @@
 //! A run's figures over time, as `timeline.json` has them: counts and histograms in bins, so that seeds can be pooled.
 
-use crate::catalog::multi_key::{FRACTURED, NON_SNAPSHOT};
-use crate::definition::{FigureDefinition, Subject, Unit};
+use crate::definition::{FigureDefinition, TimelineExtent, Unit};
 use crate::measured::Figures;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -69,8 +68,7 @@ impl Timeline {
     #[must_use]
     pub fn span(&self, figure: &FigureDefinition<'_>, bin: usize) -> Option<(f64, f64)> {
         let origin = if self.format == 0 { self.from_s } else { 0.0 };
-        let outlasts_load =
-            OF_CLUSTER.contains(&figure.name) || figure.subject() == Subject::Strategy;
+        let outlasts_load = figure.timeline == Some(TimelineExtent::Run);
         let [from, until] = [bin, bin + 1].map(|edge| origin + edge as f64 * self.step_s);
         let measured_until = if outlasts_load {
             self.ended_s
@@ -129,15 +127,7 @@ pub(crate) fn quotient(
 #[must_use]
 pub fn has(figure: &FigureDefinition<'_>) -> bool {
     let is_whole = figure.phase().is_none() && figure.site().is_none();
-    let built_in = [
-        &OF_LOAD[..],
-        &OF_CLUSTER,
-        &TIMES,
-        &OF_MULTI_KEY_READS,
-        &[LOAD_BALANCE],
-    ]
-    .concat();
-    is_whole && (figure.subject() == Subject::Strategy || built_in.contains(&figure.stem()))
+    is_whole && figure.timeline.is_some()
 }
 
 /// The histogram bucket for a time in nanoseconds. There are 64 buckets for each power of two, so the middle of a bucket differs from any
@@ -163,36 +153,8 @@ pub const FILE: &str = "timeline.json";
 pub const FORMAT: u32 = 1;
 /// The maximum number of bins into which a plan may divide its load.
 pub const MAX_BINS: usize = 2_000;
-/// The figures about operations. An operation counts in the bin in which it began, but for throughput in that in which it ended.
-pub const OF_LOAD: [&str; 9] = [
-    "stale",
-    "availability",
-    "reads_available",
-    "writes_available",
-    "siblings",
-    "goodput",
-    "offered_load",
-    "served_load",
-    "attempts_per_second",
-];
-/// The figures about the cluster, which are still measured after the load has ended.
-pub const OF_CLUSTER: [&str; 4] = [
-    "messages_per_second",
-    "bytes_per_second",
-    "keys_diverged",
-    "hints_waiting",
-];
 /// The figure for how evenly the requests of a bin are spread over the nodes.
 pub(crate) const LOAD_BALANCE: &str = "load_balance";
-/// The figures that only a run with reads of several keys has.
-pub(crate) const OF_MULTI_KEY_READS: [&str; 2] = [FRACTURED, NON_SNAPSHOT];
-/// The distributions of which each bin has a histogram.
-pub(crate) const TIMES: [&str; 4] = [
-    "latency_get_ok",
-    "latency_put_ok",
-    "latency_delete_ok",
-    "t_staleness",
-];
 
 #[cfg(test)]
 mod tests {

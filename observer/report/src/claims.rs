@@ -5,6 +5,7 @@ use crate::replicas::{FEWEST_WRITES, MeasuredServers, ProblemKind};
 use crate::{coverage, losses};
 use std::collections::BTreeMap;
 use tidemark_core::event::FaultType;
+use tidemark_metrics::catalog::LOST_WRITES;
 use tidemark_metrics::definition::{FigureDefinition, Subject};
 use tidemark_metrics::measured::Figures;
 use tidemark_metrics::observe::oracles::is_incomplete;
@@ -61,7 +62,7 @@ pub(crate) fn of_goals<'a>(
     for checked in oracles.into_iter().filter(|checked| checked.oracle.goal) {
         let mut status = goals::status(checked, &verdict.coverage, data);
         if let Status::Broken { evidence } = &mut status
-            && checked.oracle.metric == "lost_writes"
+            && checked.oracle.metric == LOST_WRITES
         {
             evidence.extend(losses.iter().map(|sentence| format!("\n{sentence}")));
         }

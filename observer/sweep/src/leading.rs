@@ -1,6 +1,7 @@
 //! Chooses the figures that the sentences and tables of a sweep are about.
 
 use super::{Difference, SweepFigures};
+use tidemark_metrics::catalog::LOST_WRITES;
 use tidemark_metrics::catalog::multi_key::{FRACTURED, NON_SNAPSHOT};
 use tidemark_metrics::definition::{FigureDefinition, Subject};
 
@@ -12,7 +13,7 @@ impl SweepFigures {
         let mut figures = self.facts.asked();
         if figures.is_empty() {
             let has_losses = (0..self.runs.len())
-                .filter_map(|cell| self.figure(cell, LOST)?.value)
+                .filter_map(|cell| self.figure(cell, LOST_WRITES)?.value)
                 .any(|share| share > 0.0);
             let varies = |name| self.detected(name).any(Difference::is_large);
             let is_cost = |name: &&str| {
@@ -24,7 +25,7 @@ impl SweepFigures {
                 names.extend(DETECTION);
             }
             if has_losses {
-                names.push(LOST);
+                names.push(LOST_WRITES);
             }
             if self.is_about_load() {
                 names.push("goodput");
@@ -63,4 +64,3 @@ const USUAL: [&str; 4] = [
     "latency_get_ok_p99_ms",
     "t_staleness_p99_ms",
 ];
-const LOST: &str = "lost_writes";

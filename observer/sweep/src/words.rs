@@ -1,7 +1,7 @@
 //! Formats the figures of a sweep for people, in the same way for reports and the terminal.
 
 use super::{Axis, Difference, SweepFacts, SweepFigures};
-use tidemark_metrics::definition::{Aggregation, ComparisonStyle, FigureDefinition, Unit};
+use tidemark_metrics::definition::{Aggregation, ComparisonStyle, FigureDefinition, Subject, Unit};
 use tidemark_metrics::estimate::Estimate;
 use tidemark_metrics::oracle::{Oracle, OracleResult, Verdict};
 use tidemark_stats::words::{SPACE, bare, count, counted, milliseconds, none, number, seconds};
@@ -33,6 +33,20 @@ pub fn bounds(estimate: &Estimate) -> String {
 pub fn value(estimate: &Estimate) -> String {
     let said = said_in(unit(&estimate.metric));
     estimate.value.map_or_else(none, said)
+}
+
+/// The text that follows a share of lost writes, such as " of 12,345": such a share means little without the number of writes. Empty for
+/// other figures.
+#[doc(hidden)]
+#[must_use]
+pub fn denominator(estimate: &Estimate) -> String {
+    let figure = FigureDefinition::named(&estimate.metric);
+    let is_loss = figure.is_some_and(|figure| figure.subject() == Subject::LostWrites);
+    if is_loss && estimate.value.is_some() {
+        format!(" of {}", count(estimate.count))
+    } else {
+        String::new()
+    }
 }
 
 fn said_in(unit: Unit) -> fn(f64) -> String {

@@ -4,7 +4,6 @@ use std::str::FromStr;
 use tidemark_console::diagnostic::error;
 use tidemark_console::program::program;
 use tidemark_core::span::Span;
-use tidemark_metrics::catalog::OF_SITES;
 use tidemark_metrics::definition;
 use tidemark_metrics::definition::{DURING, FRESH_AFTER, IN, Unit, Visibility};
 use tidemark_stats::inequality::{Inequality, share};
@@ -59,10 +58,14 @@ impl FromStr for MetricName {
                 .is_some_and(|metric| metric.has_sites())
             {
                 true => Ok(Self(format!("{base_metric}{IN}{}", site.trim()))),
-                false => Err(format!(
-                    "{base_metric} is not computed for single sites; choose one of: {}",
-                    OF_SITES.join(", ")
-                )),
+                false => {
+                    let of_sites =
+                        definition::FigureDefinition::all().filter(|figure| figure.has_sites());
+                    let names = Vec::from_iter(of_sites.map(|figure| figure.name)).join(", ");
+                    Err(format!(
+                        "{base_metric} is not computed for single sites; choose one of: {names}"
+                    ))
+                }
             };
         }
         let name = by_label.map_or_else(|| joined(text), |metric| metric.name.to_owned());

@@ -5,7 +5,7 @@ use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeO
 use crate::definition::Quantity::{
     Bytes, Count, Milliseconds, PerMinute, PerSecond, Ratio, Seconds, Share,
 };
-use crate::definition::{Basis, Events, FigureDefinition as Figure, Flaw, Subject};
+use crate::definition::{Basis, Events, FigureDefinition as Figure, Flaw, Subject, TimelineExtent};
 use tidemark_verdict::{Chance, ObservationKind};
 
 pub(super) fn define(catalog: &mut Catalog) {
@@ -38,8 +38,10 @@ pub(super) fn define(catalog: &mut Catalog) {
 #[rustfmt::skip]
 const TRAFFIC: [Figure<'static>; 5] = [
     Figure::new("messages", "messages", Subject::Cluster, Count, LowerIsBetter, MESSAGES),
-    Figure::new("messages_per_second", "messages per second", Subject::Cluster, PerSecond, LowerIsBetter, MESSAGES),
-    Figure::new("bytes_per_second", "bytes per second", Subject::Cluster, PerSecond, LowerIsBetter, MESSAGES),
+    Figure::new("messages_per_second", "messages per second", Subject::Cluster, PerSecond, LowerIsBetter, MESSAGES)
+        .over_time(TimelineExtent::Run),
+    Figure::new("bytes_per_second", "bytes per second", Subject::Cluster, PerSecond, LowerIsBetter, MESSAGES)
+        .over_time(TimelineExtent::Run),
     Figure::new("messages_touched", "messages touched by a fault", Subject::Cluster, Count, Neutral, NODE_REPORTS),
     Figure::new("operations_touched", "operations touched by a fault", Subject::Requests, Count, Neutral, MESSAGES_OF_REQUESTS),
 ];

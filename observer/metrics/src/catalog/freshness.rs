@@ -6,7 +6,7 @@ use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeO
 use crate::definition::Quantity::{Count, Milliseconds, Share};
 use crate::definition::{
     Aggregation, Basis, Events, FRESH_AFTER, FRESH_AT, FigureDefinition as Figure, Flaw,
-    OptionalMetric, STATISTICS, Statistic, Subject,
+    OptionalMetric, STATISTICS, Statistic, Subject, TimelineExtent,
 };
 use tidemark_core::event::DetailLevel;
 use tidemark_core::registry::former_name;
@@ -171,6 +171,7 @@ fn define_causes(catalog: &mut Catalog) {
 #[rustfmt::skip]
 const SINGLES: [Figure<'static>; 11] = [
     Figure::new("stale", "stale reads", Subject::Staleness, Share, LowerIsBetter, JUDGED_READS)
+        .over_time(TimelineExtent::Load)
         .per_phase()
         .per_site()
         .means("share of reads that missed an already completed write; reads of unwritten keys are excluded"),
@@ -183,6 +184,7 @@ const SINGLES: [Figure<'static>; 11] = [
     Figure::new("keys_linearizable", "linearizable keys", Subject::Anomaly, Share, HigherIsBetter, ATOMICITY),
     Figure::new("keys_two_atomic", "2-atomic keys", Subject::Reads, Share, HigherIsBetter, ATOMICITY),
     Figure::new("siblings", "reads with siblings", Subject::Siblings, Share, LowerIsBetter, RETURNED_VALUES)
+        .over_time(TimelineExtent::Load)
         .per_phase()
         .means("the share of reads that returned several concurrent versions"),
     Figure::new("siblings_after", "reads with siblings after the partition", Subject::Siblings, Share, LowerIsBetter, RETURNED_VALUES),
@@ -192,6 +194,7 @@ const SINGLES: [Figure<'static>; 11] = [
 #[rustfmt::skip]
 const STALENESS: [Figure<'static>; 2] = [
     Figure::new("t_staleness", "t-staleness", Subject::Staleness, Milliseconds, SizeOf(STALE_READ), JUDGED_READS)
+        .over_time(TimelineExtent::Load)
         .means("time from the completion of the oldest missed write to the start of the stale read"),
     Figure::new("k_staleness", "k-staleness", Subject::Staleness, Count, SizeOf(STALE_READ), JUDGED_READS)
         .means("how many completed writes a stale read missed"),

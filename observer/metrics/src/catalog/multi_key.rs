@@ -3,7 +3,9 @@
 use super::Catalog;
 use crate::definition::Direction::{HigherIsBetter, LowerIsBetter};
 use crate::definition::Quantity::{Milliseconds, Share};
-use crate::definition::{Basis, Events, FigureDefinition as Figure, OptionalMetric, Subject};
+use crate::definition::{
+    Basis, Events, FigureDefinition as Figure, OptionalMetric, Subject, TimelineExtent,
+};
 use crate::multi_key::ReadAnomaly;
 use tidemark_verdict::{Chance, ObservationKind};
 
@@ -56,8 +58,10 @@ pub(super) fn define(catalog: &mut Catalog) {
 #[rustfmt::skip]
 pub const SHARES: [Figure<'static>; 5] = [
     Figure::new(FRACTURED, "fractured reads", Subject::Anomaly, Share, LowerIsBetter, ATOMICITY)
+        .over_time(TimelineExtent::Load)
         .means("share of answered multi-key reads that returned one key from a write, and an older version for another key of that write"),
     Figure::new(NON_SNAPSHOT, "non-snapshot reads", Subject::Anomaly, Share, LowerIsBetter, SNAPSHOTS)
+        .over_time(TimelineExtent::Load)
         .means("share of answered multi-key reads that returned a version, but missed a write of another key on which that version depends"),
     Figure::new(UNJUDGED, "unjudged multi-key reads", Subject::Reads, Share, LowerIsBetter, ANSWERED_READS)
         .means("share of answered multi-key reads that the fractured or the non-snapshot reads leave out, because writes are unknown or no longer in memory"),

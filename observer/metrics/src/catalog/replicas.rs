@@ -6,6 +6,7 @@ use crate::definition::Direction::{LowerIsBetter, Neutral, SizeOf};
 use crate::definition::Quantity::{Bytes, Count, Level, Milliseconds, Seconds, Share};
 use crate::definition::{
     Basis, EACH_REPLICA, Events, FigureDefinition as Figure, Flaw, Numbering, Subject,
+    TimelineExtent,
 };
 use tidemark_verdict::{Chance, ObservationKind};
 
@@ -42,7 +43,8 @@ pub(super) fn define(catalog: &mut Catalog) {
 
 #[rustfmt::skip]
 const CONVERGENCE: [Figure<'static>; 8] = [
-    Figure::new("keys_diverged", "diverged keys", Subject::Replicas, Level, LowerIsBetter, CONTENTS).per_phase(),
+    Figure::new("keys_diverged", "diverged keys", Subject::Replicas, Level, LowerIsBetter, CONTENTS)
+        .over_time(TimelineExtent::Run).per_phase(),
     Figure::new("keys_diverged_at_heal", "keys whose replicas differ when the load ends", Subject::Replicas, Count, LowerIsBetter, CONTENTS),
     Figure::new("keys_diverged_at_end", "keys whose replicas differ at the end", Subject::Replicas, Count, LowerIsBetter, CONTENTS),
     Figure::new("converged_after_heal_s", "time to converge after the load", Subject::Replicas, Seconds, LowerIsBetter, AFTER_LOAD),
@@ -59,7 +61,8 @@ const REPAIR: [Figure<'static>; 12] = [
     Figure::new("repairs_at_idle", "needless repair messages when idle", Subject::Replicas, Count, LowerIsBetter, MESSAGES),
     Figure::new("sweep_keys_compared", "keys compared by anti-entropy, whole run", Subject::Replicas, Count, Neutral, STORED),
     Figure::new("sweep_keys_compared_after_heal", "keys compared by anti-entropy", Subject::Replicas, Count, Neutral, STORED),
-    Figure::new("hints_waiting", "waiting hints", Subject::Replicas, Level, Neutral, STORED).per_phase(),
+    Figure::new("hints_waiting", "waiting hints", Subject::Replicas, Level, Neutral, STORED)
+        .over_time(TimelineExtent::Run).per_phase(),
     Figure::new("hints_kept", "hints kept", Subject::Replicas, Count, Neutral, STORED),
     Figure::new("hints_delivered", "hints delivered", Subject::Replicas, Count, Neutral, STORED),
     Figure::new("hints_dropped", "hints dropped", Subject::Replicas, Count, LowerIsBetter, STORED),

@@ -6,16 +6,17 @@ use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeO
 use crate::definition::Quantity::{Count, Milliseconds, PerSecond, Points, Share};
 use crate::definition::{
     Basis, Events, FigureDefinition as Figure, Flaw, Numbering, OptionalMetric, Subject,
+    TimelineExtent,
 };
 use tidemark_core::event::DetailLevel;
 use tidemark_verdict::{Chance, ObservationKind};
 
 pub(super) fn define(catalog: &mut Catalog) {
     for rate in RATES {
-        catalog.add(rate.per_phase());
+        catalog.add(rate.per_phase().over_time(TimelineExtent::Load));
     }
     for availability in AVAILABILITIES {
-        catalog.add(availability.per_phase());
+        catalog.add(availability.per_phase().over_time(TimelineExtent::Load));
     }
     for side in SIDES {
         catalog.add(side.numbered_by(Numbering::Side));
@@ -78,13 +79,16 @@ const SIDES: [Figure<'static>; 6] = [
 
 #[rustfmt::skip]
 const LATENCIES: [Figure<'static>; 9] = [
-    Figure::new(READ_LATENCY, "read latency", Subject::Latency, Milliseconds, LowerIsBetter, READ_TIMES).per_site().means(OF_SUCCESSES),
+    Figure::new(READ_LATENCY, "read latency", Subject::Latency, Milliseconds, LowerIsBetter, READ_TIMES)
+        .over_time(TimelineExtent::Load).per_site().means(OF_SUCCESSES),
     Figure::new("latency_get_failed", "failed read latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_READ_TIMES),
     Figure::new("latency_get_unknown", "unknown read latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_READ_TIMES),
-    Figure::new(WRITE_LATENCY, "write latency", Subject::Latency, Milliseconds, LowerIsBetter, WRITE_TIMES).per_site().means(OF_SUCCESSES),
+    Figure::new(WRITE_LATENCY, "write latency", Subject::Latency, Milliseconds, LowerIsBetter, WRITE_TIMES)
+        .over_time(TimelineExtent::Load).per_site().means(OF_SUCCESSES),
     Figure::new("latency_put_failed", "failed write latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
     Figure::new("latency_put_unknown", "unknown write latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
-    Figure::new("latency_delete_ok", "delete latency", Subject::Latency, Milliseconds, LowerIsBetter, DELETE_TIMES).means(OF_SUCCESSES),
+    Figure::new("latency_delete_ok", "delete latency", Subject::Latency, Milliseconds, LowerIsBetter, DELETE_TIMES)
+        .over_time(TimelineExtent::Load).means(OF_SUCCESSES),
     Figure::new("latency_delete_failed", "failed delete latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
     Figure::new("latency_delete_unknown", "unknown delete latency", Subject::Latency, Milliseconds, SizeOf(FAILURE), FAILED_WRITE_TIMES),
 ];

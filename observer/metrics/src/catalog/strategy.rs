@@ -1,7 +1,9 @@
 //! The figures that a strategy adds: `counter.NAME`, `counter.NAME.per_second`, and `timing.NAME_p99_ms` with its family.
 
 use super::cluster::OWN_REPORTS;
-use crate::definition::{Aggregation, Direction, FigureDefinition, Quantity, STATISTICS, Subject};
+use crate::definition::{
+    Aggregation, Direction, FigureDefinition, Quantity, STATISTICS, Subject, TimelineExtent,
+};
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 use tidemark_core::maintenance::is_figure_name;
@@ -21,6 +23,7 @@ pub(super) fn named(name: &str) -> Option<FigureDefinition<'_>> {
                 OWN_REPORTS,
             )
             .per_phase()
+            .over_time(TimelineExtent::Run)
         })
     };
     if let Some(stem) = name.strip_suffix(PER_SECOND)

@@ -1,7 +1,7 @@
 //! The figures of what became of acknowledged writes: whether the store kept them, and when reads found them.
 
-use super::Catalog;
 use super::freshness::STALE_READ;
+use super::{Catalog, LOST_WRITES};
 use crate::definition::Direction::{HigherIsBetter, LowerIsBetter, Neutral, SizeOf};
 use crate::definition::Quantity::{Count, Milliseconds, Share};
 use crate::definition::{Basis, Events, FigureDefinition as Figure, Flaw, Subject};
@@ -18,7 +18,7 @@ pub(super) fn define(catalog: &mut Catalog) {
 
 #[rustfmt::skip]
 const ANOMALIES: [Figure<'static>; 5] = [
-    Figure::new("lost_writes", "lost acknowledged writes", Subject::LostWrites, Share, LowerIsBetter, SURVIVAL)
+    Figure::new(LOST_WRITES, "lost acknowledged writes", Subject::LostWrites, Share, LowerIsBetter, SURVIVAL)
         .means("writes that no node holds at the end, and that no later write replaced; an append replaces nothing"),
     Figure::new("lost_with_storage", "writes lost with a node's storage", Subject::Anomaly, Share, LowerIsBetter, SURVIVAL),
     Figure::new("lost_updates", "lost updates", Subject::Anomaly, Share, LowerIsBetter, LATER_READS),

@@ -117,6 +117,15 @@ pub(crate) enum Numbering {
     Replica,
 }
 
+/// For how long the timeline of a run has a figure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TimelineExtent {
+    /// Until the load ends. An operation counts in the bin in which it began, but for throughput in that in which it ended.
+    Load,
+    /// Until the run ends.
+    Run,
+}
+
 /// When tables for people show a figure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Visibility {

@@ -4,7 +4,9 @@
 
 use super::{EventClass, Metric, MetricDefinition, ObservedEvent, ReportSection, RunContext};
 use crate::catalog::cluster::STORED;
-use crate::definition::{Basis, Direction, Events, FigureDefinition, Quantity, Subject};
+use crate::definition::{
+    Basis, Direction, Events, FigureDefinition, Quantity, Subject, TimelineExtent,
+};
 use crate::measured::Value;
 use crate::timeline::LOAD_BALANCE;
 use tidemark_core::event::Event;
@@ -16,7 +18,8 @@ use tidemark_verdict::Chance;
 /// The metric for how evenly requests are spread over the nodes.
 pub(super) const OF_LOAD: MetricDefinition = MetricDefinition {
     section: ReportSection::Cost,
-    figures: &[FigureDefinition::new(LOAD_BALANCE, "load balance", Subject::Requests, Quantity::Balance, Direction::HigherIsBetter, BASIS).means(
+    figures: &[FigureDefinition::new(LOAD_BALANCE, "load balance", Subject::Requests, Quantity::Balance, Direction::HigherIsBetter, BASIS)
+        .over_time(TimelineExtent::Load).means(
         "the operations that an average node handled as coordinator or replica, divided by those of the busiest node; 1 is even",
     )],
     wants: &[EventClass::Operations, EventClass::Received],

@@ -129,7 +129,7 @@ impl<'a> MissingEvidence<'a> {
         let is_beyond_limit = |missing: &&MissingObservations| match missing.value {
             MissingValue::AtLeast(time) => time.as_secs_f64() * 1e3 > limit,
             // The other figures of losses are about one way of losing a write, which is not known.
-            MissingValue::Lost => self.figure.name == "lost_writes",
+            MissingValue::Lost => self.figure.subject() == Subject::LostWrites,
             MissingValue::Unknown | MissingValue::AtMost(_) => false,
         };
         let certain: Vec<_> = self.missing.iter().filter(is_beyond_limit).collect();

@@ -10,10 +10,10 @@ use crate::theory;
 use tidemark_history::manifest::Manifest;
 use tidemark_metrics::definition::FigureDefinition;
 use tidemark_metrics::estimate::Estimate;
-use tidemark_stats::words::{count, none, number};
+use tidemark_stats::words::{none, number};
 use tidemark_sweep::choice::ChoiceTable;
 use tidemark_sweep::effects::main_figures;
-use tidemark_sweep::words::{cell, said, spread, value};
+use tidemark_sweep::words::{cell, denominator, said, spread, value};
 use tidemark_sweep::{Difference, SweepFigures};
 
 /// Builds all chapters of a sweep's report, and puts each of `plots` into the chapter where it belongs.
@@ -90,12 +90,7 @@ pub(crate) fn all_cells(
 }
 
 fn with_interval(found: &Estimate) -> String {
-    // A share of lost writes means little without the number of writes.
-    let base = match found.metric.as_str() {
-        "lost_writes" if found.value.is_some() => format!(" of {}", count(found.count)),
-        _ => String::new(),
-    };
-    value(found) + &base + &spread(found)
+    value(found) + &denominator(found) + &spread(found)
 }
 
 /// For each setting that the sweep varies, a table of how its values change the figures, for each combination of the other settings.

@@ -1,12 +1,12 @@
 //! Compares a figure between two cells (configurations) of a sweep that differ in one setting. That setting is an *axis*, and its values
 //! are *cases*. The *baseline* is the cell with the first case of every axis.
 
-use crate::words::{estimate, few, value};
+use crate::words::{denominator, estimate, few, value};
 use crate::{Difference, SweepFigures, among};
 use std::collections::BTreeMap;
 use tidemark_metrics::definition::{ComparisonStyle, FigureDefinition, Unit};
 use tidemark_metrics::estimate::Estimate;
-use tidemark_stats::words::{count, none};
+use tidemark_stats::words::none;
 
 /// What the runs show about a figure, compared with the same figure of another cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,11 +48,7 @@ impl Entry<'_> {
         match self.estimate {
             None => none(),
             Some(found) if self.is_vague() => estimate(found),
-            // A share of lost writes means little without the number of writes.
-            Some(found) if found.metric == "lost_writes" => {
-                format!("{} of {}{}", value(found), count(found.count), few(found))
-            }
-            Some(found) => value(found) + &few(found),
+            Some(found) => value(found) + &denominator(found) + &few(found),
         }
     }
 

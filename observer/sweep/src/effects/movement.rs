@@ -62,14 +62,16 @@ impl SweepFigures {
     }
 }
 
-/// Adds to `shown` up to two figures from `MAIN_FIGURES` that the sweep's settings change most, unless the plan has a `report` list.
+/// Adds to `shown` up to two [main figures](FigureDefinition::is_main) that the sweep's settings change most, unless the plan has a `report` list.
 /// Otherwise a setting could seem to cost nothing, only because its cost is not among the usual columns.
 pub fn add_most_moved<'a>(sweep: &'a SweepFigures, shown: &mut Vec<FigureDefinition<'a>>) {
     // A comparison of back-ends varies no setting. `least_alike_between_backends` chooses its extra figure.
     if has_own_list(sweep) || sweep.facts.by_backend {
         return;
     }
-    let candidates = MAIN_FIGURES.into_iter().filter_map(FigureDefinition::named);
+    let candidates = FigureDefinition::all()
+        .copied()
+        .filter(FigureDefinition::is_main);
     let mut moved = movements(sweep, &Vec::from_iter(candidates));
     moved.retain(|movement| movement.factor >= NOTICEABLE);
     moved.sort_by(|one, other| other.factor.total_cmp(&one.factor));
@@ -162,31 +164,6 @@ pub const CLOSED_LOOP_REPORT: [&str; 5] = [
     "stale",
     "latency_put_ok_mean_ms",
     "availability",
-];
-/// The figures of the table that opens the summary of a single run.
-const MAIN_FIGURES: [&str; 22] = [
-    "goodput",
-    "availability",
-    "multi_key_partial",
-    "fractured_reads",
-    "non_snapshot_reads",
-    "stale",
-    "t_staleness_p99_ms",
-    "lost_writes",
-    "latency_get_ok_p50_ms",
-    "latency_get_ok_p99_ms",
-    "latency_put_ok_p50_ms",
-    "latency_put_ok_p99_ms",
-    "latency_multi_get_ok_p99_ms",
-    "latency_multi_put_ok_p99_ms",
-    "siblings",
-    "read_your_writes_broken",
-    "monotonic_reads_broken",
-    "monotonic_writes_broken",
-    "writes_follow_reads_broken",
-    "keys_diverged_at_end",
-    "time_to_detect_p50_ms",
-    "false_positives_per_minute",
 ];
 const MAX_ADDED: usize = 2;
 /// The smallest factor of change that is worth showing. A sweep's summary gives a secondary figure an extra column or row only if it

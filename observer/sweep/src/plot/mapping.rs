@@ -293,9 +293,9 @@ fn check(options: &PlotOptions, geometry: &Geometry) -> Result<(), PlotError> {
                 !FigureDefinition::named(name).is_some_and(|figure| timeline::has(&figure))
             }) =>
         {
-            let names = [&timeline::OF_LOAD[..], &timeline::OF_CLUSTER]
-                .concat()
-                .join(", ");
+            let singles = FigureDefinition::known()
+                .filter(|figure| figure.statistic().is_none() && timeline::has(figure));
+            let names = Vec::from_iter(singles.map(|figure| figure.name)).join(", ");
             refuse(
                 "y",
                 &format!(

@@ -41,7 +41,7 @@ impl OverTime {
     /// Returns the quantities over time, such as messages sent, for which the run has recorded the necessary events.
     fn measured_series(&self, run: &RunContext<'_>) -> Vec<NamedSeries> {
         let mut measured = Vec::new();
-        for (series, name) in Series::built_in() {
+        for (series, name) in Series::BUILT_IN {
             let is_measured = match series {
                 Series::Messages | Series::Bytes => {
                     self.has_all_fates || run.detail == DetailLevel::All

@@ -1,7 +1,9 @@
 //! The quantities that are counted over time, and their counts in one span of time.
 
+use crate::catalog::multi_key::{FRACTURED, NON_SNAPSHOT};
+use crate::catalog::{GOODPUT, READ_LATENCY, WRITE_LATENCY};
 use crate::metric::balance::LoadBalance;
-use crate::timeline::{self, OF_CLUSTER, OF_LOAD, OF_MULTI_KEY_READS, TIMES};
+use crate::timeline;
 use std::collections::BTreeMap;
 use tidemark_core::event::OperationKind;
 use tidemark_stats::lookup::{FastMap, grown};
@@ -41,39 +43,28 @@ pub(super) enum Series {
 }
 
 impl Series {
-    /// The built-in series, in the order of their names in [`OF_LOAD`], [`OF_CLUSTER`], [`TIMES`] and [`OF_MULTI_KEY_READS`].
-    const BUILT_IN: [Self;
-        OF_LOAD.len() + OF_CLUSTER.len() + TIMES.len() + OF_MULTI_KEY_READS.len()] = [
-        Self::Stale,
-        Self::Availability,
-        Self::ReadsAvailable,
-        Self::WritesAvailable,
-        Self::Siblings,
-        Self::Goodput,
-        Self::OfferedLoad,
-        Self::ServedLoad,
-        Self::Attempts,
-        Self::Messages,
-        Self::Bytes,
-        Self::DivergedKeys,
-        Self::WaitingHints,
-        Self::GetLatency,
-        Self::PutLatency,
-        Self::DeleteLatency,
-        Self::Staleness,
-        Self::Fractured,
-        Self::NonSnapshot,
+    /// Every built-in series, with the name under which `timeline.json` has it. That is the stem of its figure.
+    pub(super) const BUILT_IN: [(Self, &str); 19] = [
+        (Self::Stale, "stale"),
+        (Self::Availability, "availability"),
+        (Self::ReadsAvailable, "reads_available"),
+        (Self::WritesAvailable, "writes_available"),
+        (Self::Siblings, "siblings"),
+        (Self::Goodput, GOODPUT),
+        (Self::OfferedLoad, "offered_load"),
+        (Self::ServedLoad, "served_load"),
+        (Self::Attempts, "attempts_per_second"),
+        (Self::Messages, "messages_per_second"),
+        (Self::Bytes, "bytes_per_second"),
+        (Self::DivergedKeys, "keys_diverged"),
+        (Self::WaitingHints, "hints_waiting"),
+        (Self::GetLatency, READ_LATENCY),
+        (Self::PutLatency, WRITE_LATENCY),
+        (Self::DeleteLatency, "latency_delete_ok"),
+        (Self::Staleness, "t_staleness"),
+        (Self::Fractured, FRACTURED),
+        (Self::NonSnapshot, NON_SNAPSHOT),
     ];
-
-    /// Every built-in series, with the name of its figure.
-    pub(super) fn built_in() -> impl Iterator<Item = (Self, &'static str)> {
-        let names = OF_LOAD
-            .into_iter()
-            .chain(OF_CLUSTER)
-            .chain(TIMES)
-            .chain(OF_MULTI_KEY_READS);
-        Self::BUILT_IN.into_iter().zip(names)
-    }
 
     /// The series for the latency of successful operations of this kind.
     pub(super) fn latency_of(kind: OperationKind) -> Self {
@@ -227,5 +218,23 @@ impl Counts {
             }
         }
         merged
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::definition::FigureDefinition;
+    use std::collections::BTreeSet;
+
+    /// If this fails, a plot over time is offered for a figure that no run counts, or is refused for one that runs do count.
+    #[test]
+    fn the_series_are_those_of_the_figures_over_time() {
+        let defined = FigureDefinition::known().filter(|figure| timeline::has(figure));
+        let counted = Series::BUILT_IN.into_iter().map(|(_, name)| name);
+        assert_eq!(
+            BTreeSet::from_iter(defined.map(FigureDefinition::stem)),
+            BTreeSet::from_iter(counted.chain([timeline::LOAD_BALANCE]))
+        );
     }
 }

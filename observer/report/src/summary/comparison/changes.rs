@@ -6,9 +6,9 @@ use crate::table::{Cell, Row, Table};
 use crate::terminal::{TABLE_WIDTH, indented};
 use crate::uncertainty::{Change, INTERVAL, value_of_runs};
 use tidemark_metrics::definition::FigureDefinition;
-use tidemark_stats::words::{count, none};
+use tidemark_stats::words::none;
 use tidemark_sweep::effects::main_figures;
-use tidemark_sweep::words::cell;
+use tidemark_sweep::words::{cell, denominator};
 use tidemark_sweep::{Difference, SweepFigures};
 
 /// One configuration (a cell of a sweep) that occurs in all the results that are compared.
@@ -35,11 +35,7 @@ impl<'a> ComparedCell<'a> {
 
     fn value(&self, result: usize, figure: &FigureDefinition<'_>) -> Cell {
         let text = match self.figures.figure(result, figure.name) {
-            // A share of lost writes means little without the number of writes.
-            Some(found) if found.value.is_some() && figure.name == "lost_writes" => {
-                format!("{} of {}", value_of_runs(found), count(found.count))
-            }
-            Some(found) => value_of_runs(found),
+            Some(found) => value_of_runs(found) + &denominator(found),
             None => none(),
         };
         Cell {
