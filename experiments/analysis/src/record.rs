@@ -36,6 +36,7 @@ pub use showdown::ShowdownFolder;
 pub use stored::results;
 pub use stored::{ResultFolder, point_latest};
 pub use sweep::{SweepFolder, SweepManifest};
+pub use verdict::begin_verdict;
 
 use anyhow::{Context as _, bail, ensure};
 use std::borrow::Borrow;

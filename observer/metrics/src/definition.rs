@@ -4,11 +4,14 @@
 //! This module has only the types. The definitions themselves are in [`crate::catalog`], and in the files of the plain metrics.
 
 mod basis;
+mod laws;
 mod name;
 mod properties;
 mod statistic;
 
 pub(crate) use basis::{Basis, EACH_REPLICA, Events, OptionalMetric};
+pub(crate) use laws::Exemption;
+pub use laws::Law;
 pub use name::{DURING, FAULTS, FRESH_AFTER, FRESH_AT, FigureName, IN, THE_FAULT};
 pub use properties::{Aggregation, ComparisonStyle, Subject, Unit, Visibility};
 pub(crate) use properties::{Direction, Flaw, Numbering, Quantity, TimelineExtent};
@@ -41,6 +44,7 @@ pub struct FigureDefinition<'a> {
     pub(crate) direction: Direction,
     pub(crate) basis: &'static Basis,
     pub(crate) subject: Subject,
+    pub(crate) exemptions: &'static [Exemption],
     /// The figure's base name, without any suffix: `t_staleness` for `t_staleness_p99_ms`. It names no statistic, age, site or phase.
     pub(crate) stem: &'a str,
     /// Which statistic of a distribution the figure is, if any.
@@ -100,6 +104,7 @@ impl<'a> FigureDefinition<'a> {
             direction,
             basis,
             subject,
+            exemptions: &[],
             stem: name,
             statistic: None,
             has_phases: false,
@@ -116,6 +121,11 @@ impl<'a> FigureDefinition<'a> {
     /// Adds the phrase that defines the figure for readers of the report.
     pub(crate) const fn means(self, meaning: &'static str) -> Self {
         Self { meaning, ..self }
+    }
+
+    /// Says which [laws](Law) do not apply to the figure, and why. That changes no verdict; it only tells the tests what to expect.
+    pub(crate) const fn exempt(self, exemptions: &'static [Exemption]) -> Self {
+        Self { exemptions, ..self }
     }
 
     /// Says that runs also compute the figure for each phase.
@@ -270,6 +280,13 @@ impl FigureDefinition<'_> {
     /// neither passes nor fails.
     pub fn chance(&self) -> Chance {
         self.basis.evidence
+    }
+
+    /// The reason why `law` does not apply to this figure; `None` if it applies.
+    pub fn exemption(&self, law: Law) -> Option<&'static str> {
+        let mut exemptions = self.exemptions.iter();
+        let exemption = exemptions.find(|exemption| exemption.laws.contains(&law))?;
+        Some(exemption.reason)
     }
 
     /// The lowest level of detail (the setting `events`) at which this figure has a value, in a run with Tidemark's own nodes.

@@ -35,14 +35,8 @@ impl RunFolder {
             self.read_if_there::<Vec<Incident>>(INCIDENTS)?
                 .unwrap_or_default(),
         );
-        let mut incidents_in_figures = coverage::incidents(figures);
-        // An overload that was noted during the run replaces the one that the figures show.
-        if let Some(overload) = self.read_if_there(OVERLOAD)? {
-            incidents.push(Incident::Overload(overload));
-            incidents_in_figures.retain(|incident| !matches!(incident, Incident::Overload(_)));
-        }
-        incidents.extend(incidents_in_figures);
-        let blank = begin(figures, incidents, &record.plan);
+        incidents.extend(self.read_if_there(OVERLOAD)?.map(Incident::Overload));
+        let blank = begin_verdict(figures, incidents, &record.plan);
         let mut verdict = claims::of_run(blank, figures, histograms);
         if let Some(servers) = self.servers()? {
             claims::of_measurement(&mut verdict, Some(figures), &servers);
@@ -125,6 +119,21 @@ impl RunFolder {
         let is_there = self.path().join(name).exists();
         is_there.then(|| self.read_json(name)).transpose()
     }
+}
+
+/// Starts the verdict on a run that has just ended. `incidents` are those that its back-end has reported; this adds those that the figures
+/// show.
+#[doc(hidden)]
+#[must_use]
+pub fn begin_verdict(figures: &Figures, mut incidents: Vec<Incident>, plan: &Plan) -> Verdict {
+    let mut in_figures = coverage::incidents(figures);
+    // An overload that was noted during the run replaces the one that the figures show.
+    let is_overload = |incident: &Incident| matches!(incident, Incident::Overload(_));
+    if incidents.iter().any(is_overload) {
+        in_figures.retain(|incident| !is_overload(incident));
+    }
+    incidents.extend(in_figures);
+    begin(figures, incidents, plan)
 }
 
 /// Starts a run's verdict, in which no goal or promise is judged yet. The verdict records what the run tested. The plan corrects that
