@@ -12,3 +12,4 @@ pub mod operator;
 pub mod queue;
 pub mod roles;
 pub mod run_dir;
+pub mod strikes;

@@ -1,6 +1,7 @@
 //! Chooses the nodes for a *fault by role*: a fault whose target is "the leader" or "a follower" instead of a named node. When the fault is
 //! due, the nodes are asked which of them leads.
 
+use crate::strikes::TOO_LATE;
 use anyhow::{Context as _, bail};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,12 +9,11 @@ use tidemark_core::event::{FaultSpan, FaultTargets};
 use tidemark_core::id::NodeId;
 use tidemark_core::time::nanoseconds;
 use tidemark_network::{Network, RuleSpec};
-use tidemark_plan_language::faults::machine::{Injection, injections_of};
+use tidemark_plan_language::faults::machine::{Injection, due_injections_of};
 use tidemark_plan_language::faults::roles::{RoleFault, RoleHolders};
 use tidemark_plan_language::request::below;
 use tidemark_plan_language::{Fault, Plan};
 use tidemark_replica::random;
-use tidemark_verdict::Incident;
 
 /// One planned occurrence of a fault that names a role, such as the leader, instead of nodes.
 #[derive(Clone)]
@@ -21,7 +21,7 @@ pub struct RoleOccurrence {
     /// The index of the fault in the plan.
     pub fault_index: usize,
     pub span: FaultSpan,
-    /// Why the last attempt to find the leader or a follower failed, such as "no node said that it leads"; `None` if no attempt has failed.
+    /// Why the fault has not struck yet, such as "no node said that it leads"; `None` if nothing has been in its way.
     pub obstacle: Option<String>,
     fault: RoleFault,
     /// The planned machine fault; `None` if the fault is a network rule.
@@ -61,18 +61,19 @@ impl RoleOccurrence {
     pub fn all(plan: &Plan) -> anyhow::Result<Vec<Self>> {
         let mut occurrences = Vec::new();
         for (fault_index, fault) in plan.role_faults() {
-            let occurrence = |span, injection| Self {
+            let occurrence = |span: FaultSpan, injection| Self {
                 fault_index,
+                obstacle: (span.from >= plan.duration.0).then(|| TOO_LATE.to_owned()),
                 span,
-                obstacle: None,
                 fault: fault.clone(),
                 injection,
             };
             match fault.stand_in() {
                 Fault::Machine(machine) => {
-                    let injections = injections_of(plan, [(fault_index, &**machine)].into_iter());
-                    for injection in injections {
-                        occurrences.push(occurrence(injection.span.clone(), Some(injection)));
+                    // Each occurrence counts, even while the one before lasts, because the role may have passed to another node.
+                    for due in due_injections_of(plan, fault_index, machine) {
+                        occurrences
+                            .push(occurrence(due.injection.span.clone(), Some(due.injection)));
                     }
                 }
                 Fault::Rule(rule) => occurrences.push(occurrence(span_of(plan, rule)?, None)),
@@ -197,17 +198,6 @@ pub fn collision<'a>(
         (overlaps && new.effect.collides_with(other.effect))
             .then(|| format!("“{}” has {node} at the same time", other.span.name))
     })
-}
-
-/// Builds the warning that a fault on the leader or a follower was never applied. `cause` says why.
-#[must_use]
-pub fn never_struck(fault: String, cause: String) -> Incident {
-    let remedy = "choose another time for it, or name a node".to_owned();
-    Incident::IneffectiveFault {
-        fault,
-        cause,
-        remedy,
-    }
 }
 
 /// The time span and description of a network rule, as the history records them.

@@ -114,6 +114,8 @@ struct Member {
     /// True if the latest process has ended by itself, and not through a fault.
     has_died: bool,
     is_paused: bool,
+    /// The factor by which a fault slows the member down. It outlasts pauses and restarts.
+    slowdown: Option<f64>,
     conditions: MachineConditions,
 }
 
@@ -233,6 +235,7 @@ impl Cluster {
                     reserved_address: None,
                     has_died: false,
                     is_paused: false,
+                    slowdown: None,
                     conditions: MachineConditions::default(),
                 },
             );

@@ -330,9 +330,9 @@ impl Process {
         self.slowdown = Some(Slowdown::start(self.signal_target(), factor));
     }
 
-    /// Lets the process run all the time again. Returns `true` if it was slowed down.
-    pub(crate) fn end_slowdown(&mut self) -> bool {
-        self.slowdown.take().is_some()
+    /// Lets the process run all the time again.
+    pub(crate) fn end_slowdown(&mut self) {
+        self.slowdown = None;
     }
 
     /// Kills the process and everything in its namespace, and waits for the end.

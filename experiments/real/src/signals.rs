@@ -66,7 +66,7 @@ impl Slowdown {
             while factor > 1.0 && wait(SLICE) {
                 process.send(Signal::STOP);
                 // The process often runs for longer than `SLICE`, so the length of the stop is computed from the time that it really ran.
-                let goes_on = wait(continued_at.elapsed().mul_f64(factor - 1.0));
+                let goes_on = wait(stop_after(continued_at.elapsed(), factor));
                 continued_at = Instant::now();
                 process.send(Signal::CONT);
                 if !goes_on {
@@ -89,6 +89,27 @@ impl Drop for Slowdown {
     }
 }
 
+/// How long to stop a process that has just run for the time `ran`, to slow it down by `factor`.
+fn stop_after(ran: Duration, factor: f64) -> Duration {
+    ran.min(LONGEST_SLICE).mul_f64(factor - 1.0)
+}
+
 /// How long a slowed process runs between two stops. With a shorter time, the signals themselves would take much of it. With a longer one,
 /// the stops would act like pause faults.
 const SLICE: Duration = Duration::from_millis(1);
+/// A process runs for longer than this only if the runner itself stood still, as after Ctrl-Z. To make up for all of that time would
+/// freeze the process for seconds.
+const LONGEST_SLICE: Duration = Duration::from_millis(50);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// If this fails, a slow node is frozen for seconds after the runner was suspended.
+    #[test]
+    fn a_suspension_is_not_taken_for_a_slice() {
+        let ms = Duration::from_millis;
+        assert_eq!(stop_after(ms(2), 5.0), ms(8));
+        assert_eq!(stop_after(ms(2_000), 5.0), ms(200));
+    }
+}

@@ -3,10 +3,13 @@
 use super::event::SimEvent;
 use super::machine::{MessageOrigin, QueuedInput, operation_of};
 use super::world::World;
+use std::collections::BTreeMap;
 use tidemark_core::event::{DetailLevel, Event, MachineChange};
+use tidemark_core::id::NodeId;
 use tidemark_core::span::Span;
 use tidemark_plan_language::faults::machine::FaultEffect;
 use tidemark_replica::input::Input;
+use tidemark_verdict::Incident;
 
 impl World {
     /// Begins a fault on a machine, and records what it changed.
@@ -69,6 +72,44 @@ impl World {
             }
             self.queue.push(at, event);
         }
+    }
+
+    /// An incident for each fault that has slowed a node which had no work that takes time.
+    pub(super) fn idle_slowdowns(&self) -> Vec<Incident> {
+        // For each fault, and each node that it has slowed: whether the node ever felt it.
+        let mut by_fault = BTreeMap::<&str, BTreeMap<NodeId, bool>>::new();
+        for span in self.slowdowns.iter().filter(|span| span.from <= self.now) {
+            let nodes = by_fault.entry(&span.name).or_default();
+            for node in &span.targets.nodes {
+                let machine = &self.machines[self.lanes.index_of(*node)];
+                *nodes.entry(*node).or_default() |= machine.felt_slowdowns.contains(&span.from);
+            }
+        }
+        let incident = |(fault, nodes): (&str, BTreeMap<NodeId, bool>)| {
+            let idle = nodes.iter().filter(|(_, has_felt_it)| !**has_felt_it);
+            let idle = Vec::from_iter(idle.map(|(node, _)| node.to_string()));
+            let fault = fault.to_owned();
+            let cause = format!(
+                "{} handled no message that has a service time",
+                idle.first()?
+            );
+            let remedy = "set `sim.service`, or slow a node that gets requests".to_owned();
+            Some(if idle.len() == nodes.len() {
+                Incident::IneffectiveFault {
+                    fault,
+                    cause,
+                    remedy,
+                }
+            } else {
+                Incident::SparedNodes {
+                    fault,
+                    nodes: idle,
+                    cause,
+                    remedy,
+                }
+            })
+        };
+        by_fault.into_iter().filter_map(incident).collect()
     }
 
     /// Restarts a crashed node on whatever its disk has kept. Does nothing if the node is up.

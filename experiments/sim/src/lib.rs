@@ -172,6 +172,13 @@ impl Simulation {
                 incidents.push(Incident::UnusedServiceTime { method });
             }
         }
+        for unused in self.world.network.unused_rules() {
+            incidents.push(Incident::UnusedRule {
+                rule: unused.name.to_owned(),
+                effect: unused.effect,
+            });
+        }
+        incidents.extend(self.world.idle_slowdowns());
         incidents.extend(
             self.world
                 .role_faults

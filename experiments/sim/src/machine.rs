@@ -45,6 +45,10 @@ pub(super) struct Machine {
     speed: f64,
     /// The factor by which a fault stretches service times; 1 without such a fault.
     slowdown: f64,
+    /// When the latest slowdown began.
+    slowed_at: Duration,
+    /// The starts of the slowdowns that have stretched any work.
+    pub(super) felt_slowdowns: Vec<Duration>,
     /// The number of inputs accepted so far. With `service_seed`, it determines the next service time.
     inputs_accepted: u64,
     service_seed: LaneSeed,
@@ -129,6 +133,8 @@ impl Machine {
             busy_until: Duration::ZERO,
             speed,
             slowdown: 1.0,
+            slowed_at: Duration::ZERO,
+            felt_slowdowns: Vec::new(),
             inputs_accepted: 0,
             service_seed: seed_for(config, id, "service"),
             disk_work: DiskAction::Nothing,
@@ -298,6 +304,17 @@ impl Machine {
             Span(time).scaled(factor).0
         };
         self.busy_until = self.busy_until.max(now) + time;
+        self.note_work(time);
+    }
+
+    /// Notes that the slowdown in force, if there is one, has stretched work of this length.
+    fn note_work(&mut self, time: Duration) {
+        if self.slowdown != 1.0
+            && !time.is_zero()
+            && self.felt_slowdowns.last() != Some(&self.slowed_at)
+        {
+            self.felt_slowdowns.push(self.slowed_at);
+        }
     }
 
     /// Stretches all service times by the factor `slowdown`, also those of the inputs that are already waiting. Returns the ratio of the
@@ -305,6 +322,8 @@ impl Machine {
     pub(super) fn set_slowdown(&mut self, now: Duration, slowdown: f64) -> f64 {
         let change = slowdown / std::mem::replace(&mut self.slowdown, slowdown);
         self.busy_until = now + Span(self.backlog(now)).scaled(change).0;
+        self.slowed_at = now;
+        self.note_work(self.backlog(now));
         change
     }
 

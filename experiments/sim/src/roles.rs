@@ -3,7 +3,7 @@
 use super::event::SimEvent;
 use super::world::{RoleFaults, World};
 use std::collections::BTreeMap;
-use tidemark_harness::roles::{BoundFault, LeaderAnswer, RoleOccurrence, collision, never_struck};
+use tidemark_harness::roles::{BoundFault, LeaderAnswer, RoleOccurrence, collision};
 use tidemark_plan_language::faults::machine::injections;
 use tidemark_plan_language::faults::roles::RoleHolders;
 use tidemark_plan_language::{Fault, Plan};
@@ -12,19 +12,8 @@ use tidemark_verdict::Incident;
 impl RoleFaults {
     /// Returns a warning for each fault on the leader or a follower that had to be skipped at least once.
     pub(super) fn incidents(&self) -> impl Iterator<Item = Incident> {
-        self.outcomes.iter().filter_map(|(name, outcomes)| {
-            let cause = outcomes.iter().find_map(|outcome| outcome.clone().err())?;
-            let fault = name.clone();
-            Some(match outcomes.iter().flatten().count() as u64 {
-                0 => never_struck(fault, cause),
-                struck => Incident::SkippedOccurrences {
-                    fault,
-                    struck,
-                    of: outcomes.len() as u64,
-                    cause,
-                },
-            })
-        })
+        let counts = self.strikes.iter();
+        counts.filter_map(|(name, count)| count.incident(name))
     }
 }
 
@@ -41,7 +30,7 @@ impl World {
             Box::new(RoleFaults {
                 plan: plan.clone(),
                 injections: injections(plan),
-                outcomes: BTreeMap::new(),
+                strikes: BTreeMap::new(),
             })
         });
         Ok(())
@@ -53,7 +42,10 @@ impl World {
             .role_faults
             .take()
             .expect("the plan has a fault by role");
-        let holders = occurrence.holders(faults.plan.seed, &self.leader_answers());
+        let holders = match occurrence.obstacle.clone() {
+            Some(obstacle) => Err(obstacle),
+            None => occurrence.holders(faults.plan.seed, &self.leader_answers()),
+        };
         if holders.is_err()
             && let Some(next) = occurrence.next_try(self.now, faults.plan.duration.0)
         {
@@ -62,10 +54,10 @@ impl World {
             let outcome =
                 holders.and_then(|holders| self.strike(&mut faults, &occurrence, holders));
             faults
-                .outcomes
+                .strikes
                 .entry(occurrence.span.name)
                 .or_default()
-                .push(outcome);
+                .add(outcome);
         }
         self.role_faults = Some(faults);
     }

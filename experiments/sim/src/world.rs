@@ -39,15 +39,16 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use tidemark_core::event::{DetailLevel, Event, MachineChange, Milestone};
+use tidemark_core::event::{DetailLevel, Event, FaultSpan, MachineChange, Milestone};
 use tidemark_core::id::NodeId;
 use tidemark_core::id::Role;
 use tidemark_harness::administrator::MembershipAdmin;
 use tidemark_harness::backend::{Progress, RunContext};
 use tidemark_harness::client::{ClientAction, Clients};
 use tidemark_harness::queue::EventQueue;
+use tidemark_harness::strikes::StrikeCount;
 use tidemark_network::Network;
-use tidemark_plan_language::faults::machine::{Injection, injections};
+use tidemark_plan_language::faults::machine::{FaultEffect, Injection, injections};
 use tidemark_plan_language::{Plan, SimOptions};
 use tidemark_replica::config::Config;
 use tidemark_replica::input::{Input, Output};
@@ -81,6 +82,8 @@ pub(super) struct World {
     pub(super) service_times: Option<ServiceTimes>,
     /// The state of the faults that target the leader or a follower; `None` if the plan has none.
     pub(super) role_faults: Option<Box<RoleFaults>>,
+    /// Every occurrence of a fault that slows nodes down, also those that are still to come.
+    pub(super) slowdowns: Vec<FaultSpan>,
     pub(super) clients: Clients,
     /// The time of the clients' current alarm.
     pub(super) clients_alarm: Option<Duration>,
@@ -109,8 +112,8 @@ pub(super) struct RoleFaults {
     pub(super) plan: Plan,
     /// The machine faults whose nodes have been chosen. A new fault is checked against them for collisions.
     pub(super) injections: Vec<Injection>,
-    /// For each fault's name, the outcome of each occurrence that has been due. An error says why that occurrence was skipped.
-    pub(super) outcomes: BTreeMap<String, Vec<Result<(), String>>>,
+    /// How often each fault has struck so far, by its name.
+    pub(super) strikes: BTreeMap<String, StrikeCount>,
 }
 
 /// Collects the notes with which plugins explain what they did in a run. Plugins write to `trace`, and `remarks` holds what has been taken
@@ -148,6 +151,7 @@ impl World {
             calls: OpenCalls::default(),
             actions: Vec::new(),
             outputs: Vec::new(),
+            slowdowns: Vec::new(),
             remark_collector: None,
             concurrent_states: None,
             copy_log: None,
@@ -324,6 +328,10 @@ impl World {
         let effect = injection.effect;
         let from = injection.span.from;
         let until = injection.span.until;
+        // A factor of 1 is meant to do nothing.
+        if matches!(effect, FaultEffect::Slow(factor) if factor > 1.0) {
+            self.slowdowns.push(injection.span.clone());
+        }
         self.queue
             .push(from, SimEvent::record_fault(injection.span));
         for &id in &injection.nodes {

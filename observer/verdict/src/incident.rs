@@ -63,7 +63,7 @@ pub enum Incident {
         /// What would make the fault effective.
         remedy: String,
     },
-    /// A repeating fault that targets a role, such as the leader, had to be skipped at some of the times at which it was due.
+    /// A repeating fault had to be skipped at some of the times at which it was due.
     SkippedOccurrences {
         /// The fault's name in the plan.
         fault: String,
@@ -73,6 +73,17 @@ pub enum Incident {
         of: u64,
         /// Why the first skipped occurrence did not strike.
         cause: String,
+    },
+    /// A fault struck some of its nodes, but left others out at least once, or had no effect on them.
+    SparedNodes {
+        /// The fault's name in the plan.
+        fault: String,
+        /// The nodes that the fault left out.
+        nodes: Vec<String>,
+        /// Why it left out the first of them.
+        cause: String,
+        /// What would let the fault reach them.
+        remedy: String,
     },
     /// A command of a fault failed or did not end, so the store may not have been as the plan says.
     FailedFault {
@@ -119,6 +130,13 @@ pub enum Incident {
     UnusedServiceTime {
         /// The type of message, as the plan names it.
         method: String,
+    },
+    /// A rule in the plan's `network` selects messages of which none was sent.
+    UnusedRule {
+        /// The rule's name.
+        rule: String,
+        /// What the rule does, and to which messages.
+        effect: String,
     },
     /// The plan has collections whose keys no operation used.
     UntouchedCollections {
@@ -178,10 +196,10 @@ impl Incident {
                 let is_figure = matches!(property, ClaimKind::Bound);
                 (is_figure, is_figure)
             }
-            // The name may be right: a sweep can share one table of service times among protocols with different messages.
-            Self::UnusedServiceTime { .. } => (false, false),
+            // The name may be right: a sweep can share service times and rules among protocols with different messages.
+            Self::UnusedServiceTime { .. } | Self::UnusedRule { .. } => (false, false),
             // The fault did strike at least once, so the claims were tested under it.
-            Self::SkippedOccurrences { .. } => (false, false),
+            Self::SkippedOccurrences { .. } | Self::SparedNodes { .. } => (false, false),
             // A claim is about the keys that the load uses. A preset may define collections for other purposes.
             Self::UntouchedCollections { .. } => (false, false),
         };
@@ -195,6 +213,20 @@ impl Incident {
                         ReasonKind::NoOpportunity | ReasonKind::IdleFault
                     )
             }
+        }
+    }
+
+    /// The name of the fault that did not do what the plan says; `None` if the incident is about something else.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn fault(&self) -> Option<&str> {
+        match self {
+            Self::IdleFault { fault }
+            | Self::IneffectiveFault { fault, .. }
+            | Self::SkippedOccurrences { fault, .. }
+            | Self::SparedNodes { fault, .. }
+            | Self::FailedFault { fault, .. } => Some(fault),
+            _ => None,
         }
     }
 
@@ -275,6 +307,24 @@ impl Incident {
                     count(*of)
                 ),
                 "choose other times for it",
+            ),
+            Self::SparedNodes {
+                fault,
+                nodes,
+                cause,
+                remedy,
+            } => (
+                ReasonKind::NoOpportunity,
+                format!(
+                    "the fault “{fault}” left out {} at least once: {cause}",
+                    nodes.join(", ")
+                ),
+                remedy.as_str(),
+            ),
+            Self::UnusedRule { rule, effect } => (
+                ReasonKind::NoOpportunity,
+                format!("no message matched the network rule “{rule}”, which says that {effect}"),
+                "check its `links` and `methods`",
             ),
             Self::UnusedServiceTime { method } => (
                 ReasonKind::NoOpportunity,

@@ -6,14 +6,16 @@ use super::RunFolder;
 use crate::prediction::ignored_rule;
 use std::collections::BTreeSet;
 use std::mem::discriminant;
+use std::time::Duration;
 use tidemark_core::event::FaultType;
 use tidemark_core::span::Span;
 use tidemark_harness::run_dir::{INCIDENTS, RunManifest};
+use tidemark_harness::strikes;
 use tidemark_metrics::measured::Figures;
 use tidemark_metrics::oracle::Oracle;
 use tidemark_network::{Network, RuleSpec};
-use tidemark_plan_language::Plan;
 use tidemark_plan_language::describe::text;
+use tidemark_plan_language::{Fault, Plan};
 use tidemark_report::{claims, coverage};
 use tidemark_store_interface::system::OWN;
 use tidemark_sweep::overlay::PREDICT;
@@ -122,7 +124,7 @@ impl RunFolder {
 }
 
 /// Starts the verdict on a run that has just ended. `incidents` are those that its back-end has reported; this adds those that the figures
-/// show.
+/// and the plan show.
 #[doc(hidden)]
 #[must_use]
 pub fn begin_verdict(figures: &Figures, mut incidents: Vec<Incident>, plan: &Plan) -> Verdict {
@@ -133,6 +135,14 @@ pub fn begin_verdict(figures: &Figures, mut incidents: Vec<Incident>, plan: &Pla
         in_figures.retain(|incident| !is_overload(incident));
     }
     incidents.extend(in_figures);
+    if plan
+        .fault
+        .iter()
+        .any(|fault| matches!(fault, Fault::Machine(_)))
+    {
+        let end = Duration::from_secs_f64(figures.run.ended_s);
+        incidents.extend(strikes::left_out(&plan.clone().scaled(), end));
+    }
     begin(figures, incidents, plan)
 }
 
@@ -227,7 +237,8 @@ pub(super) fn with_pending_promises(mut verdict: Verdict, plan: Option<&Plan>) -
 }
 
 /// Merges the verdicts of a cell's runs, before any goal is judged. Each verdict lists its run's unplanned events (incidents). An incident
-/// which says that something was not tested is kept only if every run has it. Of any other kind of incident, the first occurrence is kept.
+/// which says that something was not tested is kept only if every run has it. Of any other kind of incident, the first one for each fault
+/// is kept.
 pub(super) fn of_cell(runs: &[Verdict]) -> Verdict {
     let mut coverage = Coverage::default();
     for run in runs {
@@ -239,14 +250,16 @@ pub(super) fn of_cell(runs: &[Verdict]) -> Verdict {
             Incident::IdleFault { .. }
             | Incident::SilentNode { .. }
             | Incident::NoAnswers
+            | Incident::UnusedRule { .. }
             | Incident::UnusedServiceTime { .. } => {
                 let is_in_run = |run: &Verdict| run.incidents().any(|other| other == incident);
                 !kept.contains(incident) && runs.iter().all(is_in_run)
             }
             Incident::UntouchedCollections { .. } => false,
-            _ => kept
-                .iter()
-                .all(|earlier| discriminant(earlier) != discriminant(incident)),
+            _ => kept.iter().all(|earlier| {
+                discriminant(earlier) != discriminant(incident)
+                    || earlier.fault() != incident.fault()
+            }),
         };
         if keeps {
             kept.push(incident.clone());

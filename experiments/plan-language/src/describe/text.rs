@@ -1,6 +1,6 @@
 //! Renders a plan as text: as TOML with all defaults, as TOML with a comment on each key, or as a summary in three lines.
 
-use crate::faults::machine::{Injection, injections};
+use crate::faults::machine::{Injection, due_injections, injections};
 use crate::faults::members::steps;
 use crate::schema::validation;
 use crate::source::sources;
@@ -70,9 +70,9 @@ pub(crate) fn values_and_tables(table: &Table) -> anyhow::Result<(String, String
 /// The names of a plan's faults and membership changes.
 pub fn faults(plan: &Plan) -> Vec<String> {
     let plan = &*plan.with_stand_ins();
-    let injections = injections(plan)
+    let injections = due_injections(plan)
         .into_iter()
-        .map(|injection| injection.span.name);
+        .map(|due| due.injection.span.name);
     let spans = tidemark_network::Network::new(plan.seed, &plan.spec())
         .map(|network| network.fault_spans());
     let rules = spans.into_iter().flatten().map(|span| span.name);

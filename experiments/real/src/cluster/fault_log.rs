@@ -1,7 +1,7 @@
 //! What the faults of a run have really done to a foreign store, for the report and the verdict.
 
 use std::collections::BTreeMap;
-use tidemark_harness::roles::never_struck;
+use tidemark_harness::strikes::StrikeCount;
 use tidemark_stats::words::{count, counted, sentence};
 use tidemark_verdict::Incident;
 
@@ -17,8 +17,8 @@ struct FaultRecord {
     /// Phrases for the report about single occurrences of the fault, such as which node was the leader at the time.
     details: Vec<String>,
     total: Option<EffectCount>,
-    /// For a fault that targets the leader or a follower: `Ok` if any occurrence found such a node, or else why the first one did not.
-    role: Option<Result<(), String>>,
+    /// For a fault that targets the leader or a follower: how often it found such a node.
+    strikes: StrikeCount,
     has_had_effect: bool,
     /// Why an occurrence of the fault had no effect. It is reported only if the fault never had any effect.
     obstacle: Option<Problem>,
@@ -83,13 +83,9 @@ impl FaultLog {
         });
     }
 
-    /// Records whether a fault that targets a role, such as the leader, has found a node in that role. If the fault strikes several times,
-    /// one success outweighs all failures.
+    /// Records whether one occurrence of a fault that targets a role, such as the leader, has found a node in that role.
     pub(crate) fn found_role(&mut self, fault: &str, found: Result<(), String>) {
-        let role = &mut self.record_of(fault).role;
-        if role.is_none() || found.is_ok() {
-            *role = Some(found);
-        }
+        self.record_of(fault).strikes.add(found);
     }
 
     /// Records that an occurrence went wrong. Only a fault's first failure is kept.
@@ -119,11 +115,12 @@ impl FaultLog {
         })
     }
 
-    /// An incident for each fault that has failed or has had no effect.
+    /// An incident for each fault that has failed, was skipped, or has had no effect.
     pub(crate) fn incidents(&self) -> Vec<Incident> {
         self.by_name
             .iter()
-            .filter_map(|(name, record)| record.incident(name))
+            .flat_map(|(name, record)| [record.strikes.incident(name), record.incident(name)])
+            .flatten()
             .collect()
     }
 
@@ -133,7 +130,7 @@ impl FaultLog {
 }
 
 impl FaultRecord {
-    /// The incident for the fault with this name; `None` if the fault has worked.
+    /// The incident for the fault with this name; `None` if the fault has worked whenever it struck.
     fn incident(&self, name: &str) -> Option<Incident> {
         let fault = name.to_owned();
         if let Some(Problem { cause, remedy }) = self.failure.clone() {
@@ -142,9 +139,6 @@ impl FaultRecord {
                 cause,
                 remedy,
             });
-        }
-        if let Some(Err(cause)) = self.role.clone() {
-            return Some(never_struck(fault, cause));
         }
         if self.has_had_effect {
             return None;

@@ -43,6 +43,12 @@ impl Cluster {
         }
         // A planned crash must not hide a death just before it.
         self.note_deaths();
+        // A slowdown continues its process again and again, which would undo a pause.
+        for id in nodes {
+            if let Some(process) = &mut self.member(*id)?.process {
+                process.end_slowdown();
+            }
+        }
         let mut killed_descendants = Vec::new();
         if signal == Signal::KILL && self.foreign.is_some() {
             // A server may consist of several processes. In a namespace, every signal reaches them all.
@@ -162,15 +168,12 @@ impl Cluster {
         Ok(())
     }
 
-    /// Slows these members down by `factor`. Members that are down are skipped.
+    /// Slows these members down by `factor`. One that is down or paused is slow once it runs again.
     fn slow_down(&mut self, nodes: &[NodeId], factor: f64) {
         for id in nodes {
-            if let Some(process) = self
-                .members
-                .get_mut(id)
-                .and_then(|member| member.process.as_mut())
-            {
-                process.slow_down(factor);
+            if let Some(member) = self.members.get_mut(id) {
+                member.slowdown = Some(factor);
+                member.apply_slowdown();
                 self.note_machine(*id, MachineChange::Slowed);
             }
         }
@@ -179,11 +182,10 @@ impl Cluster {
     /// Lets these members run at full speed again, if they were slowed down.
     fn end_slowdown(&mut self, nodes: &[NodeId]) {
         for id in nodes {
-            let process = self
-                .members
-                .get_mut(id)
-                .and_then(|member| member.process.as_mut());
-            if process.is_some_and(Process::end_slowdown) {
+            if let Some(member) = self.members.get_mut(id)
+                && member.slowdown.take().is_some()
+            {
+                member.apply_slowdown();
                 self.note_machine(*id, MachineChange::SpeedMended);
             }
         }
@@ -199,6 +201,7 @@ impl Cluster {
         }
         if let Some(process) = &member.process {
             process.signal(Signal::CONT);
+            member.apply_slowdown();
             self.note_machine(id, MachineChange::Resumed);
         }
     }
@@ -239,6 +242,7 @@ impl Cluster {
             let member = self.member(id)?;
             member.process = Some(process);
             member.reserved_address = None;
+            member.apply_slowdown();
             let change = if has_kept_data {
                 MachineChange::Restarted
             } else {
@@ -275,6 +279,18 @@ impl Cluster {
             None
         })?;
         self.restart(&members)
+    }
+}
+
+impl Member {
+    /// Makes the member's process run at the speed that its faults ask for. Does nothing while it is down or paused.
+    fn apply_slowdown(&mut self) {
+        if let Some(process) = self.process.as_mut().filter(|_| !self.is_paused) {
+            process.end_slowdown();
+            if let Some(factor) = self.slowdown {
+                process.slow_down(factor);
+            }
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Checks machine faults: the nodes they name, their times, and that no two strike a machine in the same way at once.
 
-use super::injection::MAX_INJECTIONS;
+use super::schedule::MAX_INJECTIONS;
 use super::{FaultKind, FaultTargets, MachineFault, RandomTargets};
 use crate::Fault;
 use crate::Plan;
@@ -284,7 +284,7 @@ fn check_overlap(
         other.every.is_none()
             && fault.every.is_none()
             // The two different fault indices keep two commands from counting as a collision.
-            && other.kind.part(0) == fault.kind.part(1)
+            && other.kind.part(0).is_some_and(|part| Some(part) == fault.kind.part(1))
             && begin < until
             && from < end
     };

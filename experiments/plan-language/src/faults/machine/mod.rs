@@ -2,10 +2,15 @@
 
 pub(crate) mod check;
 mod injection;
+mod schedule;
 pub(crate) mod sites;
 mod targets;
 
-pub use injection::{FaultEffect, Injection, injections, injections_among, injections_of};
+pub use injection::{FaultEffect, Injection};
+pub use schedule::{
+    DueInjection, SparedMachine, due_injections, due_injections_of, injections, injections_among,
+    injections_of,
+};
 pub use sites::replace_sites;
 pub(crate) use targets::{FOLLOWER, LEADER, ROLES, is_role};
 pub use targets::{FaultTargets, RandomTargets};
@@ -19,7 +24,7 @@ use tidemark_core::registry::{Options, schema};
 use tidemark_core::skew::{Offset, Skew};
 use tidemark_core::span::Span;
 
-/// A fault that strikes machines, such as a crash or a wrong clock. Its times are as the plan writes them, before `time_scale` is applied.
+/// A fault that strikes machines, such as a crash or a wrong clock. `Plan::scaled` multiplies its times by the plan's `time_scale`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(try_from = "FaultTable", into = "FaultTable")]
 pub struct MachineFault {

@@ -73,6 +73,24 @@ impl FaultTargets {
         }
     }
 
+    /// The machines that the fault may strike. `members` are the nodes that store data at that time.
+    pub(super) fn candidates(&self, plan: &Plan, members: &[NodeId]) -> Vec<NodeId> {
+        match self {
+            Self::One(_) | Self::These(_) => self.named().to_vec(),
+            Self::Drawn(RandomTargets::ACoordinator) => plan.coordinators(),
+            Self::Drawn(_) => members.to_vec(),
+        }
+    }
+
+    /// True if the fault would strike more than `count` machines, provided that there is a further candidate.
+    pub(super) fn wants_more_than(&self, count: usize) -> bool {
+        match self {
+            Self::One(_) | Self::These(_) | Self::Drawn(RandomTargets::All) => true,
+            Self::Drawn(RandomTargets::AnyTwo) => count < 2,
+            Self::Drawn(_) => count == 0,
+        }
+    }
+
     /// Chooses the machines that one occurrence of the fault affects, among those for which `is_free` is true. `members` are the nodes that
     /// store data at that time.
     pub(super) fn draw(
@@ -86,14 +104,7 @@ impl FaultTargets {
             let named = self.named().iter().copied();
             return named.filter(|id| is_free(*id)).collect();
         };
-        let candidates = match choice {
-            RandomTargets::ACoordinator => plan.coordinators(),
-            RandomTargets::Any
-            | RandomTargets::AnyTwo
-            | RandomTargets::Minority
-            | RandomTargets::Some
-            | RandomTargets::All => members.to_vec(),
-        };
+        let candidates = self.candidates(plan, members);
         let already_affected = candidates.iter().filter(|id| !is_free(**id)).count();
         let mut free: Vec<NodeId> = candidates
             .iter()
